@@ -4,17 +4,14 @@
 //! what has already been reported is left out.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use parking_lot::Mutex;
 use session_core::store::database::within;
 use session_core::store::feed::{Feed, FeedItem, FeedPublisher};
 use session_core::store::wait::Deadline;
-use session_core::store::{SessionId, StoreError, Watch};
-use tokio::sync::Notify;
-use tokio::task::JoinHandle;
+use session_core::store::{ErrorKind, SessionId, StoreError, Watch};
+use tokio::sync::mpsc;
 
 use crate::error::NAME;
 use crate::sql::database::{TIME, Tables, get};
@@ -28,25 +25,18 @@ const REMEMBERED: i64 = 60_000;
 /// The part of it after which a question comes too late.
 const LATE: u64 = 45_000;
 
-/// Asks the server, in a task that ends with this value.
-#[derive(Debug)]
+/// Asks the server, in a task that ends after the last clone of this value.
+#[derive(Clone, Debug)]
 pub(crate) struct Poller {
     publisher: FeedPublisher,
-    echoes: Arc<Echoes>,
-    task: JoinHandle<()>,
-}
-
-/// Nonces that go out after the next answer.
-#[derive(Debug, Default)]
-struct Echoes {
-    waiting: Mutex<Vec<u64>>,
-    called: Notify,
+    /// Nonces that go out after the next answer.
+    echoes: mpsc::Sender<u64>,
 }
 
 impl Poller {
     /// Starts to ask. What happened before is not reported.
     pub(crate) async fn start(tables: Tables, time_limit: Duration) -> Result<Self, StoreError> {
-        let (publisher, echoes) = (FeedPublisher::new(CAPACITY), Arc::<Echoes>::default());
+        let (publisher, (echoes, nonces)) = (FeedPublisher::new(CAPACITY), mpsc::channel(CAPACITY));
         let mut questions = Questions {
             tables,
             time_limit,
@@ -54,12 +44,8 @@ impl Poller {
             told: HashSet::new(),
         };
         questions.ask().await?;
-        let asking = questions.go_on(publisher.clone(), Arc::clone(&echoes));
-        Ok(Self {
-            publisher,
-            echoes,
-            task: tokio::spawn(asking),
-        })
+        tokio::spawn(questions.go_on(publisher.clone(), nonces));
+        Ok(Self { publisher, echoes })
     }
 }
 
@@ -73,12 +59,6 @@ impl Tables {
     }
 }
 
-impl Drop for Poller {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
 /// Ends and renewals on any server are reported within a quarter of a second. If the server cannot be asked for longer than it
 /// remembers them, readers receive a gap.
 #[async_trait]
@@ -88,9 +68,8 @@ impl Watch for Poller {
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        self.echoes.waiting.lock().push(nonce);
-        self.echoes.called.notify_one();
-        Ok(())
+        let full = |why| StoreError::new(NAME, ErrorKind::Unavailable).because(why);
+        self.echoes.try_send(nonce).map_err(full)
     }
 }
 
@@ -104,12 +83,11 @@ struct Questions {
 }
 
 impl Questions {
-    async fn go_on(mut self, publisher: FeedPublisher, echoes: Arc<Echoes>) {
-        loop {
-            // An echo does not wait for the next turn.
-            let _ = tokio::time::timeout(PAUSE, echoes.called.notified()).await;
-            // Whatever was acknowledged before these were sent is in the next answer.
-            let nonces = std::mem::take(&mut *echoes.waiting.lock());
+    async fn go_on(mut self, publisher: FeedPublisher, mut echoes: mpsc::Receiver<u64>) {
+        while !echoes.is_closed() {
+            // An echo does not wait for the next turn. Whatever was acknowledged before it was sent is in the next answer.
+            let mut nonces = Vec::new();
+            let _ = tokio::time::timeout(PAUSE, echoes.recv_many(&mut nonces, CAPACITY)).await;
             match self.ask().await {
                 Ok(items) => {
                     let echoes = nonces.into_iter().map(FeedItem::Echo);

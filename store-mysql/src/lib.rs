@@ -20,9 +20,9 @@
 //!
 //! # Speed
 //!
-//! A load is one round trip. So is an edit that finds no other change waiting: one `UPDATE`, on the condition that the session is
-//! as the request loaded it. Conflicts and all other changes take a transaction. Calls that arrive while others are under way
-//! share the next one, so the more users there are, the less each costs.
+//! A load is one round trip. So is an edit: one `UPDATE`, on the condition that the session is as the request loaded it. After a
+//! conflict, and for all other changes, the rows are locked and read first. Calls that arrive while others are under way share the
+//! next statement or transaction, so the more users there are, the less each costs.
 //!
 //! # Other servers
 //!

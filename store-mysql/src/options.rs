@@ -154,7 +154,7 @@ impl MySqlStoreBuilder {
         within(NAME, Deadline::after(limit), checking).await?;
         // The feed has a connection of its own: a busy store must not delay the news of a sign-out.
         let feed = match self.has_feed {
-            true => Some(Arc::new(Poller::start(self.tables(limit)?, limit).await?)),
+            true => Some(Poller::start(self.tables(limit)?, limit).await?),
             false => None,
         };
         Ok(MySqlStore {

@@ -21,7 +21,7 @@ pub struct MySqlStore {
     pub(crate) tables: Tables,
     pub(crate) time_limit: Duration,
     /// `None` if it was turned off.
-    pub(crate) feed: Option<Arc<Poller>>,
+    pub(crate) feed: Option<Poller>,
 }
 
 #[async_trait]
@@ -34,7 +34,7 @@ impl SessionStore for MySqlStore {
         let mut abilities = self.sessions.abilities();
         abilities.purge = Some(self);
         abilities.scan = Some(self);
-        abilities.watch = self.feed.as_deref().map(|feed| feed as _);
+        abilities.watch = self.feed.as_ref().map(|feed| feed as _);
         abilities
     }
 

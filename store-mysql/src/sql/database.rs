@@ -83,21 +83,45 @@ impl Database for Tables {
         }
     }
 
-    async fn swap(&self, it: &Swap) -> Result<bool, Failure> {
+    async fn swap(&self, rows: &[Swap]) -> Result<bool, Failure> {
         // Nothing was sent if there is no connection, and the transaction will say why.
-        let mut lent = self.connections.lend().await.map_err(|_| Overtaken)?;
-        let swap = "UPDATE {records} SET data = ?
-            WHERE id = ? AND LEFT(data, 64) = ? AND {time} < ? AND NOT @@read_only";
-        let swap = sqlx::query(AssertSqlSafe(self.names.text(swap))).bind(&it.data);
-        let swap = swap.bind(&it.id[..]).bind(&it.beginning).bind(it.before);
+        let mut work = self.work().await.map_err(|_| Overtaken)?;
+        let size = rows.len().next_power_of_two();
+        let all = list(iter::repeat_n("?", size));
+        let swap = format!(
+            "UPDATE {{records}} FORCE INDEX (PRIMARY) SET data = ELT(FIELD(id, {all}), {all})
+            WHERE id IN ({all}) AND LEFT(data, 64) = ELT(FIELD(id, {all}), {all}) AND {{time}} < ? AND NOT @@read_only"
+        );
+        let mut swap = sqlx::query(AssertSqlSafe(self.names.text(&swap)));
+        let id: fn(&Swap) -> &[u8] = |it| &it.id;
+        for column in [id, |it| &it.data, id, id, |it| &it.beginning] {
+            // Filled up with `NULL`, for the same reason as in `write`.
+            swap = (0..size).fold(swap, |swap, at| swap.bind(rows.get(at).map(column)));
+        }
+        let swap = swap.bind(rows.iter().map(|it| it.before).min());
+        // The server says how many rows it changed, but not which. So several are changed in a transaction.
+        work.in_transaction = rows.len() > 1;
+        if work.in_transaction {
+            work.run("START TRANSACTION").await.map_err(|_| Overtaken)?;
+        }
+        work.is_answered = false;
+        let lent = work.connection.as_mut().ok_or(Overtaken)?;
         let done = swap.execute(lent.connection()).await;
         let done = done.map_err(|error| match number(&error) {
             // A new connection may lead to the server that has taken over.
             Some(number) if TAKES_NO_WRITES.contains(&number) => Overtaken.into(),
+            // Without its commit, a transaction has no effect.
+            _ if work.in_transaction => Overtaken.into(),
             _ => failure(error),
         })?;
-        lent.keep();
-        Ok(done.rows_affected() == 1)
+        work.is_answered = true;
+        let is_whole = done.rows_affected() == u64::try_from(rows.len())?;
+        match is_whole {
+            true => work.end("COMMIT").await?,
+            // If this fails, the connection is closed, which has the same effect.
+            false => work.end("ROLLBACK").await.map_err(|_| Overtaken)?,
+        }
+        Ok(is_whole)
     }
 }
 
@@ -152,12 +176,8 @@ impl Transaction for Work {
         self.run(&remove).await.map(drop)
     }
 
-    async fn commit(mut self) -> Result<(), Failure> {
-        if self.in_transaction {
-            self.run("COMMIT").await?;
-            self.in_transaction = false;
-        }
-        Ok(())
+    async fn commit(self) -> Result<(), Failure> {
+        self.end("COMMIT").await
     }
 
     async fn now(&mut self) -> Result<Timestamp, Failure> {
@@ -169,14 +189,14 @@ impl Transaction for Work {
         self.time(rows.first())
     }
 
-    async fn tell(&mut self, news: &[FeedItem]) -> Result<(), Failure> {
+    async fn publish(&mut self, news: &[FeedItem]) -> Result<(), Failure> {
         let news = news.iter().filter_map(|item| match item {
             FeedItem::Ended(id) => Some(format!("({{time}}, {}, 1)", hex(id.as_bytes()))),
             FeedItem::Renewed(id) => Some(format!("({{time}}, {}, 0)", hex(id.as_bytes()))),
             _ => None,
         });
-        let tell = format!("INSERT IGNORE INTO {{news}} VALUES {}", list(news));
-        self.run(&tell).await.map(drop)
+        let insert = format!("INSERT IGNORE INTO {{news}} VALUES {}", list(news));
+        self.run(&insert).await.map(drop)
     }
 }
 
@@ -199,6 +219,15 @@ impl Work {
             Some(_) => self.run("DO 0").await.map(drop),
             None => Ok(()),
         }
+    }
+
+    /// Ends the transaction with this statement, if there is one.
+    async fn end(mut self, statement: &str) -> Result<(), Failure> {
+        if self.in_transaction {
+            self.run(statement).await?;
+            self.in_transaction = false;
+        }
+        Ok(())
     }
 
     async fn send_text(&mut self, statements: &str) -> Result<Vec<MySqlRow>, Failure> {

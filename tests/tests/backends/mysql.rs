@@ -10,7 +10,7 @@ use session_core::store::{
 };
 use session_core::{JsonText, Timeouts};
 use store_mysql::MySqlStore;
-use store_mysql::sqlx::{Connection as _, MySqlConnection, Row as _, raw_sql};
+use store_mysql::sqlx::{AssertSqlSafe, Connection as _, MySqlConnection, Row as _, raw_sql};
 use test_servers::MySqlServer;
 
 const LIMIT: Duration = Duration::from_secs(30);
@@ -57,10 +57,16 @@ async fn add_side_by_side(stores: [&MySqlStore; 2]) -> SessionId {
     id
 }
 
-async fn transactions(server: &MySqlServer) -> u32 {
+/// The number of statements of a kind that the server has run.
+async fn statements(server: &MySqlServer, kind: &str) -> u32 {
     let mut connection = MySqlConnection::connect(&server.url()).await.unwrap();
-    let row = raw_sql("SHOW GLOBAL STATUS LIKE 'Com_begin'").fetch_one(&mut connection);
+    let status = AssertSqlSafe(format!("SHOW GLOBAL STATUS LIKE 'Com_{kind}'"));
+    let row = raw_sql(status).fetch_one(&mut connection);
     row.await.unwrap().get::<&str, _>(1).parse().unwrap()
+}
+
+async fn transactions(server: &MySqlServer) -> u32 {
+    statements(server, "begin").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -85,6 +91,45 @@ async fn an_edit_needs_a_transaction_only_after_a_conflict_or_close_to_the_expir
     let seen = live(&store, id).await;
     assert!(other.delete(id, Remember::Id).await.unwrap());
     assert!(!add(&store, id, "c", seen.as_ref()).await);
+}
+
+/// On one thread, the first edit is sent alone and the others wait for it together.
+#[tokio::test]
+async fn edits_share_a_statement_unless_one_of_them_is_outdated() {
+    let server = MySqlServer::start(&[]);
+    let store = open(&server).await;
+    let ids = join_all((0..12).map(|_| visitor(&store, HOUR))).await;
+    let copies = async || join_all(ids.iter().map(|id| live(&store, *id))).await;
+    // The statement must not mix up its rows, so each session gets an entry of its own.
+    let add_to_all =
+        async |name: &str, seen: &[Option<Record>]| {
+            let edits = ids.iter().zip(seen);
+            join_all(edits.map(async |(id, seen)| {
+                add(&store, *id, &format!("{name} {id}"), seen.as_ref()).await
+            }))
+            .await
+        };
+    let counts = async || {
+        join_all(["update", "insert", "rollback"].map(|kind| statements(&server, kind))).await
+    };
+
+    let (seen, before) = (copies().await, counts().await);
+    assert_eq!(add_to_all("a", &seen).await, [true; 12]);
+    assert_eq!(counts().await, [before[0] + 2, before[1], before[2]]);
+
+    let seen = copies().await;
+    assert!(add(&store, ids[5], "meanwhile", None).await);
+    assert!(store.delete(ids[11], Remember::Id).await.unwrap());
+    let were_live = add_to_all("b", &seen).await;
+    assert_eq!((&were_live[..11], were_live[11]), (&[true; 11][..], false));
+    assert_eq!(counts().await[2], before[2] + 1);
+    for id in &ids[..11] {
+        let record = live(&store, *id).await.unwrap();
+        let names: Vec<_> = record.entries().map(|(name, _)| name).collect();
+        assert_eq!(names[..2], [format!("a {id}"), format!("b {id}")]);
+        assert_eq!(record.get("meanwhile").is_some(), *id == ids[5]);
+    }
+    assert!(live(&store, ids[11]).await.is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -188,8 +188,8 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
         }
     }
 
-    /// Replaces the data of a row in one conditional statement, and returns whether it did. If not, which is the default, the
-    /// change is made in a transaction. It is tried for edits while no other change is waiting.
+    /// Replaces the data of rows in one conditional statement, all of them or none, and returns whether it did. If not, which is
+    /// the default, the changes are made by the five verbs. It is tried if all waiting changes are edits, each of another row.
     ///
     /// It takes no lock on the shard. So if you implement it, transactions with shards must lock the rows that they read by
     /// their ids: `SELECT … FOR UPDATE`.
@@ -198,8 +198,8 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
     ///
     /// [`Overtaken`], or a [`StoreError`] of the kind `Full` or `Config`, if the database refused the statement. After any other,
     /// nobody knows whether it was applied, and the caller is told so.
-    fn swap(&self, swap: &Swap) -> impl Future<Output = Result<bool, Failure>> + Send {
-        let _ = swap;
+    fn swap(&self, rows: &[Swap]) -> impl Future<Output = Result<bool, Failure>> + Send {
+        let _ = rows;
         async { Ok(false) }
     }
 }
@@ -265,7 +265,7 @@ pub trait Transaction: Send {
     /// # Errors
     ///
     /// Any. The transaction is then dropped.
-    fn tell(&mut self, news: &[FeedItem]) -> impl Future<Output = Result<(), Failure>> + Send {
+    fn publish(&mut self, news: &[FeedItem]) -> impl Future<Output = Result<(), Failure>> + Send {
         let _ = news;
         async { Ok(()) }
     }

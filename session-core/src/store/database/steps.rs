@@ -10,7 +10,7 @@ use crate::name::Subject;
 use crate::store::batch::{BatchFailure, BatchSender};
 use crate::store::database::rows;
 use crate::store::database::{
-    Database, Failure, Overtaken, Row, Select, Transaction, overdue, unavailable, within,
+    Database, Failure, Overtaken, Row, Select, Swap, Transaction, overdue, unavailable, within,
 };
 use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::facts::{ClockSource, StoreFacts};
@@ -123,34 +123,24 @@ impl<D: Database> Steps<D> {
             transaction.write(&part).await?;
         }
         if !news.is_empty() {
-            transaction.tell(&news).await?;
+            transaction.publish(&news).await?;
         }
         Ok((transaction, !written.is_empty()))
     }
 
-    /// Tries a step in one statement, on the caller's copy. Returns `false` if it needs a transaction.
-    async fn swapped(&self, step: &Step) -> Result<bool, BatchFailure> {
-        let Some(seen) = &step.needs.seen else {
+    /// Tries steps in one statement, on their callers' copies. Returns `false` if they need a transaction.
+    async fn swapped(&self, steps: &[Step], by: Deadline) -> Result<bool, BatchFailure> {
+        let Some(swaps) = swaps(steps) else {
             return Ok(false);
         };
-        let live = Ok(LoadOutcome::Live(seen.clone()));
-        let mut guess = Snapshot::new(seen.last_seen_at()).with_session(live);
-        // A statement reads the clock before it waits for the row, so the session must outlive any wait. A copy justifies no
-        // refusal.
-        let swap = (step.decide)(&mut guess).then(|| rows::swap(&guess, step.time_limit));
-        let Some(swap) = swap.flatten() else {
-            return Ok(false);
-        };
-        match within(self.name, step.by, retried(self.database.swap(&swap))).await {
+        match within(self.name, by, retried(self.database.swap(&swaps))).await {
             Ok(done) => Ok(done == Some(true)),
             Err(error) if matches!(error.kind(), ErrorKind::Full | ErrorKind::Config) => Ok(false),
             Err(error) => Err(BatchFailure::All(error.unknown())),
         }
     }
 
-    async fn take(&self, steps: &[Step]) -> Result<(), BatchFailure> {
-        let by = steps.iter().map(|step| step.by).max();
-        let by = by.ok_or_else(|| BatchFailure::All(overdue(self.name)))?;
+    async fn take(&self, steps: &[Step], by: Deadline) -> Result<(), BatchFailure> {
         let writes = AtomicBool::new(false);
         while !by.has_passed() {
             // Up to the commit, a transaction that fails or is late is dropped, and leaves nothing behind.
@@ -175,6 +165,23 @@ impl<D: Database> Steps<D> {
         }
         Err(BatchFailure::All(overdue(self.name)))
     }
+}
+
+/// What these steps decide on their callers' copies; `None` unless one statement can write all of it.
+fn swaps(steps: &[Step]) -> Option<Vec<Swap>> {
+    let copies = steps.iter().map(|step| step.needs.seen.as_ref());
+    let copies: Vec<&Record> = copies.collect::<Option<_>>()?;
+    let swaps = steps.iter().zip(copies).map(|(step, seen)| {
+        let live = Ok(LoadOutcome::Live(seen.clone()));
+        let mut guess = Snapshot::new(seen.last_seen_at()).with_session(live);
+        // A statement reads the clock before it waits for the rows, so the session must outlive any wait. A copy justifies no
+        // refusal.
+        (step.decide)(&mut guess).then(|| rows::swap(&guess, step.time_limit))?
+    });
+    let swaps: Vec<Swap> = swaps.collect::<Option<_>>()?;
+    let ids: BTreeSet<_> = swaps.iter().map(|it| it.id).collect();
+    let bytes: usize = swaps.iter().map(|it| FIXED_BYTES + it.data.len()).sum();
+    (ids.len() == swaps.len() && (bytes <= WRITTEN_AT_ONCE || swaps.len() == 1)).then_some(swaps)
 }
 
 /// The rows to read for some steps.
@@ -252,9 +259,10 @@ impl<D: Database> BatchSender for Steps<D> {
         (): (),
         steps: &[Step],
     ) -> Result<Vec<Result<(), StoreError>>, BatchFailure> {
-        match steps {
-            [only] if self.swapped(only).await? => {}
-            _ => self.take(steps).await?,
+        let by = steps.iter().map(|step| step.by).max();
+        let by = by.ok_or_else(|| BatchFailure::All(overdue(self.name)))?;
+        if !self.swapped(steps, by).await? {
+            self.take(steps, by).await?;
         }
         Ok(steps.iter().map(|_| Ok(())).collect())
     }
