@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 
 use crate::error::{Failure, NAME};
 use crate::feed::FeedListener;
-use crate::sql::batched::{Batched, Part};
+use crate::sql::batched::{Batched, Operation};
 use crate::sql::connections::{Connections, STANDBY};
 use crate::sql::migrate;
 use crate::sql::names::Names;
@@ -149,9 +149,9 @@ impl PostgresStoreBuilder {
         self
     }
 
-    /// Sets the limits of batches, which apply to loads, changes and new sessions separately. By default four
-    /// batches are [in flight](Batching::in_flight), because several concurrent commits are faster than one on
-    /// a slow disk. Each takes one of the connections.
+    /// Sets the limits of batches, which apply to loads, changes and new sessions separately. By default up to
+    /// four batches are [in flight](Batching::in_flight), because several concurrent commits are faster than one on
+    /// a slow disk; more than two only while a dozen calls or more are waiting. Each takes one of the connections.
     pub const fn batching(mut self, limits: Batching) -> Self {
         self.batching = limits;
         self
@@ -328,7 +328,7 @@ impl PostgresStoreBuilder {
     }
 }
 
-fn batcher<P: Part>(
+fn batcher<P: Operation>(
     statement: &SqlStr,
     connections: &Connections,
     clock: &Arc<ServerClock>,

@@ -17,39 +17,43 @@ use crate::sql::call::{Call, Statement};
 use crate::sql::connections::{Connections, Purpose};
 use crate::sql::row::{self, duration_millis, millis};
 
-/// The part of one caller in a statement: an element of each array.
-pub(crate) trait Part: Send + Sync + Sized + 'static {
+/// The operation of one caller in a statement: an element of each array.
+pub(crate) trait Operation: Send + Sync + Sized + 'static {
     const PURPOSE: Purpose;
 
     fn id(&self) -> SessionId;
 
-    /// The approximate number of bytes that the part adds to the statement.
+    /// The approximate number of bytes that the operation adds to the statement.
     fn bytes(&self) -> usize;
 
     /// Adds the arrays that follow the ids and the test clock.
-    fn add(parts: &[Self], clock: &ServerClock, statement: Statement) -> Statement;
+    fn add(operations: &[Self], clock: &ServerClock, statement: Statement) -> Statement;
 }
 
-/// Fills in the values of a statement over `parts`.
-pub(crate) fn filled<P: Part>(statement: SqlStr, clock: &ServerClock, parts: &[P]) -> Statement {
+/// Fills in the values of a statement over `operations`.
+pub(crate) fn filled<P: Operation>(
+    statement: SqlStr,
+    clock: &ServerClock,
+    operations: &[P],
+) -> Statement {
     let statement = sqlx::query(statement)
-        .bind(all(parts, |part| *part.id().as_bytes()))
+        .bind(all(operations, |operation| *operation.id().as_bytes()))
         .bind(clock.test().map(millis));
-    P::add(parts, clock, statement)
+    P::add(operations, clock, statement)
 }
 
-/// An array: one field of all parts.
-fn all<'a, P, T>(parts: &'a [P], field: impl Fn(&'a P) -> T) -> Vec<T> {
-    parts.iter().map(field).collect()
+/// An array: one field of all operations.
+fn all<'a, P, T>(operations: &'a [P], field: impl Fn(&'a P) -> T) -> Vec<T> {
+    operations.iter().map(field).collect()
 }
 
-/// The approximate number of bytes of a part without its entries.
+/// The approximate number of bytes of an operation without its entries.
 const FIXED_BYTES: usize = 128;
 
 /// A session to read.
 pub(crate) struct Load(pub(crate) SessionId);
 
-impl Part for Load {
+impl Operation for Load {
     const PURPOSE: Purpose = Purpose::Read;
 
     fn id(&self) -> SessionId {
@@ -68,7 +72,7 @@ impl Part for Load {
 /// A session to insert.
 pub(crate) struct Insert(pub(crate) Decision);
 
-impl Part for Insert {
+impl Operation for Insert {
     const PURPOSE: Purpose = Purpose::Change;
 
     fn id(&self) -> SessionId {
@@ -79,13 +83,13 @@ impl Part for Insert {
         FIXED_BYTES + self.0.after.entries_block().len()
     }
 
-    fn add(parts: &[Self], clock: &ServerClock, statement: Statement) -> Statement {
-        let records = all(parts, |it| &it.0.after);
+    fn add(operations: &[Self], clock: &ServerClock, statement: Statement) -> Statement {
+        let records = all(operations, |it| &it.0.after);
         let headers = all(&records, |it| it.header());
         // Only sessions without an owner share a statement, and each array costs the server time.
         let owner = headers.first().and_then(|it| it.owner.as_ref());
         statement
-            .bind(all(parts, |it| tolerance(&it.0, clock)))
+            .bind(all(operations, |it| tolerance(&it.0, clock)))
             .bind(all(&headers, |it| millis(it.created_at)))
             .bind(all(&headers, |it| millis(it.deadline)))
             .bind(all(&headers, |it| revision(it.revision)))
@@ -112,7 +116,7 @@ impl Replace {
     }
 }
 
-impl Part for Replace {
+impl Operation for Replace {
     const PURPOSE: Purpose = Purpose::Change;
 
     fn id(&self) -> SessionId {
@@ -123,23 +127,23 @@ impl Part for Replace {
         FIXED_BYTES + self.new_entries().map_or(0, <[u8]>::len)
     }
 
-    fn add(parts: &[Self], clock: &ServerClock, statement: Statement) -> Statement {
-        let before = all(parts, |it| it.0.before.as_ref());
-        let records = all(parts, |it| &it.0.after);
+    fn add(operations: &[Self], clock: &ServerClock, statement: Statement) -> Statement {
+        let before = all(operations, |it| it.0.before.as_ref());
+        let records = all(operations, |it| &it.0.after);
         let headers = all(&records, |it| it.header());
         statement
             .bind(all(&before, |it| it.map(|it| revision(it.revision()))))
             .bind(all(&before, |it| it.map(|it| millis(it.last_seen_at()))))
-            .bind(all(parts, |it| millis(it.0.now)))
-            .bind(all(parts, |it| tolerance(&it.0, clock)))
-            .bind(all(parts, |it| it.0.is_news))
+            .bind(all(operations, |it| millis(it.0.now)))
+            .bind(all(operations, |it| tolerance(&it.0, clock)))
+            .bind(all(operations, |it| it.0.is_news))
             .bind(all(&headers, |it| millis(it.last_seen_at)))
             .bind(all(&headers, |it| millis(it.deadline)))
             .bind(all(&headers, |it| revision(it.revision)))
             .bind(all(&records, |it| it.was_presented()))
             .bind(all(&headers, |it| it.predecessor.map(|id| *id.as_bytes())))
             .bind(all(&headers, |it| pack_secrets(&it.slots)))
-            .bind(all(parts, Self::new_entries))
+            .bind(all(operations, Self::new_entries))
     }
 }
 
@@ -153,16 +157,16 @@ fn tolerance(decision: &Decision, clock: &ServerClock) -> i64 {
     tolerance.map_or(i64::MAX, duration_millis)
 }
 
-/// Sends a statement over the parts of several callers. The last column of each row is the id of its session, and the row
-/// answers every part with that id. A part without a row is answered with `None`.
+/// Sends a statement over the operations of several callers. The last column of each row is the id of its session, and the row
+/// answers every operation with that id. An operation without a row is answered with `None`.
 pub(crate) struct Batched<P> {
     statement: SqlStr,
     connections: Connections,
     clock: Arc<ServerClock>,
-    parts: PhantomData<fn(P)>,
+    operations: PhantomData<fn(P)>,
 }
 
-impl<P: Part> Batched<P> {
+impl<P: Operation> Batched<P> {
     pub(crate) fn new(
         statement: SqlStr,
         connections: Connections,
@@ -172,12 +176,12 @@ impl<P: Part> Batched<P> {
             statement,
             connections,
             clock,
-            parts: PhantomData,
+            operations: PhantomData,
         }
     }
 }
 
-impl<P: Part> BatchSender for Batched<P> {
+impl<P: Operation> BatchSender for Batched<P> {
     type Operation = P;
     type Answer = Option<Arc<PgRow>>;
     type Connection = Call;
@@ -190,13 +194,18 @@ impl<P: Part> BatchSender for Batched<P> {
         P::PURPOSE.in_doubt()
     }
 
-    fn bytes(&self, part: &P) -> usize {
-        part.bytes()
+    fn bytes(&self, operation: &P) -> usize {
+        operation.bytes()
     }
 
     /// No two changes of the same session are in one statement.
-    fn session(&self, part: &P) -> Option<SessionId> {
-        (P::PURPOSE == Purpose::Change).then(|| part.id())
+    fn session(&self, operation: &P) -> Option<SessionId> {
+        (P::PURPOSE == Purpose::Change).then(|| operation.id())
+    }
+
+    /// A statement costs the server as much as a dozen rows. A second one lets calls go on while the first is held up.
+    fn worth_sending(&self, under_way: usize) -> usize {
+        12 * under_way.saturating_sub(1)
     }
 
     async fn connection(&self, deadline: Deadline) -> Result<Call, StoreError> {
@@ -206,9 +215,9 @@ impl<P: Part> BatchSender for Batched<P> {
     async fn send(
         &self,
         call: Call,
-        parts: &[P],
+        operations: &[P],
     ) -> Result<Vec<Result<Self::Answer, StoreError>>, BatchFailure> {
-        let statement = filled(self.statement.clone(), &self.clock, parts);
+        let statement = filled(self.statement.clone(), &self.clock, operations);
         let rows = call.rows(statement).await;
         let rows = rows.map_err(|failure| match failure.is_refusal {
             true => BatchFailure::OneOfThem(failure.error),
@@ -220,7 +229,9 @@ impl<P: Part> BatchSender for Batched<P> {
         };
         let by_id: Result<HashMap<_, _>, _> = rows.into_iter().map(with_id).collect();
         let by_id = by_id.map_err(|error: StoreError| BatchFailure::All(error.unknown()))?;
-        let answers = parts.iter().map(|part| Ok(by_id.get(&part.id()).cloned()));
+        let answers = operations
+            .iter()
+            .map(|operation| Ok(by_id.get(&operation.id()).cloned()));
         Ok(answers.collect())
     }
 }

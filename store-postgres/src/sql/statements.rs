@@ -56,7 +56,7 @@ impl Statements {
         Self {
             load: tagged(include_str!("load.sql")),
             hold: tagged(include_str!("hold.sql")),
-            create: insert("{now}($2)", ""),
+            create: insert("(SELECT {now}($2))", ""),
             // Sign-ins take the subject's lock, so that two at once cannot both take the last place under the limit.
             sign_in: insert(
                 "{lock_subject}($2, subject, $16, $17)",
