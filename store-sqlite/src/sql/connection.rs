@@ -48,7 +48,9 @@ pub(crate) struct Connection {
 
 /// The sender that passes batches to SQLite.
 struct Line {
-    connection: Arc<AsyncMutex<rusqlite::Connection>>,
+    first: Arc<AsyncMutex<rusqlite::Connection>>,
+    /// Reads the next batch while the first one is busy, or its answers are handed out.
+    second: Option<Arc<AsyncMutex<rusqlite::Connection>>>,
     writes: bool,
     settings: Settings,
 }
@@ -78,19 +80,23 @@ struct Operation {
 type Call = Arc<dyn Fn(&Step<'_>) -> Result<(), Failure> + Send + Sync>;
 
 impl Connection {
-    /// Creates a connection. It only reads if there is another one, the `writer`.
+    /// Creates a connection. It only reads if there is another one, the `writer`; then it can have a `second` one beside it.
     pub(crate) fn new(
-        connection: rusqlite::Connection,
+        first: rusqlite::Connection,
+        second: Option<rusqlite::Connection>,
         writer: Option<&Self>,
         settings: &Settings,
     ) -> Self {
+        let mut batching = settings.batching;
+        batching.in_flight += usize::from(second.is_some());
         let line = Line {
-            connection: Arc::new(AsyncMutex::new(connection)),
+            first: Arc::new(AsyncMutex::new(first)),
+            second: second.map(|second| Arc::new(AsyncMutex::new(second))),
             writes: writer.is_none(),
             settings: settings.clone(),
         };
         Self {
-            batcher: Arc::new(Batcher::new(line, settings.batching)),
+            batcher: Arc::new(Batcher::new(line, batching)),
             writer: writer.map(|writer| Arc::clone(&writer.batcher)),
         }
     }
@@ -151,7 +157,13 @@ impl BatchSender for Line {
     }
 
     async fn connection(&self, _: Deadline) -> Result<Self::Connection, StoreError> {
-        Ok(Arc::clone(&self.connection).lock_owned().await)
+        let first = Arc::clone(&self.first).lock_owned();
+        let Some(second) = self.second.clone() else {
+            return Ok(first.await);
+        };
+        Ok(
+            tokio::select! { biased; first = first => first, second = second.lock_owned() => second },
+        )
     }
 
     async fn send(

@@ -104,7 +104,7 @@ impl View for &Step<'_> {
             self.set_due(id, expires_at)?;
         }
         if is_news(change, before, after) {
-            self.tell(id, false)?;
+            self.publish(id, false)?;
         }
         Ok(())
     }
@@ -127,7 +127,7 @@ impl View for &Step<'_> {
         let (now, forgotten_at) = (millis(self.now), millis(self.now + REMEMBERED));
         let ended = self.execute(sql::END, (id.as_bytes(), secrets, forgotten_at, now))?;
         if ended > 0 {
-            self.tell(id, true)?;
+            self.publish(id, true)?;
         }
         Ok(ended > 0)
     }
