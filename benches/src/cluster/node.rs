@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use test_processes::obey;
+use test_servers::nodes::obey;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::{ClusterContender, Replicated};

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use test_processes::Process;
+use test_servers::nodes::Process;
 use tokio::process::Command;
 
 use super::node::{NodeSetup, Order, Reply, Seen};

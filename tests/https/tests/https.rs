@@ -14,7 +14,8 @@ use std::sync::Arc;
 
 use axum::{Router, routing::get};
 use axum_server::tls_rustls::{RustlsConfig, from_tcp_rustls};
-use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use session_core::store::SessionStore;
 use session_tower::{Session, SessionLayer, SessionRejection, Sessions};
@@ -22,6 +23,7 @@ use store_cluster::ClusterStore;
 use store_memory::MemoryStore;
 use store_postgres::PostgresStore;
 use store_redis::RedisStore;
+use test_servers::Authority;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -33,13 +35,15 @@ async fn visit(session: Session) -> Result<&'static str, SessionRejection> {
 
 /// Serves an application with this store, and visits it.
 async fn starts_with(store: impl SessionStore + 'static) {
-    let own = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    let certificate = own.cert.der().clone();
-    let key = PrivatePkcs8KeyDer::from(own.signing_key.serialize_der());
+    let authority = Authority::new();
+    let (chain, key) = authority.issue("localhost");
+    let [root, certificate] =
+        [authority.pem(), chain].map(|pem| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap());
+    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
     // Here an application panics that has two providers.
     let tls = ServerConfig::builder()
         .with_no_client_auth()
-        .with_single_cert(vec![certificate.clone()], key.into())
+        .with_single_cert(vec![certificate], key)
         .unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -48,16 +52,16 @@ async fn starts_with(store: impl SessionStore + 'static) {
         .layer(SessionLayer::new(Sessions::new(store)));
     let server = from_tcp_rustls(listener, RustlsConfig::from_config(Arc::new(tls))).unwrap();
     let serving = tokio::spawn(server.serve(app.into_make_service()));
-    let answer = ask(address, certificate).await;
+    let answer = ask(address, root).await;
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     assert!(answer.contains("set-cookie: __Host-"), "{answer}");
     serving.abort();
 }
 
 /// Returns the answer to one request. The client relies on the default cryptography, too.
-async fn ask(server: SocketAddr, certificate: CertificateDer<'static>) -> String {
+async fn ask(server: SocketAddr, root: CertificateDer<'static>) -> String {
     let mut roots = RootCertStore::empty();
-    roots.add(certificate).unwrap();
+    roots.add(root).unwrap();
     let client = ClientConfig::builder()
         .with_root_certificates(roots)
         .with_no_client_auth();

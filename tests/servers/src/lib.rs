@@ -15,7 +15,8 @@
 //! Where there is none of them the test fails, and says what would help.
 //!
 //! A [`Balancer`], a [`Pooler`] and [`mysql`] are always this machine's programs, installed if they are missing. An
-//! [`Authority`] issues certificates, for these servers and for the nodes of a cluster, and a [`Provider`] signs people out.
+//! [`Authority`] issues certificates, for these servers and for the nodes of a cluster, and a [`Provider`] signs people out. A
+//! [`SmallDisk`] can be full, and [`nodes`] are processes that do what a test tells them.
 //!
 //! [`redis`], [`redis_cluster`], [`redis_sentinel`], [`postgres`] and [`mysql`] are one each for all tests of a process, which keep apart by prefix
 //! or schema. Whatever was started here ends with the process, also when that is killed.
@@ -35,8 +36,10 @@
 mod authority;
 mod balancer;
 mod debian;
+mod disk;
 pub mod images;
 mod mysql;
+pub mod nodes;
 mod pooler;
 mod postgres;
 mod process;
@@ -49,6 +52,7 @@ mod server;
 
 pub use authority::Authority;
 pub use balancer::Balancer;
+pub use disk::SmallDisk;
 pub use mysql::{MySqlServer, mysql};
 pub use pooler::Pooler;
 pub use postgres::{PostgresServer, postgres};

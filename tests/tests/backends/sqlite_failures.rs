@@ -13,8 +13,8 @@ use session_core::store::{
 };
 use session_core::{Clock, JsonText, SystemClock, Timeouts, Timestamp};
 use store_sqlite::SqliteStore;
+use test_servers::SmallDisk;
 
-use crate::support::disk::SmallDisk;
 use crate::support::sqlite::File;
 
 fn new_record() -> NewRecord {

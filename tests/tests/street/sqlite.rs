@@ -7,8 +7,7 @@ use rusqlite::Connection;
 use session_conformance::Event;
 use session_core::store::{SessionId, SharedStore, StoreError};
 use store_sqlite::SqliteStore;
-
-use crate::support::disk::SmallDisk;
+use test_servers::SmallDisk;
 
 pub(crate) struct Surroundings {
     /// Another program that writes.

@@ -4,7 +4,6 @@
 
 pub(crate) mod authority;
 pub(crate) mod cluster;
-pub(crate) mod disk;
 pub(crate) mod mysql;
 pub(crate) mod postgres;
 pub(crate) mod redis;

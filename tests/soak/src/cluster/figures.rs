@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use test_processes::Failed;
+use test_servers::nodes::Failed;
 
 use crate::cluster::moment::now;
 use crate::cluster::order::Answer;

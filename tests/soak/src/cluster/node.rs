@@ -13,7 +13,7 @@ use session_core::store::{
 };
 use session_core::{LimitPolicy, SystemClock, Timeouts};
 use store_cluster::{ClusterStore, Credentials, WriteAck};
-use test_processes::obey;
+use test_servers::nodes::obey;
 
 use crate::cluster::authority::CLUSTER;
 use crate::cluster::order::{Answer, Order, Progress, secret, shown};

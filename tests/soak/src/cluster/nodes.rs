@@ -19,7 +19,7 @@ use crate::cluster::network::{Network, address};
 use crate::cluster::order::{Answer, Order, Progress};
 
 /// A node's process.
-pub(crate) type Process = test_processes::Process<Order, Answer>;
+pub(crate) type Process = test_servers::nodes::Process<Order, Answer>;
 
 /// The number of nodes.
 pub(crate) const NODES: usize = 5;

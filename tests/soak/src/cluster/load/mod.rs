@@ -13,7 +13,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use parking_lot::Mutex;
 use session_core::store::{SessionId, Subject, Timestamp};
-use test_processes::Failed;
+use test_servers::nodes::Failed;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{MissedTickBehavior, interval};
 

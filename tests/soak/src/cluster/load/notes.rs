@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use session_core::store::SessionId;
-use test_processes::Failed;
+use test_servers::nodes::Failed;
 
 use super::{Call, Load, Reply, SAVED};
 use crate::cluster::order::Answer;

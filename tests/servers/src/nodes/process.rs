@@ -16,7 +16,7 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use crate::{BUFFER, Numbered, TOGETHER};
+use super::{BUFFER, Numbered, TOGETHER};
 
 /// The largest number of orders that wait to be written while a process stands still.
 const ORDERS: usize = 8192;
@@ -53,7 +53,7 @@ where
     Order: Serialize,
     Answer: DeserializeOwned + Send + 'static,
 {
-    /// Starts a program that calls [`obey`](crate::obey). The command says where its messages go.
+    /// Starts a program that calls [`obey`](super::obey). The command says where its messages go.
     ///
     /// # Errors
     ///

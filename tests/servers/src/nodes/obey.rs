@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::sync::{Semaphore, mpsc};
 
-use crate::{BUFFER, Numbered, TOGETHER};
+use super::{BUFFER, Numbered, TOGETHER};
 
 /// The largest number of orders under way.
 const ORDERS: usize = 4096;

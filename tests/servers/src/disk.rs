@@ -3,13 +3,11 @@
 use std::fs::File;
 use std::io::{BufWriter, copy, repeat};
 use std::process::{Child, Command, Stdio};
-
-use session_core::SessionId;
-use session_core::store::Shard;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 /// A small file system, which is gone when this is dropped or this process ends.
 #[derive(Debug)]
-pub(crate) struct SmallDisk {
+pub struct SmallDisk {
     folder: String,
     as_root: &'static str,
     end: Child,
@@ -17,8 +15,10 @@ pub(crate) struct SmallDisk {
 
 impl SmallDisk {
     /// Mounts one of this size, such as `1m`.
-    pub(crate) fn mount(size: &str) -> Self {
-        let name = format!("session-disk-{}", SessionId::generate(Shard::random()));
+    pub fn mount(size: &str) -> Self {
+        static MOUNTED: AtomicU32 = AtomicU32::new(0);
+        let number = MOUNTED.fetch_add(1, Ordering::Relaxed);
+        let name = format!("session-disk-{}-{number}", std::process::id());
         let folder = std::env::temp_dir().join(name);
         std::fs::create_dir_all(&folder).unwrap();
         let folder = folder.to_str().unwrap().to_owned();
@@ -40,12 +40,12 @@ impl SmallDisk {
     }
 
     /// The path of a file on it.
-    pub(crate) fn path(&self, name: &str) -> String {
+    pub fn path(&self, name: &str) -> String {
         format!("{}/{name}", self.folder)
     }
 
     /// Gives it another size.
-    pub(crate) fn resize(&self, size: &str) {
+    pub fn resize(&self, size: &str) {
         mount(
             self.as_root,
             &format!("-o remount,size={size}"),
@@ -54,7 +54,7 @@ impl SmallDisk {
     }
 
     /// Leaves no room on it.
-    pub(crate) fn fill(&self) {
+    pub fn fill(&self) {
         let mut writer = BufWriter::new(File::create(self.path("filler")).unwrap());
         assert!(copy(&mut repeat(0), &mut writer).is_err());
         // What is left in the buffer has no room, either.
@@ -62,7 +62,7 @@ impl SmallDisk {
     }
 
     /// Makes room again.
-    pub(crate) fn empty(&self) {
+    pub fn empty(&self) {
         std::fs::remove_file(self.path("filler")).unwrap();
     }
 }
