@@ -31,11 +31,11 @@ pub struct Length {
 }
 
 impl Length {
-    /// For published figures.
+    /// For published figures. The speed of a shared machine changes within a second, so turns are short and many.
     pub const WHOLE: Self = Self {
         sessions: 100_000,
-        rounds: 5,
-        turn: Duration::from_millis(150),
+        rounds: 15,
+        turn: Duration::from_millis(50),
         processor_time: false,
     };
     /// For a first impression.

@@ -139,7 +139,7 @@ pub(crate) struct HttpLength {
 impl HttpLength {
     pub(crate) const WHOLE: Self = Self {
         sessions: 1_000,
-        rounds: 5,
+        rounds: 7,
         turn: Duration::from_secs(1),
     };
     pub(crate) const QUICK: Self = Self {
