@@ -11,9 +11,9 @@ use axum::routing::get;
 /// A static file.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asset {
-    name: &'static str,
-    kind: &'static str,
-    text: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) kind: &'static str,
+    pub(crate) text: &'static str,
 }
 
 macro_rules! asset {
@@ -21,29 +21,20 @@ macro_rules! asset {
         Asset {
             name: $name,
             kind: $kind,
-            text: include_str!(concat!("../assets/", $name)),
+            text: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/assets/", $name)),
         }
     };
 }
+pub(crate) use asset;
 
-const STYLE: Asset = asset!("style.css", "text/css; charset=utf-8");
-const ICON: Asset = asset!("icon.svg", "image/svg+xml");
+pub(crate) const STYLE: Asset = asset!("style.css", "text/css; charset=utf-8");
+pub(crate) const ICON: Asset = asset!("icon.svg", "image/svg+xml");
 /// The files of the shop.
 pub(crate) const SHOP: [Asset; 3] = [
     STYLE,
     asset!("live.js", "text/javascript; charset=utf-8"),
     ICON,
 ];
-/// The files of the lab.
-pub(crate) const LAB: [Asset; 5] = [
-    STYLE,
-    asset!("lab.css", "text/css; charset=utf-8"),
-    asset!("lab.js", "text/javascript; charset=utf-8"),
-    asset!("tour.js", "text/javascript; charset=utf-8"),
-    ICON,
-];
-/// The page of the lab.
-pub(crate) const LAB_PAGE: Asset = asset!("lab.html", "text/html; charset=utf-8");
 
 impl Asset {
     /// Returns the file as a response. Debug builds read it from the disk, so that a change shows without a new

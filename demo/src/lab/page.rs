@@ -14,7 +14,17 @@ use super::farm::Farm;
 use super::measure::{Report, measure};
 use super::pass_on;
 use super::status::NAMES;
-use crate::{assets, guards};
+use crate::assets::{self, Asset, ICON, STYLE, asset};
+use crate::guards;
+
+const PAGE: Asset = asset!("lab.html", "text/html; charset=utf-8");
+const ASSETS: [Asset; 5] = [
+    STYLE,
+    asset!("lab.css", "text/css; charset=utf-8"),
+    asset!("lab.js", "text/javascript; charset=utf-8"),
+    asset!("tour.js", "text/javascript; charset=utf-8"),
+    ICON,
+];
 
 /// The answer to an action that was not possible: a sentence for the person who tried.
 struct Refused(StatusCode, String);
@@ -46,8 +56,8 @@ pub(super) fn routes(farm: &Arc<Farm>, port: u16) -> Router {
         .route("/steal", post(steal))
         .route("/measure", post(measure_all))
         .with_state(Arc::clone(farm));
-    assets::routes(&assets::LAB)
-        .route("/", get(|| assets::LAB_PAGE.serve()))
+    assets::routes(&ASSETS)
+        .route("/", get(|| PAGE.serve()))
         .nest("/lab", actions)
         .merge(pass_on::routes(farm))
         .layer(from_fn_with_state(port, own_requests_only))
