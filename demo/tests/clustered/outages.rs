@@ -1,5 +1,6 @@
 //! Servers that start, hang, are killed, or are not of this cluster.
 
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -27,6 +28,60 @@ async fn a_server_is_ready_once_it_has_found_the_others() {
     let site = Site { servers, nodes };
     site.is_whole().await;
     assert_eq!(client.session().await["id"], Value::Null);
+}
+
+#[tokio::test]
+async fn a_server_that_waits_says_why_in_its_probe_its_log_and_its_metrics() {
+    let nodes = Nodes::new(&[]);
+    // It accepts connections, and never answers.
+    let seed = format!("{}:7002", nodes.host);
+    let _mute = TcpListener::bind(&seed).unwrap();
+    let server = nodes.start(0);
+    let reason = format!("{seed} may hold sessions");
+    eventually("the log names the seed", async || {
+        server.log().contains(&reason)
+    })
+    .await;
+    let (status, told) = health(&server).await;
+    assert_eq!(status, StatusCode::SERVICE_UNAVAILABLE);
+    assert!(told.contains(&reason), "{told}");
+    assert_eq!(obstacle(&server, "silent seed").await, 1);
+    assert_eq!(obstacle(&server, "replaced or forgotten").await, 0);
+}
+
+#[tokio::test]
+async fn a_server_that_was_replaced_is_not_healthy_and_serves_nobody() {
+    let site = Site::start(&[]).await;
+    let [alice, ..] = site.client();
+    alice.sign_in("alice").await;
+    // The same name at another address, as when a pod is deleted by force.
+    let (host, old) = (&site.nodes.host, &site.servers[0]);
+    let store = format!("cluster://shop@{host}:7004?seeds={host}:7002,{host}:7003");
+    let listen = format!("{host}:3004");
+    let flags = ["--listen", &listen, "--store", &store, "--node", NAMES[0]];
+    let _new = Server::start_in(site.nodes.place.path(), &flags);
+    eventually("it knows", async || {
+        obstacle(old, "replaced or forgotten").await == 1
+    })
+    .await;
+    let (health, told) = health(old).await;
+    assert_eq!(health, StatusCode::SERVICE_UNAVAILABLE);
+    assert!(told.contains("has replaced it"), "{told}");
+    assert_eq!(status(&alice).await, StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(
+        alice.at(&site.servers[1]).subject().await.as_deref(),
+        Some("alice")
+    );
+}
+
+async fn health(server: &Server) -> (StatusCode, String) {
+    let answer = server.client().get("/healthz").send().await.unwrap();
+    (answer.status(), answer.text().await.unwrap())
+}
+
+async fn obstacle(server: &Server, reason: &str) -> u64 {
+    let name = format!("session_cluster_obstacle{{reason=\"{reason}\"}}");
+    server.metric(&name).await
 }
 
 /// A load balancer sends requests to a server as soon as it says that it is ready.

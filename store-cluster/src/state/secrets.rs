@@ -210,7 +210,10 @@ mod tests {
             list: (1..=150_000).rev().map(secret).collect(),
             ..Secrets::default()
         };
+        // Comparing each with every other would take longer than this.
+        let by = session_core::store::wait::Deadline::after(std::time::Duration::from_secs(3));
         secrets.sort();
+        assert!(!by.has_passed());
         let shown: Vec<_> = secrets.shown().iter().map(|it| it.issued.time).collect();
         assert_eq!(shown, [149_997, 149_998, 149_999, 150_000]);
     }
