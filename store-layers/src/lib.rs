@@ -10,11 +10,11 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod cached;
+mod combined;
 mod connecting;
 pub mod draining;
 #[cfg(feature = "encryption")]
 mod encrypted;
-mod joint;
 mod sharded;
 mod status;
 

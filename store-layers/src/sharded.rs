@@ -11,7 +11,7 @@ use session_core::store::{
     SignInLimit, SignInOutcome, StoreError, StoreFacts, Subject, Ticket, Watch,
 };
 
-use crate::joint;
+use crate::combined;
 
 /// Several stores as one, each with an equal part of the users. Clones share everything.
 ///
@@ -76,7 +76,7 @@ impl<S: SessionStore> Sharded<S> {
     /// `Config` if there is no store, or if they use different shardings.
     pub fn new(stores: impl IntoIterator<Item = S>) -> Result<Self, StoreError> {
         let stores: Box<[S]> = stores.into_iter().collect();
-        let facts = joint::facts("sharded", stores.iter().map(S::facts))?;
+        let facts = combined::facts("sharded", stores.iter().map(S::facts))?;
         Ok(Self(Arc::new(Shared { stores, facts })))
     }
 
@@ -110,7 +110,7 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
     }
 
     fn abilities(&self) -> Abilities<'_> {
-        joint::abilities(self, &self.all())
+        combined::abilities(self, &self.all())
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
@@ -166,18 +166,18 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
 #[async_trait]
 impl<S: SessionStore> PurgeExpired for Sharded<S> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        joint::purge_expired(&self.all(), batch).await
+        combined::purge_expired(&self.all(), batch).await
     }
 }
 
 #[async_trait]
 impl<S: SessionStore> Watch for Sharded<S> {
     fn watch(&self) -> Feed {
-        joint::watch(&self.all())
+        combined::watch(&self.all())
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        joint::echo(&self.all(), nonce).await
+        combined::echo(&self.all(), nonce).await
     }
 }
 
@@ -206,15 +206,15 @@ impl<S: SessionStore> Scan for Sharded<S> {
         limit: usize,
         is_wanted: RecordFilter,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        joint::some(&self.all(), limit, is_wanted).await
+        combined::some(&self.all(), limit, is_wanted).await
     }
 
     async fn estimate(&self) -> Result<Option<u64>, StoreError> {
-        joint::estimate(&self.all()).await
+        combined::estimate(&self.all()).await
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
-        joint::count(&self.all()).await
+        combined::count(&self.all()).await
     }
 }
 

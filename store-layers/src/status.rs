@@ -5,8 +5,8 @@ use futures_util::future::try_join_all;
 use session_core::store::{Figure, SessionStore, Status, StoreError, StoreStatus};
 
 use crate::cached::Cached;
+use crate::combined::Stores;
 use crate::draining::Draining;
-use crate::joint::Stores;
 use crate::sharded::Sharded;
 
 async fn one(store: &dyn SessionStore) -> Result<StoreStatus, StoreError> {
@@ -17,33 +17,33 @@ async fn one(store: &dyn SessionStore) -> Result<StoreStatus, StoreError> {
 }
 
 /// They are as full as the fullest, and serve requests once all do.
-async fn joint(stores: &Stores<'_>) -> Result<StoreStatus, StoreError> {
+async fn combined(stores: &Stores<'_>) -> Result<StoreStatus, StoreError> {
     let each = try_join_all(stores.iter().map(|store| one(*store))).await?;
-    let mut joint = StoreStatus::default();
-    joint.sessions = each.iter().map(|it| it.sessions).sum();
-    joint.fullness = each.iter().filter_map(|it| it.fullness).reduce(f64::max);
+    let mut combined = StoreStatus::default();
+    combined.sessions = each.iter().map(|it| it.sessions).sum();
+    combined.fullness = each.iter().filter_map(|it| it.fullness).reduce(f64::max);
     let obstacles: Vec<_> = each
         .iter()
         .flat_map(|it| it.obstacles.iter().flatten().cloned())
         .collect();
     let all_know = each.iter().all(|it| it.obstacles.is_some());
-    joint.warnings = each.iter().flat_map(|it| it.warnings.clone()).collect();
-    joint.figures = each.iter().flat_map(|it| it.figures.clone()).collect();
-    joint.obstacles = (all_know || !obstacles.is_empty()).then_some(obstacles);
-    Ok(joint)
+    combined.warnings = each.iter().flat_map(|it| it.warnings.clone()).collect();
+    combined.figures = each.iter().flat_map(|it| it.figures.clone()).collect();
+    combined.obstacles = (all_know || !obstacles.is_empty()).then_some(obstacles);
+    Ok(combined)
 }
 
 #[async_trait]
 impl<S: SessionStore> Status for Sharded<S> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
-        joint(&self.all()).await
+        combined(&self.all()).await
     }
 }
 
 #[async_trait]
 impl<New: SessionStore, Old: SessionStore> Status for Draining<New, Old> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
-        joint(&self.both()).await
+        combined(&self.both()).await
     }
 }
 

@@ -17,7 +17,7 @@ use crate::redis::client::Client;
 use crate::redis::connection::Connection;
 use crate::redis::error::unavailable;
 use crate::redis::feed_message::{Echoes, Message};
-use crate::redis::slot_map::{Layout, Master};
+use crate::redis::slot_map::{Master, SlotMap};
 
 /// The number of items by which a reader may lag behind before it receives a gap.
 const CAPACITY: usize = 1024;
@@ -40,8 +40,8 @@ pub(crate) struct FeedListener {
 #[derive(Debug, Default)]
 struct Subscriptions {
     /// Set while the feed is subscribed to every master.
-    layout: Mutex<Option<Arc<Layout>>>,
-    /// Notified when a master reports another layout.
+    slot_map: Mutex<Option<Arc<SlotMap>>>,
+    /// Notified when a master reports another slot map.
     is_outdated: Notify,
 }
 
@@ -57,7 +57,7 @@ impl FeedListener {
             loop {
                 if let Some(lines) = lines.take() {
                     lines.listen(&client, &served, &sender).await;
-                    *served.layout.lock() = None;
+                    *served.slot_map.lock() = None;
                     // Makes caches drop their copies while nothing is received.
                     sender.send(FeedItem::Gap);
                 }
@@ -83,19 +83,19 @@ impl FeedListener {
     }
 
     /// Sends a nonce to each master. Fails if the feed is not subscribed to every master, or a master reports
-    /// another layout.
+    /// another slot map.
     pub(crate) async fn echo(
         &self,
         client: &Client,
         channel: &str,
         nonce: u64,
     ) -> Result<(), StoreError> {
-        let layout = self.subscriptions.layout.lock().clone();
-        let layout = layout
+        let slot_map = self.subscriptions.slot_map.lock().clone();
+        let slot_map = slot_map
             .ok_or_else(|| unavailable().because("the feed is not connected to every master"))?;
-        let sending = layout.masters().map(|master| async {
+        let sending = slot_map.masters().map(|master| async {
             let connection = client.connection_to(master).await?;
-            let sent = self.send(client, &connection, &layout, master, channel, nonce);
+            let sent = self.send(client, &connection, &slot_map, master, channel, nonce);
             timeout(client.limit, sent).await.unwrap_or_else(|_| {
                 // The connection may be lost without either end noticing.
                 connection.retire();
@@ -109,13 +109,13 @@ impl FeedListener {
         &self,
         client: &Client,
         connection: &Connection,
-        layout: &Layout,
+        slot_map: &SlotMap,
         master: &Master,
         channel: &str,
         nonce: u64,
     ) -> Result<(), StoreError> {
         // Asked before the nonce is sent, so that a fail-over before this call is noticed.
-        if client.layout_at(connection).await? != *layout {
+        if client.slot_map_at(connection).await? != *slot_map {
             self.subscriptions.is_outdated.notify_waiters();
             return Err(unavailable().because("another master has taken over"));
         }
@@ -131,9 +131,9 @@ impl Drop for FeedListener {
     }
 }
 
-/// The connections to the masters of a layout. Some may be missing.
+/// The connections to the masters of a slot map. Some may be missing.
 struct Listener {
-    layout: Arc<Layout>,
+    slot_map: Arc<SlotMap>,
     lines: Vec<Subscription>,
     is_complete: bool,
 }
@@ -150,8 +150,8 @@ impl Listener {
         subscriptions: &Subscriptions,
     ) -> Result<Self, StoreError> {
         let opening = async {
-            let layout = Arc::new(client.layout().await?);
-            let opening = layout.masters().map(|master| async {
+            let slot_map = Arc::new(client.slot_map().await?);
+            let opening = slot_map.masters().map(|master| async {
                 let pubsub = client.connector.listen(&master.address, channel).await?;
                 let master = master.clone();
                 Ok(Subscription { master, pubsub })
@@ -168,7 +168,7 @@ impl Listener {
                 return Err(last);
             }
             Ok(Self {
-                layout,
+                slot_map,
                 lines,
                 is_complete,
             })
@@ -177,7 +177,7 @@ impl Listener {
             .await
             .unwrap_or_else(|_| Err(unavailable().because("no answer in time")))?;
         if lines.is_complete {
-            *subscriptions.layout.lock() = Some(Arc::clone(&lines.layout));
+            *subscriptions.slot_map.lock() = Some(Arc::clone(&lines.slot_map));
         }
         Ok(lines)
     }
@@ -206,7 +206,7 @@ impl Listener {
                 let item = match Message::read(message.get_payload_bytes()) {
                     // On a cluster, every connection receives the messages of all masters.
                     Some(Message::Item(id, item)) => {
-                        (line == self.layout.line_of(id.shard(), &masters)).then_some(item)
+                        (line == self.slot_map.line_of(id.shard(), &masters)).then_some(item)
                     }
                     Some(Message::Nonce(nonce, of)) => echoes.received(nonce, of, line),
                     None => None,
@@ -219,7 +219,7 @@ impl Listener {
         // Silence says nothing: a lost connection and a quiet one look alike.
         let checking = async {
             if self.is_complete {
-                check_servers(client, &self.layout, sinks).await;
+                check_servers(client, &self.slot_map, sinks).await;
             } else {
                 sleep(PARTLY).await;
             }
@@ -233,7 +233,7 @@ impl Listener {
 }
 
 /// Returns when a connection does not answer, or another master has taken over.
-async fn check_servers(client: &Client, layout: &Layout, mut sinks: Vec<PubSubSink>) {
+async fn check_servers(client: &Client, slot_map: &SlotMap, mut sinks: Vec<PubSubSink>) {
     loop {
         sleep(PULSE).await;
         let pings = sinks.iter_mut().map(|sink| async {
@@ -243,8 +243,8 @@ async fn check_servers(client: &Client, layout: &Layout, mut sinks: Vec<PubSubSi
         if join_all(pings).await.contains(&false) {
             return;
         }
-        match timeout(client.limit, client.layout()).await {
-            Ok(Ok(now)) if now != *layout => return,
+        match timeout(client.limit, client.slot_map()).await {
+            Ok(Ok(now)) if now != *slot_map => return,
             _ => {}
         }
     }

@@ -10,7 +10,7 @@
 use crate::redis::address::{Address, Location, Topology};
 use crate::redis::feed_message::Message;
 use crate::redis::server_info::ServerInfo;
-use crate::redis::slot_map::Layout;
+use crate::redis::slot_map::SlotMap;
 
 /// A URL, a message of the feed, and what the store reads in answers.
 ///
@@ -41,7 +41,7 @@ pub fn redis(input: &[u8]) {
     // The driver reads the protocol; what it makes of the bytes is ours.
     if let Ok(answer) = redis::parse_redis_value(input) {
         let asked = Address::parse("asked", 1).unwrap();
-        let _ = Layout::read(&answer, &asked);
+        let _ = SlotMap::read(&answer, &asked);
     }
 }
 

@@ -37,12 +37,12 @@ pub struct Credentials(Source);
 
 #[derive(Clone)]
 enum Source {
-    Files(Parts<PathBuf>),
-    Pem(Parts<Arc<[u8]>>),
+    Files(Bundle<PathBuf>),
+    Pem(Bundle<Arc<[u8]>>),
 }
 
 #[derive(Clone, PartialEq, Eq)]
-struct Parts<T> {
+struct Bundle<T> {
     authority: T,
     chain: T,
     key: T,
@@ -58,7 +58,7 @@ impl Credentials {
         chain: impl Into<PathBuf>,
         key: impl Into<PathBuf>,
     ) -> Self {
-        Self(Source::Files(Parts {
+        Self(Source::Files(Bundle {
             authority: authority.into(),
             chain: chain.into(),
             key: key.into(),
@@ -68,17 +68,17 @@ impl Credentials {
     /// Takes the authority's certificate, this node's certificate chain, and its key from memory.
     #[must_use]
     pub fn pem(authority: &[u8], chain: &[u8], key: &[u8]) -> Self {
-        Self(Source::Pem(Parts {
+        Self(Source::Pem(Bundle {
             authority: authority.into(),
             chain: chain.into(),
             key: key.into(),
         }))
     }
 
-    async fn read(&self) -> Result<Parts<Arc<[u8]>>, Unusable> {
+    async fn read(&self) -> Result<Bundle<Arc<[u8]>>, Unusable> {
         match &self.0 {
-            Source::Pem(parts) => Ok(parts.clone()),
-            Source::Files(paths) => Ok(Parts {
+            Source::Pem(bundle) => Ok(bundle.clone()),
+            Source::Files(paths) => Ok(Bundle {
                 authority: read_file(&paths.authority).await?,
                 chain: read_file(&paths.chain).await?,
                 key: read_file(&paths.key).await?,
@@ -152,18 +152,18 @@ impl fmt::Debug for Tls {
 }
 
 impl Tls {
-    fn new(parts: &Parts<Arc<[u8]>>, name: &ServerName<'static>) -> Result<Self, Unusable> {
+    fn new(bundle: &Bundle<Arc<[u8]>>, name: &ServerName<'static>) -> Result<Self, Unusable> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates("authority's certificate", &parts.authority)? {
+        for certificate in certificates("authority's certificate", &bundle.authority)? {
             roots.add(certificate)?;
         }
         let roots = Arc::new(roots);
-        let chain = certificates("node's chain", &parts.chain)?;
+        let chain = certificates("node's chain", &bundle.chain)?;
         // Other nodes would refuse this certificate. Fail here, where the operator reads the reason.
         for certificate in chain.iter().take(1) {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
-        let key = PrivateKeyDer::from_pem_slice(&parts.key)
+        let key = PrivateKeyDer::from_pem_slice(&bundle.key)
             .map_err(|error| Unusable::Pem("node's key", error))?;
         // Use the provider of the process if the application has installed one.
         let provider = CryptoProvider::get_default()
@@ -262,7 +262,7 @@ pub(crate) struct Reloading {
 }
 
 struct Present {
-    parts: Parts<Arc<[u8]>>,
+    bundle: Bundle<Arc<[u8]>>,
     tls: Tls,
 }
 
@@ -277,12 +277,12 @@ impl Reloading {
         credentials: Credentials,
         name: ServerName<'static>,
     ) -> Result<Self, Unusable> {
-        let parts = credentials.read().await?;
-        let tls = Tls::new(&parts, &name)?;
+        let bundle = credentials.read().await?;
+        let tls = Tls::new(&bundle, &name)?;
         Ok(Self {
             credentials,
             name,
-            present: RwLock::new(Present { parts, tls }),
+            present: RwLock::new(Present { bundle, tls }),
         })
     }
 
@@ -292,12 +292,12 @@ impl Reloading {
 
     /// Loads the credentials again, and returns true if they have changed. Invalid ones change nothing.
     pub(crate) async fn reload(&self) -> Result<bool, Unusable> {
-        let parts = self.credentials.read().await?;
-        if parts == self.present.read().parts {
+        let bundle = self.credentials.read().await?;
+        if bundle == self.present.read().bundle {
             return Ok(false);
         }
-        let tls = Tls::new(&parts, &self.name)?;
-        *self.present.write() = Present { parts, tls };
+        let tls = Tls::new(&bundle, &self.name)?;
+        *self.present.write() = Present { bundle, tls };
         Ok(true)
     }
 

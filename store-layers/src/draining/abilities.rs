@@ -8,23 +8,23 @@ use session_core::store::{
 };
 
 use super::Draining;
-use crate::joint;
+use crate::combined;
 
 #[async_trait]
 impl<New: SessionStore, Old: SessionStore> PurgeExpired for Draining<New, Old> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        joint::purge_expired(&self.both(), batch).await
+        combined::purge_expired(&self.both(), batch).await
     }
 }
 
 #[async_trait]
 impl<New: SessionStore, Old: SessionStore> Watch for Draining<New, Old> {
     fn watch(&self) -> Feed {
-        joint::watch(&self.both())
+        combined::watch(&self.both())
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        joint::echo(&self.both(), nonce).await
+        combined::echo(&self.both(), nonce).await
     }
 }
 
@@ -51,14 +51,14 @@ impl<New: SessionStore, Old: SessionStore> Scan for Draining<New, Old> {
         limit: usize,
         is_wanted: RecordFilter,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        joint::some(&self.both(), limit, is_wanted).await
+        combined::some(&self.both(), limit, is_wanted).await
     }
 
     async fn estimate(&self) -> Result<Option<u64>, StoreError> {
-        joint::estimate(&self.both()).await
+        combined::estimate(&self.both()).await
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
-        joint::count(&self.both()).await
+        combined::count(&self.both()).await
     }
 }

@@ -49,7 +49,7 @@ use session_core::store::{
     StoreFacts, Subject, Ticket,
 };
 
-use crate::joint;
+use crate::combined;
 
 /// The store's name in its own errors. Errors of the two stores have theirs.
 const NAME: &str = "draining";
@@ -123,7 +123,7 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
     ///
     /// `Config` if the two stores use different shardings.
     pub fn new(new: New, old: Old) -> Result<Self, StoreError> {
-        let mut facts = joint::facts(NAME, [new.facts(), old.facts()])?;
+        let mut facts = combined::facts(NAME, [new.facts(), old.facts()])?;
         facts.name = NAME;
         facts.consistency = facts.consistency.max(Consistency::PerSession);
         let label = format!("{}+{}", new.facts().name, old.facts().name);
@@ -238,7 +238,7 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
     }
 
     fn abilities(&self) -> Abilities<'_> {
-        joint::abilities(self, &self.both())
+        combined::abilities(self, &self.both())
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {

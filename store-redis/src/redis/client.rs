@@ -16,7 +16,7 @@ use crate::redis::connection::{Connection, Connector};
 use crate::redis::error::{Failure, Redirect, config, of_answer, of_connecting, unavailable};
 use crate::redis::node::Node;
 use crate::redis::server_info::ServerInfo;
-use crate::redis::slot_map::{Layout, Master};
+use crate::redis::slot_map::{Master, SlotMap};
 
 /// The servers of a store.
 #[derive(Debug)]
@@ -233,18 +233,18 @@ impl Client {
     }
 
     /// Asks which masters serve which slots.
-    pub(crate) async fn layout(&self) -> Result<Layout, StoreError> {
+    pub(crate) async fn slot_map(&self) -> Result<SlotMap, StoreError> {
         match &self.servers {
             Servers::One(node) => {
                 // A hosted server may become a replica without closing its connections.
                 if let Some(connection) = node.open()
-                    && self.layout_at(&connection).await.is_err()
+                    && self.slot_map_at(&connection).await.is_err()
                 {
                     connection.retire();
                 }
-                Ok(Layout::of_one(node.address().await?))
+                Ok(SlotMap::of_one(node.address().await?))
             }
-            Servers::Cluster(cluster) => cluster.layout(&self.connector).await,
+            Servers::Cluster(cluster) => cluster.slot_map(&self.connector).await,
         }
     }
 
@@ -261,14 +261,14 @@ impl Client {
     }
 
     /// Asks a master which masters serve which slots.
-    pub(crate) async fn layout_at(&self, master: &Connection) -> Result<Layout, StoreError> {
+    pub(crate) async fn slot_map_at(&self, master: &Connection) -> Result<SlotMap, StoreError> {
         if let Servers::Cluster(_) = &self.servers {
-            return Layout::known_to(master).await;
+            return SlotMap::known_to(master).await;
         }
         let info = master.info(Some("replication")).await;
         let info = info.map_err(|error| unavailable().because(error))?;
         ServerInfo::new(&info).check_role()?;
-        Ok(Layout::of_one(master.address().clone()))
+        Ok(SlotMap::of_one(master.address().clone()))
     }
 
     fn known_node_for(&self, slot: u16) -> Option<Arc<Node>> {

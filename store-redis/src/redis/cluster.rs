@@ -12,7 +12,7 @@ use crate::redis::error::unavailable;
 use crate::redis::node::{Locator, Node};
 use crate::redis::single_flight::SingleFlight;
 use crate::redis::slot::SLOTS;
-use crate::redis::slot_map::{Layout, Range};
+use crate::redis::slot_map::{Range, SlotMap};
 
 /// The known nodes of a cluster.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct Cluster {
 #[derive(Debug, Default)]
 struct Map {
     /// The last answer of a node.
-    layout: Layout,
+    slot_map: SlotMap,
     nodes: HashMap<Address, Arc<Node>>,
     /// The masters by slot. Empty before the first update.
     masters: Vec<Option<Arc<Node>>>,
@@ -82,9 +82,9 @@ impl Cluster {
     }
 
     /// Asks which masters serve which slots.
-    pub(crate) async fn layout(&self, connector: &Connector) -> Result<Layout, StoreError> {
+    pub(crate) async fn slot_map(&self, connector: &Connector) -> Result<SlotMap, StoreError> {
         self.learn(connector).await?;
-        Ok(self.map.read().layout.clone())
+        Ok(self.map.read().slot_map.clone())
     }
 
     /// Asks for all masters that serve slots.
@@ -117,11 +117,11 @@ impl Cluster {
             for address in known {
                 match ask(&connector, &address).await {
                     // It was removed from the cluster, or has not joined it yet.
-                    Ok(layout) if layout.ranges().is_empty() => {
+                    Ok(slot_map) if slot_map.ranges().is_empty() => {
                         last = unavailable().because("a node knows no slots of the cluster");
                     }
-                    Ok(layout) => {
-                        map.write().replace(layout);
+                    Ok(slot_map) => {
+                        map.write().replace(slot_map);
                         return Ok(());
                     }
                     Err(error) => last = error,
@@ -140,13 +140,13 @@ impl Map {
     }
 
     /// Replaces the map. Nodes that still serve slots keep their connections.
-    fn replace(&mut self, layout: Layout) {
+    fn replace(&mut self, slot_map: SlotMap) {
         let mut masters = vec![None; usize::from(SLOTS)];
         for Range {
             first,
             last,
             master,
-        } in layout.ranges()
+        } in slot_map.ranges()
         {
             let node = self.node_at(master.address.clone());
             for slot in *first..=*last {
@@ -157,16 +157,16 @@ impl Map {
         }
         self.masters = masters;
         self.nodes
-            .retain(|address, _| layout.masters().any(|master| master.address == *address));
-        self.layout = layout;
+            .retain(|address, _| slot_map.masters().any(|master| master.address == *address));
+        self.slot_map = slot_map;
     }
 }
 
-async fn ask(connector: &Connector, address: &Address) -> Result<Layout, StoreError> {
+async fn ask(connector: &Connector, address: &Address) -> Result<SlotMap, StoreError> {
     let limit = connector.limit / 2;
     let asked = async {
         let node = connector.open(address).await?;
-        Layout::known_to(&node).await
+        SlotMap::known_to(&node).await
     };
     // A node that hangs must leave time to ask the others.
     tokio::time::timeout(limit, asked)

@@ -11,7 +11,7 @@ use crate::redis::slot::slot_of_shard;
 /// The assignment of slots to masters. Two are equal if the same masters serve the same slots, even at other
 /// addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Layout {
+pub(crate) struct SlotMap {
     /// Sorted by slot.
     ranges: Vec<Range>,
 }
@@ -40,7 +40,7 @@ impl PartialEq for Master {
 
 impl Eq for Master {}
 
-impl Layout {
+impl SlotMap {
     /// A single server for all slots.
     pub(crate) fn of_one(address: Address) -> Self {
         let master = Master {
@@ -159,18 +159,18 @@ mod tests {
         ])
     }
 
-    fn layout(ranges: Vec<Value>) -> Layout {
+    fn slot_map(ranges: Vec<Value>) -> SlotMap {
         let asked = Address {
             host: "asked".into(),
             port: 1,
         };
-        Layout::read(&Value::Array(ranges), &asked).unwrap()
+        SlotMap::read(&Value::Array(ranges), &asked).unwrap()
     }
 
     #[test]
-    fn layouts_are_the_same_if_the_same_nodes_serve_the_same_slots() {
-        let one = layout(vec![range(0, 99, "a", ""), range(100, 199, "b", "hb")]);
-        let same = layout(vec![
+    fn slot_maps_are_the_same_if_the_same_nodes_serve_the_same_slots() {
+        let one = slot_map(vec![range(0, 99, "a", ""), range(100, 199, "b", "hb")]);
+        let same = slot_map(vec![
             range(100, 199, "b", "10.0.0.2"),
             range(0, 99, "a", "ha"),
         ]);
@@ -180,20 +180,20 @@ mod tests {
             vec![range(0, 98, "a", ""), range(99, 199, "b", "hb")],
             vec![range(0, 99, "a", "")],
         ] {
-            assert_ne!(one, layout(other));
+            assert_ne!(one, slot_map(other));
         }
     }
 
     #[test]
     fn each_master_is_named_once_and_each_slot_has_at_most_one() {
-        let layout = layout(vec![
+        let slot_map = slot_map(vec![
             range(10, 19, "a", ""),
             range(20, 29, "b", "hb"),
             range(40, 49, "a", ""),
         ]);
-        let names: Vec<_> = layout.masters().map(|master| &*master.name).collect();
+        let names: Vec<_> = slot_map.masters().map(|master| &*master.name).collect();
         assert_eq!(names, ["a", "b"]);
-        let of = |slot| layout.master_of(slot).map(|master| &*master.name);
+        let of = |slot| slot_map.master_of(slot).map(|master| &*master.name);
         assert_eq!(
             [9, 10, 19, 20, 29, 30, 40, 49, 50].map(of),
             [

@@ -19,27 +19,27 @@ pub(crate) fn facts<'a>(
     let config = |why: &str| StoreError::new(name, ErrorKind::Config).because(why);
     let mut stores = stores.into_iter();
     let first = stores.next();
-    let mut joint = first.ok_or_else(|| config("there is no store"))?.clone();
+    let mut combined = first.ok_or_else(|| config("there is no store"))?.clone();
     for facts in stores {
-        if facts.sharding.fingerprint() != joint.sharding.fingerprint() {
+        if facts.sharding.fingerprint() != combined.sharding.fingerprint() {
             return Err(config("the stores use different shardings"));
         }
-        joint.consistency = joint.consistency.max(facts.consistency);
-        if let ClockSource::Process(_) = joint.clock {
-            joint.clock = facts.clock.clone();
+        combined.consistency = combined.consistency.max(facts.consistency);
+        if let ClockSource::Process(_) = combined.clock {
+            combined.clock = facts.clock.clone();
         }
-        let (bounds, others) = (&mut joint.bounds, &facts.bounds);
+        let (bounds, others) = (&mut combined.bounds, &facts.bounds);
         bounds.value_bytes = bounds.value_bytes.min(others.value_bytes);
         bounds.session_bytes = bounds.session_bytes.min(others.session_bytes);
         bounds.entries = bounds.entries.min(others.entries);
-        joint.ticket_life = joint.ticket_life.min(facts.ticket_life);
-        joint.copies = joint.copies.max(facts.copies);
+        combined.ticket_life = combined.ticket_life.min(facts.ticket_life);
+        combined.copies = combined.copies.max(facts.copies);
     }
-    Ok(joint)
+    Ok(combined)
 }
 
-/// The abilities of `joint`: purging if any store needs it; the feed and scans if all stores have them.
-pub(crate) fn abilities<'a, T>(joint: &'a T, stores: &Stores<'_>) -> Abilities<'a>
+/// The abilities of `combined`: purging if any store needs it; the feed and scans if all stores have them.
+pub(crate) fn abilities<'a, T>(combined: &'a T, stores: &Stores<'_>) -> Abilities<'a>
 where
     T: PurgeExpired + Watch + Scan + Status,
 {
@@ -47,14 +47,14 @@ where
     let mut all = Abilities::default();
     all.purge = abilities()
         .any(|one| one.purge.is_some())
-        .then_some(joint as _);
+        .then_some(combined as _);
     all.watch = abilities()
         .all(|one| one.watch.is_some())
-        .then_some(joint as _);
+        .then_some(combined as _);
     all.scan = abilities()
         .all(|one| one.scan.is_some())
-        .then_some(joint as _);
-    all.status = Some(joint);
+        .then_some(combined as _);
+    all.status = Some(combined);
     all
 }
 
