@@ -27,7 +27,8 @@ impl Shard {
     /// A random shard, for an anonymous session.
     #[must_use]
     pub fn random() -> Self {
-        Self(u16::from_be_bytes(random::bytes()))
+        let [high, low, ..] = random::number().to_be_bytes();
+        Self(u16::from_be_bytes([high, low]))
     }
 
     /// The shard's number.
