@@ -11,7 +11,7 @@ use crate::scan::LOOKS;
 use crate::shared::Shared;
 
 /// The number of steps whose keys are the sample for an estimate.
-const SAMPLED_STEPS: usize = 20;
+const SAMPLED_STEPS: usize = 10;
 
 impl Shared {
     /// Counts the live sessions on a master, without those that are reserved.

@@ -82,7 +82,7 @@ impl SessionHandle {
             return Err(self.note_end(error, Some(own.id)));
         }
         self.sessions()
-            .tell_of(EventKind::ActingBegan, token.id, &record);
+            .report_of(EventKind::ActingBegan, token.id, &record);
         self.state(|state| {
             state.adopt(token, record);
             state.is_new = true;
@@ -146,7 +146,7 @@ impl SessionHandle {
             });
             match settle::apply(sessions.store(), within.outer, &change, &own).await? {
                 ApplyOutcome::Applied { record, .. } => {
-                    sessions.tell_of(EventKind::Renewed, within.outer, &record);
+                    sessions.report_of(EventKind::Renewed, within.outer, &record);
                     let token = SessionToken {
                         id: within.outer,
                         secret,

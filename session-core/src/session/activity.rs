@@ -123,7 +123,7 @@ impl SessionHandle {
                 // Pending edits are refused at the commit, which tells the client.
                 session.state(|state| {
                     if !state.pending.has_edits() {
-                        state.lose(live.id);
+                        state.note_ended(live.id);
                     }
                 });
             }

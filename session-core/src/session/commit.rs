@@ -220,9 +220,9 @@ impl SessionHandle {
     /// Records the end of the session `id` if `error` reports it.
     pub(super) fn note_end(&self, error: SessionError, id: Option<SessionId>) -> SessionError {
         if let (SessionError::Ended, Some(id)) = (&error, id) {
-            self.state(|state| state.lose(id));
+            self.state(|state| state.note_ended(id));
             self.sessions()
-                .tell(EventKind::WriteRefused, Some(id), None);
+                .report(EventKind::WriteRefused, Some(id), None);
         }
         error
     }
@@ -255,7 +255,9 @@ impl SessionHandle {
         if !change.is_empty() {
             match self.apply(&live, change).await {
                 Ok(record) => self.note_renewal(&live, renewal, &record),
-                Err(SessionError::Ended) if !matters => self.state(|state| state.lose(live.id)),
+                Err(SessionError::Ended) if !matters => {
+                    self.state(|state| state.note_ended(live.id));
+                }
                 Err(_) if !matters => return Ok(()),
                 Err(error) => return Err(error),
             }
@@ -274,7 +276,8 @@ impl SessionHandle {
                 secret,
             };
             self.state(|state| state.adopt(token, record.clone()));
-            self.sessions().tell_of(EventKind::Renewed, live.id, record);
+            self.sessions()
+                .report_of(EventKind::Renewed, live.id, record);
         }
     }
 
@@ -361,7 +364,7 @@ impl SessionHandle {
                         state.adopt(token, record);
                         state.is_new = true;
                     });
-                    sessions.tell(EventKind::Created, Some(id), None);
+                    sessions.report(EventKind::Created, Some(id), None);
                     return Ok(());
                 }
                 Ok(CreateOutcome::Exists) => {}

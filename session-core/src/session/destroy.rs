@@ -35,7 +35,7 @@ impl Sessions {
             answer => answer?,
         };
         if ended {
-            self.tell_end(EventKind::Destroyed(cause), id, record);
+            self.report_end(EventKind::Destroyed(cause), id, record);
         }
         Ok(ended)
     }
@@ -152,7 +152,7 @@ impl Sessions {
             None => EndCause::SignOutEverywhere,
         };
         for id in &ended {
-            self.tell(
+            self.report(
                 EventKind::Destroyed(cause),
                 Some(*id),
                 Some(subject.as_str()),
@@ -236,7 +236,7 @@ impl SessionHandle {
                 let keep = if acting.is_some() { Keep::None } else { keep };
                 let kept = within(keep.of(shown(record, &state.pending)), max);
                 state.outlived = live.or(state.outlived.take());
-                state.leave();
+                state.note_sign_out();
                 let set = |change: Change, (name, text)| change.set(name, text);
                 state.pending = kept.into_iter().fold(Change::new(), set);
                 state.outlived.clone()
@@ -340,7 +340,7 @@ impl SessionHandle {
             let (subject, live) = session.in_person()?;
             let sessions = session.sessions();
             let ended = sessions.sign_out_everywhere(&subject, None).await?;
-            session.state(State::leave);
+            session.state(State::note_sign_out);
             if let Some(id) = live.record.predecessor()
                 && let Some(record) = sessions.found(id).await?
             {

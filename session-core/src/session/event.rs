@@ -170,7 +170,7 @@ impl<F: Fn(&Event) + Send + Sync + 'static> Observer for F {
 pub(super) struct Observers(pub(super) Vec<Arc<dyn Observer>>);
 
 impl Observers {
-    pub(super) fn tell(&self, event: &Event) {
+    pub(super) fn notify(&self, event: &Event) {
         self.0.iter().for_each(|observer| observer.observe(event));
     }
 }

@@ -297,7 +297,7 @@ impl SessionHandle {
             Err(error) if key.is_strict() => Err(error),
             Err(_) => {
                 let id = self.state(|state| state.live().map(|live| live.id));
-                self.sessions().tell(EventKind::UnreadableEntry, id, None);
+                self.sessions().report(EventKind::UnreadableEntry, id, None);
                 // The decoder's error is not logged: it can quote the value of the entry.
                 tracing::warn!(
                     entry = key.name(),

@@ -112,7 +112,8 @@ impl Sessions {
     }
 }
 
-async fn within<T>(
+/// Limits a question of a probe, or for metrics.
+pub(super) async fn within<T>(
     call: impl Future<Output = Result<T, StoreError>>,
     sessions: &Sessions,
 ) -> Result<T, StoreError> {

@@ -1,12 +1,17 @@
 //! Metrics through the crate `metrics`, whose recorder the application chooses. All labels have a fixed set of values.
 
-use std::time::Instant;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 
 use super::event::{EndCause, EventKind};
+use super::health::within;
 use super::sessions::Sessions;
 use crate::store::{ErrorKind, Figure, StoreError};
+
+/// The shortest time between two estimates of the number of sessions. Each reads some hundred of them.
+const ESTIMATE_EVERY: Duration = Duration::from_secs(60);
 
 /// Measures a call of the store.
 #[derive(Debug)]
@@ -48,9 +53,9 @@ pub(super) fn count(kind: EventKind) {
 }
 
 impl Sessions {
-    /// Updates the gauges: whether the store is reachable, how full it is, and how many sessions it has, if it can tell
-    /// without counting them. This happens automatically every minute ([`upkeep`](crate::SessionsBuilder::upkeep)). A
-    /// handler for `/metrics` should also call it, before it renders them.
+    /// Updates the gauges: whether the store is reachable, how full it is, and how many sessions it has. This happens
+    /// automatically every minute ([`upkeep`](crate::SessionsBuilder::upkeep)). A handler for `/metrics` should also call it,
+    /// before it renders them.
     ///
     /// | metric | labels | |
     /// |---|---|---|
@@ -59,7 +64,7 @@ impl Sessions {
     /// | `session_store_errors_total` | `call`, `kind` | calls that failed, by [`ErrorKind`] |
     /// | `session_store_reachable` | | 0 while sessions cannot be read |
     /// | `session_store_fullness` | | from 0 to 1, where the store knows its limit |
-    /// | `session_store_sessions` | | the number of sessions, where the store knows it |
+    /// | `session_store_sessions` | | the number of sessions: exact in memory and in a cluster, otherwise [estimated](crate::store::Scan::estimate) once a minute |
     /// | `session_cluster_…`, `session_cache_…` | | the figures of a cluster's node and of a cache |
     ///
     /// Requires the feature `metrics`.
@@ -83,11 +88,24 @@ impl Sessions {
         if let Some(fullness) = status.fullness {
             gauge!("session_store_fullness").set(fullness);
         }
-        if let Some(sessions) = status.sessions {
+        let sessions = match status.sessions {
+            None if is_reachable => self.estimate_if_due().await,
+            known => known,
+        };
+        if let Some(sessions) = sessions {
             let sessions = u32::try_from(sessions).unwrap_or(u32::MAX);
             gauge!("session_store_sessions").set(sessions);
         }
         status.figures.into_iter().for_each(publish);
+    }
+
+    async fn estimate_if_due(&self) -> Option<u64> {
+        let (scan, now) = (self.store().abilities().scan?, self.now().as_millis());
+        let is_due = |last: u64| Duration::from_millis(now.abs_diff(last)) >= ESTIMATE_EVERY;
+        let (last, order) = (&self.shared.estimated_at, Ordering::Relaxed);
+        last.fetch_update(order, order, |last| is_due(last).then_some(now))
+            .ok()?;
+        within(scan.estimate(), self).await.ok()?
     }
 }
 

@@ -99,7 +99,7 @@ impl Sessions {
             let staff = self.for_client(Client::staff(&by));
             for (id, subject) in ended {
                 let subject = subject.as_ref().map(Subject::as_str);
-                staff.tell(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
+                staff.report(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
             }
         }
         Ok(())

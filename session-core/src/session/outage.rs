@@ -221,12 +221,15 @@ impl Watch {
         self.is_out.store(true, Ordering::Relaxed);
         outage.failed_at = now;
         outage.calls += 1;
+        // The outage is over only once a call as demanding as the hardest one that failed has succeeded.
         outage.back_at = None;
         outage.failed = outage.failed.max(demand);
         outage.works = outage.works.min(demand.below());
         let problem = format!("{}: {}", demand.effect(), error.in_words());
+        // Probes always show the latest problem, whether or not it is logged.
         outage.problem = (demand, problem.clone());
 
+        // The log gets a line for a new reason, for a new cause, and when easier calls begin to fail as well.
         let (reasons, least) = &mut outage.told;
         let is_known = reasons.contains(&reason) || reasons.len() >= REASONS;
         let (causes, told_at) = &mut outage.causes;

@@ -73,7 +73,7 @@ impl SessionHandle {
         let change = self.with_use(change.renew(renewal), &live);
         let record = self.apply(&live, change).await?;
         self.sessions()
-            .tell_of(EventKind::Renewed, live.id, &record);
+            .report_of(EventKind::Renewed, live.id, &record);
         let token = SessionToken {
             id: live.id,
             secret,

@@ -263,7 +263,7 @@ impl SessionHandle {
         }
         let detail = self.inner.presented.origin_detail;
         self.sessions()
-            .tell(EventKind::CrossOriginRefused, None, None);
+            .report(EventKind::CrossOriginRefused, None, None);
         let client = self.sessions().client();
         tracing::warn!(
             target: TARGET,

@@ -132,7 +132,7 @@ impl SessionHandle {
                         .guarded_by(live.record.revision());
                     match self.apply(&live, self.with_use(change, &live)).await {
                         Ok(_) => {
-                            sessions.tell(
+                            sessions.report(
                                 EventKind::Renewed,
                                 Some(live.id),
                                 Some(subject.as_str()),
@@ -149,7 +149,7 @@ impl SessionHandle {
                 Step::Again(current) => return Ok(current),
                 // Nobody can tell the owner from the thief, so the session ends for both.
                 Step::Reused => {
-                    sessions.tell(
+                    sessions.report(
                         EventKind::ReuseSuspected,
                         Some(live.id),
                         Some(subject.as_str()),
@@ -157,7 +157,7 @@ impl SessionHandle {
                     sessions
                         .end(live.id, EndCause::ReuseSuspected, Some(&live.record))
                         .await?;
-                    self.state(|state| state.lose(live.id));
+                    self.state(|state| state.note_ended(live.id));
                     return Err(SessionError::Reused);
                 }
             }

@@ -72,6 +72,9 @@ pub(super) struct Shared {
     pub(super) has_upkeep: AtomicBool,
     /// Set once a timer was needed in a runtime that has none.
     pub(super) has_no_timer: AtomicBool,
+    /// The time at which the number of sessions was last estimated, in milliseconds.
+    #[cfg(feature = "metrics")]
+    pub(super) estimated_at: std::sync::atomic::AtomicU64,
 }
 
 /// The reaction to an old secret that is presented long after it was replaced. Under both policies,
@@ -167,6 +170,8 @@ impl Sessions {
                 upkeep: Some(Duration::from_secs(60)),
                 has_upkeep: AtomicBool::new(false),
                 has_no_timer: AtomicBool::new(false),
+                #[cfg(feature = "metrics")]
+                estimated_at: 0.into(),
             },
         }
     }
@@ -337,8 +342,8 @@ impl Sessions {
         self.shared.timeouts
     }
 
-    pub(super) fn tell(&self, kind: EventKind, id: Option<SessionId>, subject: Option<&str>) {
-        self.report(&Event {
+    pub(super) fn report(&self, kind: EventKind, id: Option<SessionId>, subject: Option<&str>) {
+        self.publish(&Event {
             at: self.now(),
             kind,
             session: id,
@@ -350,13 +355,13 @@ impl Sessions {
     }
 
     /// Reports what happened to a session whose record is known.
-    pub(super) fn tell_of(&self, kind: EventKind, id: SessionId, record: &Record) {
-        self.report(&self.event(kind, id, Some(record)));
+    pub(super) fn report_of(&self, kind: EventKind, id: SessionId, record: &Record) {
+        self.publish(&self.event(kind, id, Some(record)));
     }
 
     /// Reports the end of a session, with its record if that is known.
-    pub(super) fn tell_end(&self, kind: EventKind, id: SessionId, record: Option<&Record>) {
-        self.report(&Event {
+    pub(super) fn report_end(&self, kind: EventKind, id: SessionId, record: Option<&Record>) {
+        self.publish(&Event {
             record: record.cloned(),
             ..self.event(kind, id, record)
         });
@@ -377,11 +382,11 @@ impl Sessions {
     }
 
     /// Counts an event, writes its line, and tells the observers.
-    fn report(&self, event: &Event) {
+    fn publish(&self, event: &Event) {
         metrics::count(event.kind);
         if self.shared.is_logged {
             log::write(event);
         }
-        self.shared.observers.tell(event);
+        self.shared.observers.notify(event);
     }
 }

@@ -257,7 +257,7 @@ impl SessionHandle {
             let signed_in = session.sign_in_now(sign_in).await;
             if let Err(SessionError::Revoked | SessionError::LimitReached) = signed_in {
                 let sessions = session.sessions();
-                sessions.tell(EventKind::SignInRefused, None, Some(subject.as_str()));
+                sessions.report(EventKind::SignInRefused, None, Some(subject.as_str()));
             }
             signed_in
         })
@@ -309,7 +309,7 @@ impl SessionHandle {
             }
         };
         self.sessions()
-            .tell_of(EventKind::SignedIn, live.id, &record);
+            .report_of(EventKind::SignedIn, live.id, &record);
         self.state(|state| {
             state.adopt(token, record);
             state.is_new = true;
@@ -362,7 +362,7 @@ impl SessionHandle {
                     // The store has ended them already, in the same step, so they are only reported here.
                     let cause = EventKind::Destroyed(EndCause::Limit);
                     for id in ended {
-                        sessions.tell(cause, Some(id), Some(subject.as_str()));
+                        sessions.report(cause, Some(id), Some(subject.as_str()));
                     }
                     return Ok((token, record));
                 }

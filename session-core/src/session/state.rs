@@ -271,7 +271,7 @@ impl State {
     }
 
     /// Records that others ended a session: its pending edits are lost.
-    pub(super) fn lose(&mut self, id: SessionId) {
+    pub(super) fn note_ended(&mut self, id: SessionId) {
         if self.live().is_none_or(|live| live.id != id) {
             return;
         }
@@ -282,7 +282,7 @@ impl State {
     }
 
     /// Records that this request ends the session: a write begins a new one.
-    pub(super) fn leave(&mut self) {
+    pub(super) fn note_sign_out(&mut self) {
         let has_cookie = self.verdict != Verdict::None || !matches!(self.base, Base::Empty);
         self.base = if self.gets_no_cookie {
             Base::Scratch

@@ -45,7 +45,7 @@ impl Sessions {
             }
             purged += expired.len();
             for (id, record) in expired.iter().filter(|(_, record)| !record.is_reserved()) {
-                self.tell_end(EventKind::Expired, *id, Some(record));
+                self.report_end(EventKind::Expired, *id, Some(record));
             }
             tokio::task::yield_now().await;
         }

@@ -6,6 +6,7 @@
 //! | was replaced by a newer one of the same client less than a minute ago | `Superseded` | no session, and stores nothing | 409 |
 //! | belongs to a session that ended after the request had arrived | `Unknown` | no session, and stores nothing | 409 |
 //! | belongs to a session that may be in a part of the store that does not answer | `Uncertain` | no session | a new session |
+//! | is not accepted, and the request is over a minute old: what replaced it may be forgotten | `Superseded` | no session, and stores nothing | 409 |
 //! | is older, forged or malformed, or its session is over | `Unknown` | no session | a new session |
 //! | is missing | `None` | no session | a new session |
 //! | cannot be judged, because the store does not answer | none | 503 | 503 |
@@ -224,7 +225,7 @@ impl Sessions {
         } else {
             (EventKind::UnknownToken, Verdict::Unknown, None)
         };
-        self.tell(told, superseded, None);
+        self.report(told, superseded, None);
         Ok(Judgement {
             outlived,
             ..Judgement::none(verdict, refusal, presented)
@@ -244,13 +245,13 @@ impl Sessions {
             Ok(LoadOutcome::Live(record)) => Live::vouched(id, record),
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => None,
             Err(error) if self.starts_anew_after(&error) => {
-                self.tell(EventKind::Unreadable, Some(id), None);
+                self.report(EventKind::Unreadable, Some(id), None);
                 None
             }
             Err(error) => return Err(error.into()),
         };
         if live.is_none() {
-            self.tell(EventKind::UnknownToken, Some(id), None);
+            self.report(EventKind::UnknownToken, Some(id), None);
         }
         Ok(live)
     }
@@ -317,7 +318,7 @@ impl Sessions {
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Found::Unknown,
             Err(error) if error.kind() == ErrorKind::Uncertain => Found::Uncertain,
             Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) => {
-                self.tell(EventKind::Unreadable, Some(token.id), None);
+                self.report(EventKind::Unreadable, Some(token.id), None);
                 if !self.starts_anew_after(&error) {
                     return Err(error);
                 }
@@ -341,7 +342,7 @@ impl Sessions {
                 before
             };
         }
-        self.tell(EventKind::ConflictingTokens, Some(next.id), None);
+        self.report(EventKind::ConflictingTokens, Some(next.id), None);
         let rank = |live: &Live| {
             (
                 live.record.authenticated_at(),
@@ -357,7 +358,7 @@ impl Sessions {
     }
 
     async fn reused(&self, id: SessionId, record: &Record) -> Result<(), SessionError> {
-        self.tell_of(EventKind::ReuseSuspected, id, record);
+        self.report_of(EventKind::ReuseSuspected, id, record);
         if self.shared.on_reuse == ReusePolicy::EndSession {
             self.end(id, EndCause::ReuseSuspected, Some(record)).await?;
         }

@@ -194,7 +194,7 @@ impl SessionHandle {
             let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
             return Err(error);
         }
-        sessions.tell_of(EventKind::SignedIn, token.id, &record);
+        sessions.report_of(EventKind::SignedIn, token.id, &record);
         let before = self.state(|state| {
             let before = state.live().cloned();
             // What another session of this browser holds may belong to somebody else.

@@ -14,6 +14,8 @@ use crate::store::status::Status;
 
 /// The number of sessions that are in memory while they are looked at one by one.
 const PAGE: usize = 100;
+/// The number of pages that are the sample for an estimate.
+const SAMPLED_PAGES: usize = 5;
 
 /// A function that chooses sessions for [`Scan::some`].
 pub type RecordFilter = fn(&Record) -> bool;
@@ -108,14 +110,19 @@ pub trait Scan: fmt::Debug + Send + Sync {
         }
     }
 
-    /// Returns roughly what [`count`](Self::count) will, from a sample. By default it is `None`: only a store that counts
-    /// slowly needs it.
+    /// Returns roughly what [`count`](Self::count) will, from a sample; `None` if the store cannot tell.
+    ///
+    /// By default the sample is the beginning of a [`scan`](Self::scan): ids are spread evenly, so the last one tells which share
+    /// of all sessions these are. The result is usually within a tenth of the count.
     ///
     /// # Errors
     ///
     /// `Unavailable`.
     async fn estimate(&self) -> Result<Option<u64>, StoreError> {
-        Ok(None)
+        let (count, last) = count_pages(self, SAMPLED_PAGES).await?;
+        let share = last.map_or(u128::MAX, |id| u128::from_be_bytes(*id.as_bytes()));
+        let all = (u128::from(count) << 64) / ((share >> 64) + 1);
+        Ok(u64::try_from(all).ok())
     }
 
     /// Counts the live sessions. Records that `session-core` keeps for itself do not count: their subjects begin with
@@ -127,15 +134,23 @@ pub trait Scan: fmt::Debug + Send + Sync {
     ///
     /// `Unavailable`.
     async fn count(&self) -> Result<u64, StoreError> {
-        let (mut count, mut after) = (0, None);
-        loop {
-            let page = self.scan(after, PAGE).await?;
-            let ours = page.iter().filter(|(_, record)| record.is_reserved());
-            count += page.len() - ours.count();
-            match page.last() {
-                Some((last, _)) if page.len() == PAGE => after = Some(*last),
-                _ => return Ok(u64::try_from(count).unwrap_or(u64::MAX)),
-            }
+        Ok(count_pages(self, usize::MAX).await?.0)
+    }
+}
+
+/// Counts the sessions on the first pages of a scan. Also returns the last id on them, if more may follow.
+async fn count_pages(
+    store: &(impl Scan + ?Sized),
+    pages: usize,
+) -> Result<(u64, Option<SessionId>), StoreError> {
+    let (mut count, mut last) = (0, None);
+    for _ in 0..pages {
+        let page = store.scan(last, PAGE).await?;
+        count += page.iter().filter(|(_, it)| !it.is_reserved()).count();
+        last = page.get(PAGE - 1).map(|(id, _)| *id);
+        if last.is_none() {
+            break;
         }
     }
+    Ok((u64::try_from(count).unwrap_or(u64::MAX), last))
 }

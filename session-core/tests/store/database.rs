@@ -13,8 +13,8 @@ use session_core::store::database::{
 use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
     Applied, ApplyOutcome, Change, ClockSource, CreateOutcome, ErrorKind, Freshness, LoadOutcome,
-    NewRecord, PurgeExpired, Remember, SessionId, SessionStore, Shard, SignInLimit, SignInOutcome,
-    StoreError, StoreFacts, Subject,
+    NewRecord, PurgeExpired, Remember, Scan as _, SessionId, SessionStore, Shard, SignInLimit,
+    SignInOutcome, StoreError, StoreFacts, Subject,
 };
 use session_core::{JsonText, LimitPolicy, ManualClock, Timeouts};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
@@ -95,7 +95,7 @@ impl Database for Table {
         Ok(Work { table, held, next })
     }
 
-    async fn swap(&self, _: &Swap) -> Result<bool, Failure> {
+    async fn swap(&self, _: &[Swap]) -> Result<bool, Failure> {
         self.meets(Verb::Swap).await.map(|()| false)
     }
 }
@@ -244,6 +244,22 @@ async fn a_transaction_follows_a_single_statement_only_if_that_was_refused() {
             Fault::IsFull => assert_eq!(told, (None, true)),
             _ => assert_eq!(told, (Some(Applied::Unknown), false)),
         }
+    }
+}
+
+#[tokio::test]
+async fn the_number_of_sessions_is_exact_if_they_are_few_and_otherwise_estimated() {
+    let (store, _) = store();
+    assert_eq!(store.estimate().await.unwrap(), Some(0));
+    let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
+    // Spread as evenly as random ids are on average, and created in an order that is spread, too.
+    let id = |number: u128| SessionId::from_bytes((number.reverse_bits() | 1).to_be_bytes());
+    for (numbers, expected) in [(0..450, 450..=450), (450..1024, 1014..=1034)] {
+        for number in numbers {
+            store.create(id(number), &record).await.unwrap();
+        }
+        let estimate = store.estimate().await.unwrap().unwrap();
+        assert!(expected.contains(&estimate), "{estimate}");
     }
 }
 
