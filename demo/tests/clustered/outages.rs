@@ -47,6 +47,8 @@ async fn a_server_that_waits_says_why_in_its_probe_its_log_and_its_metrics() {
     assert!(told.contains(&reason), "{told}");
     assert_eq!(obstacle(&server, "silent seed").await, 1);
     assert_eq!(obstacle(&server, "replaced or forgotten").await, 0);
+    // Its upkeep has been due meanwhile, but no user was turned away.
+    assert!(!server.log().contains("ERROR"), "{}", server.log());
 }
 
 #[tokio::test]

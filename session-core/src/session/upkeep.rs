@@ -69,16 +69,38 @@ impl Sessions {
 }
 
 impl Sessions {
-    async fn keep_up(&self) -> Result<(), StoreError> {
+    /// Does one round of upkeep. `purge_failed` says how the last one ended, and the result how this one did.
+    async fn keep_up(&self, purge_failed: bool) -> bool {
+        // A store that is not ready yet says so itself, and calls that it refuses are no outage.
+        let obstacles = self.status().await.ok().and_then(|it| it.obstacles);
+        let is_ready = obstacles.is_none_or(|it| it.is_empty());
         // A notice that cannot be read must not prevent the removal of expired sessions.
-        let noticed = self.take_notices().await;
-        self.purge_expired().await?;
-        noticed
+        if is_ready && let Err(error) = self.take_notices().await {
+            tracing::debug!(%error, "notices of staff could not be read; trying again");
+        }
+        let (outages, now) = (&self.shared.outages, || self.now());
+        match self.purge_expired().await {
+            Err(error) if is_ready => {
+                let news = outages.failed(Demand::Change, &error, now);
+                news.into_iter().for_each(News::write);
+                tracing::debug!(%error, "expired sessions could not be removed; trying again");
+                true
+            }
+            Err(_) => purge_failed,
+            Ok(_) => {
+                // On a server where nobody changes a session, nothing else would end the outage.
+                if purge_failed {
+                    outages.succeeded(Demand::Change, now).for_each(News::write);
+                }
+                false
+            }
+        }
     }
 }
 
 /// Removes expired sessions every `interval`, as long as there are [`Sessions`].
 async fn purge_every(interval: Duration, shared: Weak<Shared>) {
+    let mut purge_failed = false;
     loop {
         tokio::time::sleep(interval).await;
         let Some(shared) = shared.upgrade() else {
@@ -90,14 +112,7 @@ async fn purge_every(interval: Duration, shared: Weak<Shared>) {
         };
         sessions.update_metrics().await;
         // A task of its own: a panic of an observer does not end the upkeep.
-        let purge = tokio::spawn(async move {
-            if let Err(error) = sessions.keep_up().await {
-                let outages = &sessions.shared.outages;
-                let news = outages.failed(Demand::Change, &error, || sessions.now());
-                news.into_iter().for_each(News::write);
-                tracing::debug!(%error, "expired sessions could not be removed; trying again");
-            }
-        });
-        let _ = purge.await;
+        let round = tokio::spawn(async move { sessions.keep_up(purge_failed).await });
+        purge_failed = round.await.unwrap_or(purge_failed);
     }
 }
