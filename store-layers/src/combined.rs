@@ -1,5 +1,7 @@
 //! The properties and abilities of several stores that are used as one.
 
+use std::ops::RangeInclusive;
+
 use futures_util::future::try_join_all;
 use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::{
@@ -124,9 +126,15 @@ pub(crate) async fn count(stores: &Stores<'_>) -> Result<u64, StoreError> {
     Ok(counts.into_iter().sum())
 }
 
-/// Estimates the number of sessions in all stores, if each of them can.
-pub(crate) async fn estimate(stores: &Stores<'_>) -> Result<Option<u64>, StoreError> {
-    let scans = stores.iter().filter_map(|store| store.abilities().scan);
-    let estimates = try_join_all(scans.map(|scan| scan.estimate())).await?;
+/// Estimates the number of sessions in all stores, if each of them can. `shards` are those of the store with an index.
+pub(crate) async fn estimate(
+    stores: &Stores<'_>,
+    shards: impl Fn(usize) -> RangeInclusive<u16>,
+) -> Result<Option<u64>, StoreError> {
+    let estimates = stores
+        .iter()
+        .enumerate()
+        .filter_map(|(index, store)| Some(store.abilities().scan?.estimate(shards(index))));
+    let estimates = try_join_all(estimates).await?;
     Ok(estimates.into_iter().sum())
 }

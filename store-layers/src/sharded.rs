@@ -1,6 +1,7 @@
 //! Several stores as one, each with a part of the users.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -83,6 +84,14 @@ impl<S: SessionStore> Sharded<S> {
     /// The index of the store that keeps a shard. Each store has a range of shards, in the order of the stores.
     fn index_of(&self, shard: Shard) -> usize {
         (usize::from(shard.number()) * self.0.stores.len()) >> 16
+    }
+
+    /// Those of these shards that the store with this index keeps.
+    fn shards_of(&self, index: usize, shards: &RangeInclusive<u16>) -> RangeInclusive<u16> {
+        let first_of = |index: usize| (index << 16).div_ceil(self.0.stores.len());
+        let [first, last] = [first_of(index), first_of(index + 1) - 1]
+            .map(|it| u16::try_from(it).unwrap_or(u16::MAX));
+        first.max(*shards.start())..=last.min(*shards.end())
     }
 
     #[expect(
@@ -209,8 +218,8 @@ impl<S: SessionStore> Scan for Sharded<S> {
         combined::some(&self.all(), limit, is_wanted).await
     }
 
-    async fn estimate(&self) -> Result<Option<u64>, StoreError> {
-        combined::estimate(&self.all()).await
+    async fn estimate(&self, shards: RangeInclusive<u16>) -> Result<Option<u64>, StoreError> {
+        combined::estimate(&self.all(), |index| self.shards_of(index, &shards)).await
     }
 
     async fn count(&self) -> Result<u64, StoreError> {

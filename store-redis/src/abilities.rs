@@ -1,6 +1,7 @@
 //! The optional abilities of the store.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
@@ -83,7 +84,7 @@ impl Scan for RedisStore {
     }
 
     /// The share of sessions among the first keys of each server, times the number of its keys.
-    async fn estimate(&self) -> Result<Option<u64>, StoreError> {
+    async fn estimate(&self, _: RangeInclusive<u16>) -> Result<Option<u64>, StoreError> {
         let masters = self.0.client.masters().await?;
         let estimated = masters.iter().map(|master| self.0.estimate_on(master));
         Ok(try_join_all(estimated).await?.into_iter().sum())

@@ -20,7 +20,7 @@ const MANY: u64 = 50_000;
 impl Staff {
     pub(super) async fn count(&self, to: &Sender<Answer>) -> Result<u64, Failure> {
         if let Some(scan) = self.sessions.store().abilities().scan
-            && let Ok(Some(estimate @ MANY..)) = scan.estimate().await
+            && let Ok(Some(estimate @ MANY..)) = scan.estimate(0..=u16::MAX).await
         {
             // A sample is good for two digits.
             let unit = 10_u64.pow(estimate.ilog10() - 1);

@@ -112,7 +112,7 @@ impl Sessions {
     }
 }
 
-/// Limits a question of a probe, or for metrics.
+/// Applies the time limit to a call that is made for a probe or for metrics.
 pub(super) async fn within<T>(
     call: impl Future<Output = Result<T, StoreError>>,
     sessions: &Sessions,

@@ -10,7 +10,7 @@ use super::health::within;
 use super::sessions::Sessions;
 use crate::store::{ErrorKind, Figure, StoreError};
 
-/// The shortest time between two estimates of the number of sessions. Each reads some hundred of them.
+/// The shortest time between two estimates of the number of sessions. Each reads a few hundred of them.
 const ESTIMATE_EVERY: Duration = Duration::from_secs(60);
 
 /// Measures a call of the store.
@@ -64,7 +64,7 @@ impl Sessions {
     /// | `session_store_errors_total` | `call`, `kind` | calls that failed, by [`ErrorKind`] |
     /// | `session_store_reachable` | | 0 while sessions cannot be read |
     /// | `session_store_fullness` | | from 0 to 1, where the store knows its limit |
-    /// | `session_store_sessions` | | the number of sessions: exact in memory and in a cluster, otherwise [estimated](crate::store::Scan::estimate) once a minute |
+    /// | `session_store_sessions` | | the number of sessions: exact in memory and in a cluster, otherwise [estimated](crate::store::Scan::estimate) once a minute, from a sample |
     /// | `session_cluster_…`, `session_cache_…` | | the figures of a cluster's node and of a cache |
     ///
     /// Requires the feature `metrics`.
@@ -105,7 +105,12 @@ impl Sessions {
         let (last, order) = (&self.shared.estimated_at, Ordering::Relaxed);
         last.fetch_update(order, order, |last| is_due(last).then_some(now))
             .ok()?;
-        within(scan.estimate(), self).await.ok()?
+        let estimate = within(scan.estimate(0..=u16::MAX), self).await;
+        estimate
+            .inspect_err(
+                |error| tracing::debug!(%error, "the number of sessions could not be estimated"),
+            )
+            .ok()?
     }
 }
 

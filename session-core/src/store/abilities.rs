@@ -1,6 +1,7 @@
 //! Optional abilities of stores, each a trait of its own.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 
@@ -110,19 +111,25 @@ pub trait Scan: fmt::Debug + Send + Sync {
         }
     }
 
-    /// Returns roughly what [`count`](Self::count) will, from a sample; `None` if the store cannot tell.
+    /// Returns roughly what [`count`](Self::count) will, from a sample; `None` if the store cannot tell. Its sessions are spread over
+    /// the shards with these numbers: all of them, unless it shares them with other stores.
     ///
-    /// By default the sample is the beginning of a [`scan`](Self::scan): ids are spread evenly, so the last one tells which share
-    /// of all sessions these are. The result is usually within a tenth of the count.
+    /// By default the sample is the first 500 sessions of a [`scan`](Self::scan). Ids are spread evenly, so the last one shows what
+    /// fraction of all sessions the sample covers. The result is usually within a tenth of the count.
     ///
     /// # Errors
     ///
     /// `Unavailable`.
-    async fn estimate(&self) -> Result<Option<u64>, StoreError> {
+    async fn estimate(&self, shards: RangeInclusive<u16>) -> Result<Option<u64>, StoreError> {
         let (count, last) = count_pages(self, SAMPLED_PAGES).await?;
-        let share = last.map_or(u128::MAX, |id| u128::from_be_bytes(*id.as_bytes()));
-        let all = (u128::from(count) << 64) / ((share >> 64) + 1);
-        Ok(u64::try_from(all).ok())
+        let Some(last) = last else {
+            return Ok(Some(count));
+        };
+        // Places are the first 64 bits of ids, of which the shard is the first 16.
+        let place = u128::from_be_bytes(*last.as_bytes()) >> 64;
+        let sampled = place.saturating_sub(u128::from(*shards.start()) << 48) + 1;
+        let all = (shards.len() as u128) << 48;
+        Ok(u64::try_from(u128::from(count) * all / sampled).ok())
     }
 
     /// Counts the live sessions. Records that `session-core` keeps for itself do not count: their subjects begin with

@@ -16,7 +16,7 @@ use session_core::store::{
     NewRecord, PurgeExpired, Remember, Scan as _, SessionId, SessionStore, Shard, SignInLimit,
     SignInOutcome, StoreError, StoreFacts, Subject,
 };
-use session_core::{JsonText, LimitPolicy, ManualClock, Timeouts};
+use session_core::{JsonText, LimitPolicy, ManualClock, Sessions, Timeouts};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 type Rows = BTreeMap<[u8; 16], Row>;
@@ -250,7 +250,7 @@ async fn a_transaction_follows_a_single_statement_only_if_that_was_refused() {
 #[tokio::test]
 async fn the_number_of_sessions_is_exact_if_they_are_few_and_otherwise_estimated() {
     let (store, _) = store();
-    assert_eq!(store.estimate().await.unwrap(), Some(0));
+    assert_eq!(store.estimate(0..=u16::MAX).await.unwrap(), Some(0));
     let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
     // Spread as evenly as random ids are on average, and created in an order that is spread, too.
     let id = |number: u128| SessionId::from_bytes((number.reverse_bits() | 1).to_be_bytes());
@@ -258,8 +258,33 @@ async fn the_number_of_sessions_is_exact_if_they_are_few_and_otherwise_estimated
         for number in numbers {
             store.create(id(number), &record).await.unwrap();
         }
-        let estimate = store.estimate().await.unwrap().unwrap();
+        let estimate = store.estimate(0..=u16::MAX).await.unwrap().unwrap();
         assert!(expected.contains(&estimate), "{estimate}");
+    }
+}
+
+#[tokio::test]
+async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
+    let (store, table) = store();
+    let timeouts = Timeouts::new(Duration::from_secs(60));
+    let record = NewRecord::new(SessionSecret::generate().hash(), timeouts);
+    store
+        .create(SessionId::generate(Shard::random()), &record)
+        .await
+        .unwrap();
+    table.clock.advance(Duration::from_secs(60));
+    let pause = Duration::from_millis(1);
+    let sessions = Sessions::builder(store).upkeep(Some(pause)).build();
+    for fault in [Some((Verb::Remove, 0, Fault::Fails)), None] {
+        *table.fault.lock() = fault;
+        let noticed = async {
+            while sessions.health().await.problems.is_empty() == fault.is_some() {
+                tokio::time::sleep(pause).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), noticed)
+            .await
+            .unwrap();
     }
 }
 

@@ -1,5 +1,7 @@
 //! The abilities of two stores together.
 
+use std::ops::RangeInclusive;
+
 use async_trait::async_trait;
 
 use session_core::store::feed::Feed;
@@ -54,8 +56,8 @@ impl<New: SessionStore, Old: SessionStore> Scan for Draining<New, Old> {
         combined::some(&self.both(), limit, is_wanted).await
     }
 
-    async fn estimate(&self) -> Result<Option<u64>, StoreError> {
-        combined::estimate(&self.both()).await
+    async fn estimate(&self, shards: RangeInclusive<u16>) -> Result<Option<u64>, StoreError> {
+        combined::estimate(&self.both(), |_| shards.clone()).await
     }
 
     async fn count(&self) -> Result<u64, StoreError> {

@@ -1,5 +1,7 @@
 //! The abilities of the store behind the layer, with decrypted records.
 
+use std::ops::RangeInclusive;
+
 use async_trait::async_trait;
 use session_core::store::{
     Abilities, PurgeExpired, Record, Scan, SessionId, SessionStore, StoreError,
@@ -59,9 +61,9 @@ impl<S: SessionStore> Scan for Encrypted<S> {
         Ok(found)
     }
 
-    async fn estimate(&self) -> Result<Option<u64>, StoreError> {
+    async fn estimate(&self, shards: RangeInclusive<u16>) -> Result<Option<u64>, StoreError> {
         match self.0.source.abilities().scan {
-            Some(scan) => scan.estimate().await,
+            Some(scan) => scan.estimate(shards).await,
             None => Ok(None),
         }
     }

@@ -36,6 +36,17 @@ async fn visitor(store: &dyn SessionStore, shard: u16) -> SessionId {
 }
 
 #[tokio::test]
+async fn an_estimate_takes_into_account_that_each_store_has_only_some_shards() {
+    let (_, sharded, _) = three();
+    for shard in (0..=u16::MAX).step_by(16) {
+        visitor(&sharded, shard).await;
+    }
+    let scan = sharded.abilities().scan.unwrap();
+    let estimate = scan.estimate(0..=u16::MAX).await.unwrap().unwrap();
+    assert!(estimate.abs_diff(4096) < 40, "{estimate}");
+}
+
+#[tokio::test]
 async fn each_store_keeps_a_third_of_the_shards() {
     let (stores, sharded, _) = three();
     for (shard, expected) in [

@@ -27,10 +27,10 @@ async fn an_estimate_and_a_screenful_of_users_need_few_of_the_keys() {
     let store = RedisStore::connect(&server.url()).await.unwrap();
     visitor(&store).await;
     user(&store, &fresh_subject()).await;
-    assert_eq!(store.estimate().await.unwrap(), Some(2));
+    assert_eq!(store.estimate(0..=u16::MAX).await.unwrap(), Some(2));
     assert_eq!(server.ask(&["EVAL", FILL, "0"]), "OK");
 
-    let estimate = store.estimate().await.unwrap().unwrap();
+    let estimate = store.estimate(0..=u16::MAX).await.unwrap().unwrap();
     assert!(estimate.abs_diff(40_000) < 4_000, "{estimate}");
     let users = store.some(100, |it| it.subject().is_some()).await.unwrap();
     assert_eq!(users.len(), 100);

@@ -88,7 +88,7 @@ impl Connection {
         settings: &Settings,
     ) -> Self {
         let mut batching = settings.batching;
-        batching.in_flight += usize::from(second.is_some());
+        batching.in_flight = batching.in_flight.saturating_add(second.is_some().into());
         let line = Line {
             first: Arc::new(AsyncMutex::new(first)),
             second: second.map(|second| Arc::new(AsyncMutex::new(second))),

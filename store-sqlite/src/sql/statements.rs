@@ -31,7 +31,7 @@ pub(crate) const DUE: &str = "SELECT id, expires_at FROM session_records
     WHERE due_at <= ?1 ORDER BY due_at LIMIT ?2";
 pub(crate) const REMOVE: &str = "DELETE FROM session_records WHERE id = ?1 RETURNING record";
 pub(crate) const SET_DUE: &str = "UPDATE session_records SET due_at = ?2 WHERE id = ?1";
-pub(crate) const TELL: &str = "INSERT INTO session_feed (id, is_end) VALUES (?1, ?2)";
+pub(crate) const PUBLISH: &str = "INSERT INTO session_feed (id, is_end) VALUES (?1, ?2)";
 pub(crate) const FORGET_TOLD: &str = "DELETE FROM session_feed WHERE number = ?1";
 pub(crate) const LAST_TOLD: &str = "SELECT max(number) FROM session_feed";
 pub(crate) const TOLD_SINCE: &str =
@@ -55,7 +55,7 @@ mod tests {
         DUE,
         REMOVE,
         SET_DUE,
-        TELL,
+        PUBLISH,
         FORGET_TOLD,
         LAST_TOLD,
         TOLD_SINCE,

@@ -168,7 +168,7 @@ impl<'a> Step<'a> {
     /// Records that a session ended, or else that it was renewed, for all processes that use the
     /// file.
     pub(super) fn publish(&self, id: SessionId, is_end: bool) -> Result<(), Failure> {
-        let mut insert = self.statement(sql::TELL)?;
+        let mut insert = self.statement(sql::PUBLISH)?;
         let number = insert.insert((id.as_bytes(), is_end))?;
         self.execute(sql::FORGET_TOLD, [number - TOLD])?;
         Ok(())

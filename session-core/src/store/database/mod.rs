@@ -189,7 +189,7 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Replaces the data of rows in one conditional statement, all of them or none, and returns whether it did. If not, which is
-    /// the default, the changes are made by the five verbs. It is tried if all waiting changes are edits, each of another row.
+    /// the default, the changes are made by the five verbs. It is tried if all changes of a batch are edits, each to a different row.
     ///
     /// It takes no lock on the shard. So if you implement it, transactions with shards must lock the rows that they read by
     /// their ids: `SELECT … FOR UPDATE`.
