@@ -48,10 +48,10 @@
 //! The store is [`Linearizable`](session_core::store::Consistency::Linearizable), by the clock that
 //! it is given. Each call is one closure that reads rows, decides by the rules that all stores
 //! share, and writes. One connection writes. Changes that arrive while it is busy are [sent
-//! together](session_core::store::batch::Batcher), as one transaction. Three more connections read,
+//! together](session_core::store::batch::Batcher), as one transaction. Two more connections read,
 //! and one of them reads only lists of sessions and the feed. They do not wait for the connection
 //! that writes, unless a session has just expired that a change in progress may still save. A
-//! fifth connection copies the log into the file.
+//! fourth connection copies the log into the file.
 //!
 //! The errors are [`Full`](session_core::ErrorKind::Full) for a full disk,
 //! [`Corrupt`](session_core::ErrorKind::Corrupt) for a damaged file,

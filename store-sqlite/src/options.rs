@@ -117,7 +117,7 @@ impl SqliteStoreBuilder {
             if connection::is_private(&writer) {
                 return Ok((writer, None));
             }
-            Ok::<_, StoreError>((writer, Some([open()?, open()?, open()?, open()?])))
+            Ok::<_, StoreError>((writer, Some([open()?, open()?, open()?])))
         });
         let Some(Ok(opened)) = by.within(opening).await else {
             return Err(unavailable(
@@ -134,7 +134,7 @@ impl SqliteStoreBuilder {
         };
         // One connection writes. The others read beside it, so that a long list delays no request.
         let (writer, [loader, lister]) = match others {
-            Some([first, second, third, fourth]) => {
+            Some([first, second, third]) => {
                 if is_fragile(rusqlite::version_number()) {
                     tracing::warn!(
                         "SQLite {} may damage a file that several connections write to: use sqlx 0.9 or newer, \
@@ -143,14 +143,14 @@ impl SqliteStoreBuilder {
                     );
                 }
                 settings.checkpointer = Some(Checkpointer::new(first));
-                let writer = Connection::new(writer, None, None, &settings);
-                let read = |one, other| Connection::new(one, other, Some(&writer), &settings);
-                let readers = [read(second, Some(third)), read(fourth, None)];
+                let writer = Connection::new(writer, None, &settings);
+                let read = |reader| Connection::new(reader, Some(&writer), &settings);
+                let readers = [second, third].map(read);
                 (writer, readers)
             }
             None => {
                 // Nobody else can open a database in memory, so one connection does everything.
-                let only = Connection::new(writer, None, None, &settings);
+                let only = Connection::new(writer, None, &settings);
                 (only.clone(), [only.clone(), only])
             }
         };

@@ -29,7 +29,7 @@ pub struct SqliteStore(Arc<Shared>);
 pub(crate) struct Shared {
     pub(crate) facts: StoreFacts,
     pub(crate) writer: Connection,
-    /// The connections that read single sessions, so that a long list delays no request.
+    /// The connection that reads single sessions, so that a long list delays no request.
     pub(crate) loader: Connection,
     pub(crate) lister: Connection,
     pub(crate) feed: FeedPublisher,

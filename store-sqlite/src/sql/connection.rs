@@ -48,9 +48,7 @@ pub(crate) struct Connection {
 
 /// The sender that passes batches to SQLite.
 struct Line {
-    first: Arc<AsyncMutex<rusqlite::Connection>>,
-    /// Reads the next batch while the first one is busy, or its answers are handed out.
-    second: Option<Arc<AsyncMutex<rusqlite::Connection>>>,
+    connection: Arc<AsyncMutex<rusqlite::Connection>>,
     writes: bool,
     settings: Settings,
 }
@@ -80,23 +78,19 @@ struct Operation {
 type Call = Arc<dyn Fn(&Step<'_>) -> Result<(), Failure> + Send + Sync>;
 
 impl Connection {
-    /// Creates a connection. It only reads if there is another one, the `writer`; then it can have a `second` one beside it.
+    /// Creates a connection. It only reads if there is another one, the `writer`.
     pub(crate) fn new(
-        first: rusqlite::Connection,
-        second: Option<rusqlite::Connection>,
+        connection: rusqlite::Connection,
         writer: Option<&Self>,
         settings: &Settings,
     ) -> Self {
-        let mut batching = settings.batching;
-        batching.in_flight = batching.in_flight.saturating_add(second.is_some().into());
         let line = Line {
-            first: Arc::new(AsyncMutex::new(first)),
-            second: second.map(|second| Arc::new(AsyncMutex::new(second))),
+            connection: Arc::new(AsyncMutex::new(connection)),
             writes: writer.is_none(),
             settings: settings.clone(),
         };
         Self {
-            batcher: Arc::new(Batcher::new(line, batching)),
+            batcher: Arc::new(Batcher::new(line, settings.batching)),
             writer: writer.map(|writer| Arc::clone(&writer.batcher)),
         }
     }
@@ -157,13 +151,7 @@ impl BatchSender for Line {
     }
 
     async fn connection(&self, _: Deadline) -> Result<Self::Connection, StoreError> {
-        let first = Arc::clone(&self.first).lock_owned();
-        let Some(second) = self.second.clone() else {
-            return Ok(first.await);
-        };
-        Ok(
-            tokio::select! { biased; first = first => first, second = second.lock_owned() => second },
-        )
+        Ok(Arc::clone(&self.connection).lock_owned().await)
     }
 
     async fn send(
