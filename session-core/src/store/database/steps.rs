@@ -295,6 +295,10 @@ impl<D: Database> BatchSender for Finds<D> {
         FIXED_BYTES
     }
 
+    fn worth_sending(&self, under_way: usize) -> usize {
+        self.0.worth_sending(under_way)
+    }
+
     fn session(&self, _: &Find) -> Option<SessionId> {
         None
     }
