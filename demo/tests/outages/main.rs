@@ -10,6 +10,7 @@
 )]
 
 mod backups;
+mod metrics;
 mod postgres;
 mod redis;
 mod shop;

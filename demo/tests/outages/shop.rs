@@ -20,7 +20,6 @@ impl Shop {
         let server = Server::start(&["--insecure-cookies", "--store", url]);
         let alice = server.client();
         alice.sign_in("alice").await;
-        assert_eq!(server.metric("session_store_sessions").await, 1);
         Self {
             server,
             alice,
