@@ -167,7 +167,7 @@ impl<D: Database> Steps<D> {
     }
 }
 
-/// What these steps decide on their callers' copies; `None` unless one statement can write all of it.
+/// The rows that these steps make of their callers' copies; `None` unless one statement can write them all.
 fn swaps(steps: &[Step]) -> Option<Vec<Swap>> {
     let copies = steps.iter().map(|step| step.needs.seen.as_ref());
     let copies: Vec<&Record> = copies.collect::<Option<_>>()?;
