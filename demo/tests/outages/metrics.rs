@@ -1,4 +1,4 @@
-//! What an operator sees of a store while nothing is wrong.
+//! The metrics of a store that works.
 
 use test_servers::{PostgresServer, RedisServer};
 
