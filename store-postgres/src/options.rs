@@ -151,7 +151,8 @@ impl PostgresStoreBuilder {
 
     /// Sets the limits of batches, which apply to loads, changes and new sessions separately. By default up to
     /// four batches are [in flight](Batching::in_flight), because several concurrent commits are faster than one on
-    /// a slow disk; more than two only while a dozen calls or more are waiting. Each takes one of the connections.
+    /// a slow disk; more than two only while a dozen calls are waiting, or one has waited for 50 ms. Each takes one of the
+    /// connections.
     pub const fn batching(mut self, limits: Batching) -> Self {
         self.batching = limits;
         self

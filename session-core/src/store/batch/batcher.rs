@@ -3,6 +3,7 @@
 use std::fmt;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -12,6 +13,10 @@ use crate::store::batch::queue::Queue;
 use crate::store::batch::{BatchFailure, BatchSender, Batching};
 use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::wait::Deadline;
+
+/// The longest time for which an operation waits until its batch is [worth sending](BatchSender::worth_sending). The
+/// batches under way may hang, and then the operation should not hang with them.
+const LONGEST_GATHERING: Duration = Duration::from_millis(50);
 
 /// Sends operations to a server, in batches if they arrive while others are under way.
 ///
@@ -145,7 +150,7 @@ enum Accepted<'a, S: BatchSender> {
 
 impl<S: BatchSender> Shared<S> {
     fn accept(
-        &self,
+        self: &Arc<Self>,
         operation: S::Operation,
         deadline: Deadline,
     ) -> Result<Accepted<'_, S>, StoreError> {
@@ -168,6 +173,17 @@ impl<S: BatchSender> Shared<S> {
             is_done: false,
         };
         Ok(Accepted::Waiting { caller, needs_task })
+    }
+
+    /// Sends a waiting operation as soon as another batch may be in flight, however small that is.
+    fn stop_gathering(self: &Arc<Self>, number: u64) {
+        let mut queue = self.queue.lock();
+        queue.make_due(number);
+        let needs_task = queue.begin_task(&self.sender, &self.limits);
+        drop(queue);
+        if needs_task {
+            tokio::spawn(Arc::clone(self).send_batches());
+        }
     }
 
     /// Sends a single operation, on its caller's task.
@@ -341,7 +357,7 @@ impl<S: BatchSender> Drop for InFlight<'_, S> {
 
 /// A caller whose operation is in the queue. Its operation is removed if the caller goes away before it is sent.
 struct WaitingCaller<'a, S: BatchSender> {
-    shared: &'a Shared<S>,
+    shared: &'a Arc<Shared<S>>,
     number: u64,
     answer: oneshot::Receiver<Result<S::Answer, StoreError>>,
     is_done: bool,
@@ -349,7 +365,12 @@ struct WaitingCaller<'a, S: BatchSender> {
 
 impl<S: BatchSender> WaitingCaller<'_, S> {
     async fn answer(mut self, deadline: Deadline) -> Result<S::Answer, StoreError> {
-        let answer = deadline.within(&mut self.answer).await;
+        let gathering = deadline.min(Deadline::after(LONGEST_GATHERING));
+        let mut answer = gathering.within(&mut self.answer).await;
+        if answer.is_none() && gathering < deadline {
+            self.shared.stop_gathering(self.number);
+            answer = deadline.within(&mut self.answer).await;
+        }
         self.is_done = answer.is_some();
         match answer {
             Some(Ok(answer)) => answer,

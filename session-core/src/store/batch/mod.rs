@@ -32,7 +32,7 @@ pub trait BatchSender: Send + Sync + 'static {
     fn session(&self, operation: &Self::Operation) -> Option<SessionId>;
 
     /// The number of waiting operations for which another batch is sent while `under_way` others are; 1 by default. A higher
-    /// number pays off if a batch costs the server much more than one operation.
+    /// number pays off if a batch costs the server much more than one operation. After 50 ms, fewer are sent as well.
     fn worth_sending(&self, under_way: usize) -> usize {
         let _ = under_way;
         1

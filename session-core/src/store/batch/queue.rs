@@ -15,6 +15,8 @@ pub(super) struct Queue<S: BatchSender> {
     waiting: VecDeque<Waiting<S>>,
     waiting_bytes: usize,
     next_number: u64,
+    /// Operations with lower numbers no longer wait for their batch to grow.
+    due_below: u64,
     /// Whether a caller is sending its own operation.
     is_one_alone: bool,
     /// The number of tasks that send batches.
@@ -34,6 +36,7 @@ impl<S: BatchSender> Queue<S> {
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             next_number: 0,
+            due_below: 0,
             is_one_alone: false,
             tasks: 0,
         }
@@ -69,7 +72,15 @@ impl<S: BatchSender> Queue<S> {
     }
 
     fn is_worth_sending(&self, sender: &S, under_way: usize) -> bool {
-        under_way == 0 || self.waiting.len() >= sender.worth_sending(under_way)
+        let oldest = self.waiting.front();
+        under_way == 0
+            || self.waiting.len() >= sender.worth_sending(under_way)
+            || oldest.is_some_and(|oldest| oldest.number < self.due_below)
+    }
+
+    /// Makes an operation worth sending, however few others are waiting.
+    pub(super) fn make_due(&mut self, number: u64) {
+        self.due_below = self.due_below.max(number + 1);
     }
 
     pub(super) const fn end_task(&mut self) {

@@ -151,3 +151,25 @@ async fn a_batch_that_is_too_small_waits_until_no_other_is_under_way() {
         assert_eq!(sizes, expected);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_is_too_small_does_not_wait_long_for_others_that_hang() {
+    let server = Server {
+        worth_sending: 4,
+        ..Server::closed()
+    };
+    let (server, calls) = over(server, Batching::default());
+    let _hanging = begin(&calls, (0..2).map(operation)).await;
+    let _gathering = begin(&calls, (2..4).map(operation)).await;
+    tokio::time::sleep(Duration::from_millis(49)).await;
+    assert_eq!(server.batches(), [[0], [1]]);
+
+    tokio::time::sleep(Duration::from_millis(2)).await;
+    let expected: [&[usize]; 3] = [&[0], &[1], &[2, 3]];
+    assert_eq!(server.batches(), expected);
+
+    // The limit of batches in flight still holds.
+    let _waiting = begin(&calls, [operation(4)]).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(server.batches(), expected);
+}
