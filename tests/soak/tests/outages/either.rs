@@ -47,9 +47,20 @@ on_either! {
 
 async fn a_server_that_stands_still(kind: Kind) {
     let mut scene = Scene::on(kind).await;
+    // One call after the other, so that one is under way when the server stops. Calls that begin later may never be sent: a
+    // store first checks a connection that has been idle.
+    let store = scene.store.clone();
+    let under_way = tokio::spawn(async move {
+        loop {
+            if let Err(error) = store.create(None).await {
+                break error;
+            }
+        }
+    });
     let mut users = scene.users().await;
     scene.machine.pause();
     let answers = scene.every_verb(&mut users).await;
+    let under_way = under_way.await.unwrap();
     scene.machine.resume();
     all_unavailable(&answers);
     // What only reads has done nothing; what was sent may yet be carried out.
@@ -58,7 +69,7 @@ async fn a_server_that_stands_still(kind: Kind) {
         answers.any(|(_, refusal)| refusal.unwrap().applied == Applied::Unknown)
     };
     assert!(!["load", "ticket", "list"].into_iter().any(in_doubt));
-    assert!(["create", "write", "delete"].into_iter().any(in_doubt));
+    assert_eq!(under_way.applied(), Applied::Unknown, "{under_way:?}");
     scene.recovers().await;
     scene.holds().await;
 }
