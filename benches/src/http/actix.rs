@@ -1,10 +1,14 @@
 //! The same application on actix-web, with our middleware and without sessions.
 
+use std::net::SocketAddr;
+
 use actix_web::{App, HttpServer, web};
 use session_actix::{Session, SessionMiddleware, SessionRejection, Sessions};
+use session_core::store::SessionStore;
 use store_memory::MemoryStore;
+use store_redis::RedisStore;
 
-use super::{Site, Tier};
+use super::{Site, SiteSetup, Tier};
 use crate::payload::{COUNTER, Payload};
 use crate::subject::Role;
 
@@ -27,7 +31,7 @@ macro_rules! serve {
 
 impl Site {
     /// The sites on actix-web.
-    pub(super) fn on_actix() -> [Self; 2] {
+    pub(super) fn on_actix() -> [Self; 3] {
         [
             Self::new(
                 "no session at all, actix-web",
@@ -46,20 +50,31 @@ impl Site {
                 "session-actix, store-memory",
                 Role::Ours,
                 Tier::Memory,
-                |setup| {
-                    let sessions = SessionMiddleware::new(Sessions::new(MemoryStore::new()));
-                    serve!(move || {
-                        App::new()
-                            .app_data(web::Data::new(setup.payload.clone()))
-                            .route("/start", web::get().to(start))
-                            .route("/read", web::get().to(read))
-                            .route("/count", web::get().to(count))
-                            .wrap(sessions.clone())
-                    })
+                |setup| ours(MemoryStore::new(), setup),
+            ),
+            Self::new(
+                "session-actix, store-redis",
+                Role::Ours,
+                Tier::Redis,
+                |setup| async {
+                    ours(RedisStore::connect(&setup.redis).await.unwrap(), setup).await
                 },
             ),
         ]
     }
+}
+
+async fn ours(store: impl SessionStore, setup: SiteSetup) -> SocketAddr {
+    let sessions = SessionMiddleware::new(Sessions::new(store));
+    let serving = serve!(move || {
+        App::new()
+            .app_data(web::Data::new(setup.payload.clone()))
+            .route("/start", web::get().to(start))
+            .route("/read", web::get().to(read))
+            .route("/count", web::get().to(count))
+            .wrap(sessions.clone())
+    });
+    serving.await
 }
 
 async fn start(
