@@ -9,6 +9,7 @@ use session_core::SignIn;
 use session_core::adapter::Presented;
 use session_core::store::{Applied, Subject};
 use test_soak::{Durability, Fault, Kind, Machine, Proxy, Traffic};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use crate::scene::{Scene, all_unavailable, connected, every_verb, none_but_unavailable};
@@ -47,17 +48,19 @@ on_either! {
 
 async fn a_server_that_stands_still(kind: Kind) {
     let mut scene = Scene::on(kind).await;
+    let mut users = scene.users().await;
     // One call after the other, so that one is under way when the server stops. Calls that begin later may never be sent: a
     // store first checks a connection that has been idle.
-    let store = scene.store.clone();
+    let (store, (created, mut has_created)) = (scene.store.clone(), watch::channel(()));
     let under_way = tokio::spawn(async move {
         loop {
-            if let Err(error) = store.create(None).await {
-                break error;
+            match store.create(None).await {
+                Ok(_) => created.send_replace(()),
+                Err(error) => break error,
             }
         }
     });
-    let mut users = scene.users().await;
+    has_created.changed().await.unwrap();
     scene.machine.pause();
     let answers = scene.every_verb(&mut users).await;
     let under_way = under_way.await.unwrap();

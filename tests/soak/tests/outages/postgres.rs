@@ -60,7 +60,8 @@ async fn tables_that_somebody_else_has_locked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_statement_that_takes_too_long_is_given_up_and_undone() {
     let machine = Machine::start(Kind::Postgres, Durability::Lossless);
-    let scene = Scene::with(machine, LONG_LIMIT).await;
+    // The server only gives up first if a statement begins in the first quarter of the limit.
+    let scene = Scene::with(machine, LONG_LIMIT * 2).await;
     let mut users = scene.users().await;
     run(
         &scene,
