@@ -123,13 +123,13 @@ impl<S: BatchSender> Batcher<S> {
         let shared = &self.0;
         match shared.accept(operation, deadline)? {
             Accepted::Alone(operation) => {
-                let _in_flight = InFlight::new(shared, Kind::Alone);
+                let _alone = Alone(shared);
                 // Boxed, so that the future of a batched operation does not have to hold this one.
                 Box::pin(shared.send_alone(operation, deadline)).await
             }
             Accepted::Waiting { caller, needs_task } => {
                 if needs_task {
-                    tokio::spawn(Arc::clone(shared).send_batches());
+                    Task::spawn(shared);
                 }
                 caller.answer(deadline).await
             }
@@ -178,11 +178,10 @@ impl<S: BatchSender> Shared<S> {
     /// Sends a waiting operation as soon as another batch may be in flight, however small that is.
     fn stop_gathering(self: &Arc<Self>, number: u64) {
         let mut queue = self.queue.lock();
-        queue.make_due(number);
-        let needs_task = queue.begin_task(&self.sender, &self.limits);
+        let needs_task = queue.make_due(number) && queue.begin_task(&self.sender, &self.limits);
         drop(queue);
         if needs_task {
-            tokio::spawn(Arc::clone(self).send_batches());
+            Task::spawn(self);
         }
     }
 
@@ -210,9 +209,8 @@ impl<S: BatchSender> Shared<S> {
     }
 
     /// Sends batches of waiting operations until none is left.
-    async fn send_batches(self: Arc<Self>) {
-        let mut in_flight = InFlight::new(&self, Kind::Task);
-        while let Some(deadline) = in_flight.next_deadline() {
+    async fn send_batches(self: Arc<Self>, mut task: Task<S>) {
+        while let Some(deadline) = task.next_deadline() {
             let connection = self.connection(deadline).await;
             let is_overdue = connection.is_err() && deadline.has_passed();
             let batch = {
@@ -312,24 +310,30 @@ impl<S: BatchSender> fmt::Debug for Batcher<S> {
     }
 }
 
-/// A sender in the count of those under way. It leaves the count when it is dropped, whatever happened.
-struct InFlight<'a, S: BatchSender> {
-    shared: &'a Shared<S>,
-    kind: Kind,
+/// A caller that sends its own operation. It is under way until this is dropped, whatever happened.
+struct Alone<'a, S: BatchSender>(&'a Shared<S>);
+
+impl<S: BatchSender> Drop for Alone<'_, S> {
+    fn drop(&mut self) {
+        self.0.queue.lock().end_alone();
+    }
 }
 
-enum Kind {
-    /// A caller that sends its own operation.
-    Alone,
-    /// A task that sends batches.
-    Task,
-    /// A task that has left the count already.
-    Done,
+/// A task in the count of those that send batches. It leaves the count when it is dropped, even if it never ran: a store may
+/// outlive a runtime.
+struct Task<S: BatchSender> {
+    shared: Arc<Shared<S>>,
+    is_counted: bool,
 }
 
-impl<'a, S: BatchSender> InFlight<'a, S> {
-    const fn new(shared: &'a Shared<S>, kind: Kind) -> Self {
-        Self { shared, kind }
+impl<S: BatchSender> Task<S> {
+    /// Starts a task that the queue has counted.
+    fn spawn(shared: &Arc<Shared<S>>) {
+        let task = Self {
+            shared: Arc::clone(shared),
+            is_counted: true,
+        };
+        tokio::spawn(Arc::clone(shared).send_batches(task));
     }
 
     /// The latest deadline of the next batch. If too little is waiting, returns `None` and leaves the count.
@@ -339,18 +343,16 @@ impl<'a, S: BatchSender> InFlight<'a, S> {
         let deadline = deadline.filter(|_| queue.keeps_task(&self.shared.sender));
         if deadline.is_none() {
             queue.end_task();
-            self.kind = Kind::Done;
+            self.is_counted = false;
         }
         deadline
     }
 }
 
-impl<S: BatchSender> Drop for InFlight<'_, S> {
+impl<S: BatchSender> Drop for Task<S> {
     fn drop(&mut self) {
-        match self.kind {
-            Kind::Alone => self.shared.queue.lock().end_alone(),
-            Kind::Task => self.shared.queue.lock().end_task(),
-            Kind::Done => {}
+        if self.is_counted {
+            self.shared.queue.lock().end_task();
         }
     }
 }

@@ -78,9 +78,19 @@ impl<S: BatchSender> Queue<S> {
             || oldest.is_some_and(|oldest| oldest.number < self.due_below)
     }
 
-    /// Makes an operation worth sending, however few others are waiting.
-    pub(super) fn make_due(&mut self, number: u64) {
-        self.due_below = self.due_below.max(number + 1);
+    /// Makes an operation worth sending, together with the few others that are waiting. Returns `false` if it was sent or
+    /// made due before.
+    pub(super) fn make_due(&mut self, number: u64) -> bool {
+        let is_gathering = number >= self.due_below && self.place_of(number).is_some();
+        if is_gathering {
+            self.due_below = self.next_number;
+        }
+        is_gathering
+    }
+
+    fn place_of(&self, number: u64) -> Option<usize> {
+        let number_of = |waiting: &Waiting<S>| waiting.number;
+        self.waiting.binary_search_by_key(&number, number_of).ok()
     }
 
     pub(super) const fn end_task(&mut self) {
@@ -115,10 +125,7 @@ impl<S: BatchSender> Queue<S> {
 
     /// Removes an operation. Returns `false` if it was no longer waiting.
     pub(super) fn remove(&mut self, number: u64) -> bool {
-        let at = self
-            .waiting
-            .binary_search_by_key(&number, |waiting| waiting.number);
-        let removed = at.ok().and_then(|at| self.waiting.remove(at));
+        let removed = self.place_of(number).and_then(|at| self.waiting.remove(at));
         if let Some(removed) = &removed {
             self.waiting_bytes -= removed.bytes;
         }

@@ -1,10 +1,14 @@
 //! Batches that fail, and callers that go away: each caller gets a true answer.
 
-use futures_util::future::poll_immediate;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::{join, poll_immediate};
 use session_core::store::Applied;
 use session_core::store::batch::Batching;
 
 use super::{Fault, Server, begin, call, operation, over, poisoned, settle};
+
 #[tokio::test(start_paused = true)]
 async fn a_poisoned_operation_among_64_fails_alone() {
     for guilty in [1, 2, 33, 64] {
@@ -118,4 +122,26 @@ async fn a_caller_that_is_not_polled_holds_nobody_up() {
         assert_eq!(call(&calls, operation(number)).await.unwrap(), number);
     }
     assert_eq!(idle.await.unwrap(), 0);
+}
+
+#[test]
+fn a_runtime_that_ends_before_its_task_has_run_leaves_the_batcher_usable() {
+    let runtime = || {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        builder.enable_time().start_paused(true).build().unwrap()
+    };
+    let bounds = Batching {
+        in_flight: 1,
+        ..Batching::default()
+    };
+    let server = Server {
+        takes: Duration::from_millis(1),
+        ..Server::open()
+    };
+    let (_, calls) = over(server, bounds);
+    let both = || join(call(&calls, operation(0)), call(&calls, operation(1)));
+    runtime().block_on(async { assert!(both().now_or_never().is_none()) });
+
+    let (first, second) = runtime().block_on(both());
+    assert_eq!((first.unwrap(), second.unwrap()), (0, 1));
 }
