@@ -1,11 +1,12 @@
 //! Checkpoints, which copy the write-ahead log into the file.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use rusqlite::Connection;
+use tokio::task::spawn_blocking;
 
 /// The number of changes between two checkpoints: eight megabytes of log if the sessions are small.
 /// A session that changed several times in between is copied once.
@@ -32,35 +33,17 @@ impl Checkpointer {
     pub(crate) fn new(connection: Connection) -> Self {
         let keeps_others_out =
             is_fragile(rusqlite::version_number()) && connection.busy_timeout(LONGEST_WAIT).is_ok();
-        let checkpointer = Self {
-            connection: Arc::new(Mutex::new(connection)),
-            changes: Arc::default(),
-            statement: match keeps_others_out {
-                true => "PRAGMA wal_checkpoint(FULL)",
-                false => "PRAGMA wal_checkpoint",
-            },
+        let statement = match keeps_others_out {
+            true => "PRAGMA wal_checkpoint(FULL)",
+            false => "PRAGMA wal_checkpoint",
         };
-        let (connection, changes) = (
-            Arc::downgrade(&checkpointer.connection),
-            Arc::clone(&checkpointer.changes),
-        );
-        let statement = checkpointer.statement;
-        tokio::spawn(async move {
-            loop {
-                tokio::time::sleep(PERIOD).await;
-                let Some(connection) = connection.upgrade() else {
-                    return;
-                };
-                let changes = Arc::clone(&changes);
-                let checkpointer = Self {
-                    connection,
-                    changes,
-                    statement,
-                };
-                checkpointer.start();
-            }
-        });
-        checkpointer
+        let connection = Arc::new(Mutex::new(connection));
+        tokio::spawn(copy_periodically(Arc::downgrade(&connection), statement));
+        Self {
+            connection,
+            changes: Arc::default(),
+            statement,
+        }
     }
 
     /// Counts changes, and starts a checkpoint when one is due.
@@ -75,19 +58,33 @@ impl Checkpointer {
     pub(crate) fn start(&self) {
         self.changes.store(0, Ordering::Relaxed);
         let (connection, statement) = (Arc::clone(&self.connection), self.statement);
-        tokio::task::spawn_blocking(move || {
+        spawn_blocking(move || {
             // One checkpoint at a time is enough.
-            let Some(connection) = connection.try_lock() else {
-                return;
-            };
-            if let Err(error) = connection.query_row(statement, [], |_| Ok(())) {
-                tracing::warn!(
-                    %error,
-                    "the write-ahead log cannot be copied into the sessions' file, and keeps growing; \
-                     the next checkpoint tries again"
-                );
+            if let Some(connection) = connection.try_lock() {
+                copy_log(&connection, statement);
             }
         });
+    }
+}
+
+async fn copy_periodically(connection: Weak<Mutex<Connection>>, statement: &'static str) {
+    loop {
+        tokio::time::sleep(PERIOD).await;
+        let Some(connection) = connection.upgrade() else {
+            return;
+        };
+        // A checkpoint under way is not enough: it may have begun before the last changes.
+        let _ = spawn_blocking(move || copy_log(&connection.lock(), statement)).await;
+    }
+}
+
+fn copy_log(connection: &Connection, statement: &str) {
+    if let Err(error) = connection.query_row(statement, [], |_| Ok(())) {
+        tracing::warn!(
+            %error,
+            "the write-ahead log cannot be copied into the sessions' file, and keeps growing; \
+             the next checkpoint tries again"
+        );
     }
 }
 

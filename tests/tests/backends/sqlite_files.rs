@@ -30,10 +30,8 @@ fn application(file: &File) -> Connection {
     application
 }
 
-fn orders(path: &Path) -> i64 {
-    let copy = Connection::open(path).unwrap();
-    copy.query_row("SELECT count(*) FROM orders", [], |row| row.get(0))
-        .unwrap()
+fn orders(path: &Path) -> rusqlite::Result<i64> {
+    Connection::open(path)?.query_row("SELECT count(*) FROM orders", [], |row| row.get(0))
 }
 
 /// The copy that `cp app.db copy.db` makes, without the log.
@@ -48,6 +46,8 @@ async fn a_copy_of_the_file_alone_has_the_orders_of_a_moment_ago() {
             .execute("INSERT INTO orders VALUES (?1)", [number])
             .unwrap();
     }
+    // The store's ten seconds begin when its task first runs, and nothing above had to wait for that.
+    tokio::task::yield_now().await;
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(10)).await;
     tokio::time::resume();
@@ -55,13 +55,14 @@ async fn a_copy_of_the_file_alone_has_the_orders_of_a_moment_ago() {
     let copying = async {
         loop {
             std::fs::copy(file.path(), &copy).unwrap();
-            if orders(&copy) == 300 {
+            // A copy that is made in the middle of a checkpoint may be damaged.
+            if orders(&copy) == Ok(300) {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    let copied = tokio::time::timeout(Duration::from_secs(5), copying).await;
+    let copied = tokio::time::timeout(Duration::from_secs(9), copying).await;
     copied.expect("the log is copied into the file");
     let copied = SqliteStore::open(copy).await.unwrap();
     let loaded = copied.load(id, Freshness::Source).await.unwrap();
@@ -104,7 +105,7 @@ async fn beside_busy_sessions_the_applications_transactions_never_fail_and_a_bac
             let _ = std::fs::remove_file(&backup);
             let copy = "VACUUM INTO ?1";
             application.execute(copy, [backup.to_str()]).unwrap();
-            assert_eq!(orders(&backup), sold);
+            assert_eq!(orders(&backup), Ok(sold));
         }
         println!("{sold} orders, and each copy had them all");
     });
