@@ -8,11 +8,11 @@ use fastrand::Rng;
 use session_core::SignIn;
 use session_core::adapter::Presented;
 use session_core::store::{Applied, Subject};
-use test_soak::{Durability, Fault, Kind, Machine, Proxy, Traffic};
+use test_soak::{Fault, Kind, Proxy, Traffic};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::scene::{Scene, all_unavailable, connected, every_verb, none_but_unavailable};
+use crate::scene::{LIMIT, Scene, all_unavailable, connected, every_verb, none_but_unavailable};
 
 macro_rules! on_either {
     ($($(#[$doc:meta])* $name:ident),* $(,)?) => {
@@ -140,16 +140,10 @@ async fn an_answer_that_is_cut_off_leaves_the_outcome_open(kind: Kind) {
 }
 
 async fn answers_that_are_late_do_not_go_to_other_calls(kind: Kind) {
-    let scene = Scene::with(
-        Machine::start(kind, Durability::Lossless),
-        Duration::from_millis(300),
-    )
-    .await;
-    for millis in [50, 300, 600] {
+    let scene = Scene::on(kind).await;
+    for delay in [LIMIT / 6, LIMIT, LIMIT * 2] {
         let mut users = scene.users().await;
-        scene
-            .proxy
-            .set(Traffic::Delayed(Duration::from_millis(millis)));
+        scene.proxy.set(Traffic::Delayed(delay));
         none_but_unavailable(&scene.every_verb(&mut users).await);
         none_but_unavailable(&scene.every_verb(&mut users).await);
         scene.proxy.set(Traffic::Passes);
@@ -161,11 +155,10 @@ async fn answers_that_are_late_do_not_go_to_other_calls(kind: Kind) {
 async fn no_increment_is_done_twice_when_answers_are_lost(kind: Kind) {
     let seed = 20_261_123;
     println!("seed {seed}");
-    let limit = Duration::from_millis(250);
-    let scene = Scene::with(Machine::start(kind, Durability::Lossless), limit).await;
+    let scene = Scene::on(kind).await;
     let other = Proxy::start(scene.machine.port()).await;
     let url = scene.machine.url_at(other.port());
-    let (second, _) = connected(&url, limit, &scene.ledger).await;
+    let (second, _) = connected(&url, LIMIT, &scene.ledger).await;
     let counter = scene.store.create(None).await.unwrap().token;
     let is_over = Arc::new(AtomicBool::new(false));
     let counting: Vec<_> = (0..8)
