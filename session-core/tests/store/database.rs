@@ -6,7 +6,6 @@ use std::num::NonZero;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use parking_lot::Mutex;
 use session_core::store::database::{
     Database, DatabaseStore, Failure, Row, Select, Swap, Transaction,
@@ -45,7 +44,6 @@ enum Fault {
     Fails,
     FailsAfterwards,
     IsFull,
-    IsForbidden,
     IsSilent,
     /// Another caller holds the lock for a minute.
     TakesAMinute,
@@ -56,13 +54,11 @@ enum Fault {
 struct Table {
     rows: Arc<AsyncMutex<Rows>>,
     fault: Arc<Mutex<Option<(Verb, usize, Fault)>>>,
-    calls: Arc<Mutex<Vec<Verb>>>,
     clock: ManualClock,
 }
 
 impl Table {
     async fn meets(&self, verb: Verb) -> Result<(), Failure> {
-        self.calls.lock().push(verb);
         let fault = match &mut *self.fault.lock() {
             Some((at, 0, fault)) if *at == verb => *fault,
             Some((at, calls, _)) if *at == verb => {
@@ -74,7 +70,6 @@ impl Table {
         match fault {
             Fault::Fails | Fault::FailsAfterwards => Err("the connection is gone".into()),
             Fault::IsFull => Err(StoreError::new("disk", ErrorKind::Full).into()),
-            Fault::IsForbidden => Err(StoreError::new("rights", ErrorKind::Config).into()),
             Fault::IsSilent => pending().await,
             Fault::TakesAMinute => {
                 self.clock.advance(Duration::from_secs(60));
@@ -297,27 +292,6 @@ async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
 async fn a_database_can_say_what_is_wrong() {
     let told = apply_with(Verb::Write, Fault::IsFull).await;
     assert_eq!(told, (ErrorKind::Full, Applied::No, false));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_missing_right_is_not_tried_again_for_each_caller() {
-    let (store, table) = store();
-    *table.fault.lock() = Some((Verb::Write, 0, Fault::IsForbidden));
-    // The calls gather while the table is locked.
-    let locked = table.rows.lock().await;
-    let unlocking = async {
-        tokio::time::sleep(Duration::from_millis(1)).await;
-        drop(locked);
-    };
-    let record = new_record();
-    let create = |_| store.create(SessionId::generate(Shard::random()), &record);
-    let (answers, ()) = tokio::join!(join_all((0..16).map(create)), unlocking);
-    for answer in answers {
-        assert_eq!(answer.unwrap_err().kind(), ErrorKind::Config);
-    }
-    let calls = table.calls.lock();
-    let writes = calls.iter().filter(|verb| **verb == Verb::Write);
-    assert_eq!(writes.count(), 2, "the first call, and all others together");
 }
 
 #[tokio::test]

@@ -147,12 +147,10 @@ impl<D: Database> Steps<D> {
             let preparing = retried(self.prepared(steps, &writes));
             let prepared = within(self.name, by, preparing).await;
             // The database may refuse a single row, such as one that is too large for it: the rows of other callers must
-            // not fail with it. A missing right or table concerns all of them.
-            let prepared = prepared.map_err(|error| {
-                match writes.load(Ordering::Relaxed) && error.kind() != ErrorKind::Config {
-                    true => BatchFailure::OneOfThem(error),
-                    false => BatchFailure::All(error),
-                }
+            // not fail with it.
+            let prepared = prepared.map_err(|error| match writes.load(Ordering::Relaxed) {
+                true => BatchFailure::OneOfThem(error),
+                false => BatchFailure::All(error),
             });
             let Some((transaction, has_changes)) = prepared? else {
                 continue;
