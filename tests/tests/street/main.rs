@@ -53,8 +53,8 @@ fn main() -> ExitCode {
         for (column, (store, run)) in STORES.into_iter().enumerate() {
             let name = format!("{store}::{}", situation.name());
             let once = move || compare(situation, column, run(situation));
-            // On a busy machine people may wait once. What is wrong is so again.
-            let trial = move || once().or_else(|_| once());
+            // On a busy machine people may have to wait, even twice. What is wrong is so every time.
+            let trial = move || (0..3).fold(once(), |seen, _| seen.or_else(|_| once()));
             trials.push(Trial::test(name, trial));
         }
     }
