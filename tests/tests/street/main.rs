@@ -52,13 +52,25 @@ fn main() -> ExitCode {
     for situation in Situation::all() {
         for (column, (store, run)) in STORES.into_iter().enumerate() {
             let name = format!("{store}::{}", situation.name());
-            let once = move || compare(situation, column, run(situation));
-            // On a busy machine people may have to wait, even twice. What is wrong is so every time.
-            let trial = move || (0..3).fold(once(), |seen, _| seen.or_else(|_| once()));
+            let trial = move || check(situation, column, run);
             trials.push(Trial::test(name, trial));
         }
     }
     libtest_mimic::run(&arguments, trials).exit_code()
+}
+
+/// On a busy machine a try may go wrong once, and people may have to wait more often than that.
+fn check(situation: &Situation, column: usize, run: Run) -> Result<(), Failed> {
+    let mut tries = 0;
+    loop {
+        let outcome = run(situation);
+        let has_waited = matches!(&outcome, Ok(seen) if seen.to_string().contains("after a wait"));
+        let compared = compare(situation, column, outcome);
+        tries += 1;
+        if compared.is_ok() || tries >= if has_waited { 4 } else { 2 } {
+            return compared;
+        }
+    }
 }
 
 fn compare(
