@@ -36,19 +36,17 @@ mod answers;
 mod extract;
 mod head;
 mod health;
-mod in_person;
-mod members;
 mod middleware;
 mod rejection;
+mod require_sign_in;
 pub mod tokens;
 
 pub use answered::AnsweredError;
 pub use answers::{Answer, web_view_page};
-pub use extract::{RecentlySignedIn, Session, SignedIn};
+pub use extract::{InPerson, RecentlySignedIn, Session, SignedIn};
 pub use health::{healthz, livez};
-pub use in_person::InPerson;
-pub use members::require_sign_in;
 pub use middleware::{SessionMiddleware, SessionService};
 pub use rejection::SessionRejection;
+pub use require_sign_in::require_sign_in;
 #[doc(inline)]
 pub use session_http::application::*;

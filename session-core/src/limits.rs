@@ -162,12 +162,12 @@ impl std::fmt::Display for Size {
 
 impl Bounds {
     pub(crate) fn check_value(&self, value: &JsonText) -> Result<(), TooLarge> {
-        within(Size::Value, value.as_str().len(), self.value_bytes)
+        check_limit(Size::Value, value.as_str().len(), self.value_bytes)
     }
 
     pub(crate) fn check_session(&self, entries: usize, bytes: usize) -> Result<(), TooLarge> {
-        within(Size::Entries, entries, self.entries)?;
-        within(Size::Session, bytes, self.session_bytes.min(1 << 30))
+        check_limit(Size::Entries, entries, self.entries)?;
+        check_limit(Size::Session, bytes, self.session_bytes.min(1 << 30))
     }
 
     pub(crate) fn check_all(&self, entries: &[(EntryName, JsonText)]) -> Result<(), TooLarge> {
@@ -180,7 +180,7 @@ impl Bounds {
     }
 }
 
-pub(crate) const fn within(what: Size, len: usize, max: usize) -> Result<(), TooLarge> {
+pub(crate) const fn check_limit(what: Size, len: usize, max: usize) -> Result<(), TooLarge> {
     if len > max {
         Err(TooLarge { what, len, max })
     } else {

@@ -11,18 +11,18 @@ use session_core::adapter::{Commit, CommitOutcome, CookieAction, HandlerOutcome,
 use session_core::{SessionError, SessionHandle, Sessions, Verdict};
 use session_token::Tokens;
 
-use crate::caching;
 use crate::cookie::Mark;
-use crate::fetch::{DropReason, Head, SEC_FETCH_SITE, Sought};
 use crate::header::HeaderCarrier;
-use crate::origin::OriginVerdict;
-use crate::page;
-use crate::problem::{self, Problem};
+use crate::request::head::{DropReason, Head, KnownHeader, SEC_FETCH_SITE};
+use crate::request::origin::OriginVerdict;
+use crate::response::caching;
+use crate::response::error_page;
+use crate::response::problem::{self, Problem};
 use crate::tokens::Credential;
 use crate::transport::Transport;
 use crate::warning::{self, Forgets};
 
-static X_CSRF_TOKEN: Sought = Sought::new("x-csrf-token");
+static X_CSRF_TOKEN: KnownHeader = KnownHeader::new("x-csrf-token");
 const HX_REFRESH: HeaderName = HeaderName::from_static("hx-refresh");
 const CLEAR_SITE_DATA: HeaderName = HeaderName::from_static("clear-site-data");
 
@@ -246,7 +246,7 @@ impl<'t> Exchange<'t> {
             return None;
         }
         let page = self.transport.error_page(problem, &self.base_path, None)?;
-        page::describe(headers);
+        error_page::describe(headers);
         Some(page)
     }
 

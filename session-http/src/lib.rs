@@ -67,42 +67,32 @@
 //! Every response that replaces the handler's has a [`Problem`] in its extensions. Its body is the problem's document
 //! or, if a person looks at it in a browser, an [`ErrorPage`].
 
-mod address;
 pub mod application;
-mod caching;
-mod client;
 mod cookie;
 mod exchange;
-mod fetch;
-mod function;
 mod header;
-mod health;
-mod member;
-mod origin;
-mod page;
-mod problem;
-mod rejection;
+mod request;
+mod response;
 mod settings;
-mod sign_in_page;
+mod signed_in;
 mod sticky;
 pub mod tokens;
 mod transport;
 mod warning;
-mod web_view;
 
 pub use cookie::{
     CookieLifetime, CookieOptions, InvalidCookie, PreviousCookie, SameSite, SessionCookie,
 };
 pub use exchange::Exchange;
-pub use fetch::RequestHead;
 pub use header::{HeaderCarrier, InvalidHeader};
-pub use health::health_response;
-pub use member::Member;
-pub use origin::{CrossOrigin, InvalidOrigin, OriginVerdict, SameOrigin};
-pub use page::ErrorPage;
-pub use problem::Problem;
-pub use rejection::Rejection;
-pub use sign_in_page::{SignInPage, WayToSignIn, return_path, return_path_or};
+pub use request::head::RequestHead;
+pub use request::origin::{CrossOrigin, InvalidOrigin, OriginVerdict, SameOrigin};
+pub use response::error_page::ErrorPage;
+pub use response::health::health_response;
+pub use response::problem::Problem;
+pub use response::rejection::Rejection;
+pub use response::sign_in_page::{SignInPage, WayToSignIn, return_path, return_path_or};
+pub use response::web_view::web_view_page;
+pub use signed_in::Member;
 pub use sticky::Sticky;
 pub use transport::{Inside, Transport, WhenEnded};
-pub use web_view::web_view_page;

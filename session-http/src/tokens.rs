@@ -11,7 +11,7 @@ use session_core::{Clock, SystemClock};
 use session_token::{AccessToken, FormAnswer, InvalidToken, TokenResponse, Tokens, Verifier};
 
 use crate::exchange::{Carrier, Exchange};
-use crate::problem::Problem;
+use crate::response::problem::Problem;
 
 /// The challenge to a request without a token (RFC 6750, 3).
 pub(crate) const MISSING: &str = "Bearer";

@@ -1,6 +1,4 @@
 //! The settings for sessions over HTTP.
-//!
-//! The other methods of `Transport` are in `address`, `client` and `page`.
 
 use std::sync::{Arc, Once};
 
@@ -11,17 +9,18 @@ use session_token::Tokens;
 
 use crate::cookie::{Mark, SessionCookie};
 use crate::exchange::{Carrier, Exchange};
-use crate::fetch::{Head, RequestHead, Sought};
-use crate::function::Function;
 use crate::header::HeaderCarrier;
-use crate::origin::{CrossOrigin, OriginVerdict, SameOrigin};
-use crate::page::ErrorPage;
-use crate::problem::Problem;
+use crate::request::base_path;
+use crate::request::head::{Head, KnownHeader, RequestHead};
+use crate::request::origin::{CrossOrigin, OriginVerdict, SameOrigin};
+use crate::response::error_page::ErrorPage;
+use crate::response::problem::Problem;
+use crate::settings::Function;
 use crate::sticky::Sticky;
-use crate::{address, tokens};
+use crate::tokens;
 
 /// The header of a request that is no use of its session, whatever its value: a script that polls sends it.
-static X_SESSION_IDLE: Sought = Sought::new("x-session-idle");
+static X_SESSION_IDLE: KnownHeader = KnownHeader::new("x-session-idle");
 
 /// The response to a client whose session ended while its request was in progress, so that the
 /// request's writes were refused.
@@ -76,7 +75,7 @@ pub struct Transport {
     pub(crate) clear_site_data: bool,
     pub(crate) sticky: Option<Sticky>,
     pub(crate) tokens: Option<Tokens>,
-    /// In its normal form: see [`address::normal`].
+    /// In its normal form: see [`base_path::normal`].
     pub(crate) base_path: String,
     pub(crate) proxies: usize,
     /// The application's own pages for problems.
@@ -160,7 +159,7 @@ impl Transport {
     #[must_use]
     pub fn with_base_path(self, path: &str) -> Self {
         Self {
-            base_path: address::normal(path),
+            base_path: base_path::normal(path),
             ..self
         }
     }
@@ -239,7 +238,7 @@ impl Transport {
     pub(crate) fn is_outside_cookie(&self, head: Head<'_>) -> bool {
         !self
             .cookie
-            .covers(&address::in_browser(&self.base_path(head), head.path))
+            .covers(&base_path::in_browser(&self.base_path(head), head.path))
     }
 
     /// Reads a request: the tokens that it presents, the way to return new ones, and the origin of

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use tracing::level_filters::LevelFilter;
 
 use crate::cookie::SessionCookie;
-use crate::fetch::DropReason;
+use crate::request::head::DropReason;
 
 /// The hint for a developer who opened the application from another machine, such as a phone.
 pub(crate) const FROM_ANOTHER_MACHINE: &str = "it is `Secure`, and the page came over plain HTTP from another machine. While \

@@ -60,7 +60,7 @@ mod head;
 #[cfg(feature = "axum")]
 mod health;
 mod layer;
-mod members;
+mod require_sign_in;
 mod response;
 pub mod service;
 #[cfg(feature = "testing")]
@@ -75,6 +75,6 @@ pub use extract::{InPerson, RecentlySignedIn, Session, SessionRejection, SignedI
 #[cfg(feature = "axum")]
 pub use health::{healthz, livez};
 pub use layer::SessionLayer;
-pub use members::require_sign_in;
+pub use require_sign_in::require_sign_in;
 #[doc(inline)]
 pub use session_http::application::*;

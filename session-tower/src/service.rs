@@ -16,7 +16,7 @@ use session_http::{Exchange, Inside, Problem, Transport};
 use session_token::Tokens;
 use tower_service::Service;
 
-pub use crate::members::{MembersOnly, RequireSignIn};
+pub use crate::require_sign_in::{MembersOnly, RequireSignIn};
 use crate::{head, response};
 
 /// A service with sessions, as [`SessionLayer`](crate::SessionLayer) makes it.

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::client::Client;
 use super::clock::StoreClock;
-use super::event::Observer;
+use super::observe::event::Observer;
+use super::observe::instrumented::Instrumented;
+use super::request::client::Client;
 use super::sessions::{CorruptPolicy, ReusePolicy, Sessions, Shared};
-use super::watched::Watched;
 use crate::limits::{SignInLimit, Timeouts};
 use crate::time::Clock;
 use crate::token::TokenFormat;
@@ -15,7 +15,7 @@ use crate::token::TokenFormat;
 /// A builder for [`Sessions`].
 #[derive(Debug)]
 pub struct SessionsBuilder {
-    pub(super) shared: Shared,
+    pub(crate) shared: Shared,
 }
 
 impl SessionsBuilder {
@@ -238,7 +238,7 @@ impl SessionsBuilder {
     /// ```
     #[must_use]
     pub fn build(mut self) -> Sessions {
-        self.shared.store = Arc::new(Watched {
+        self.shared.store = Arc::new(Instrumented {
             inner: self.shared.store,
             outages: Arc::clone(&self.shared.outages),
             clock: Arc::clone(&self.shared.clock),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::log::TARGET;
+use super::observe::log::TARGET;
 use super::sessions::Sessions;
 use crate::store::estimate::Estimate;
 use crate::store::wait::{self, Deadline};
@@ -29,7 +29,7 @@ const BACKOFF: Duration = Duration::from_secs(30);
 /// The clock of [`Sessions`]. Where a store reads its server's clock, it follows that one: every
 /// ticket tells what it shows.
 #[derive(Debug)]
-pub(super) struct StoreClock {
+pub(crate) struct StoreClock {
     wall: Arc<dyn Clock>,
     /// `false` if the application has chosen the clock.
     follows_servers: bool,
@@ -40,7 +40,7 @@ pub(super) struct StoreClock {
 
 /// The moment at which a request arrived.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Arrival {
+pub(crate) enum Arrival {
     At(Timestamp),
     /// The estimate of the server's time may yet be corrected.
     Since(Instant),
@@ -48,7 +48,7 @@ pub(super) enum Arrival {
 
 impl StoreClock {
     /// A clock that shows the time of `wall` until a store's server has told its own.
-    pub(super) fn following(wall: Arc<dyn Clock>) -> Self {
+    pub(crate) fn following(wall: Arc<dyn Clock>) -> Self {
         Self {
             wall,
             follows_servers: true,
@@ -59,19 +59,19 @@ impl StoreClock {
     }
 
     /// A clock that always shows the time of `clock`.
-    pub(super) fn fixed(clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn fixed(clock: Arc<dyn Clock>) -> Self {
         Self {
             follows_servers: false,
             ..Self::following(clock)
         }
     }
 
-    pub(super) fn follows(&self, store: &dyn SessionStore) -> bool {
+    pub(crate) fn follows(&self, store: &dyn SessionStore) -> bool {
         self.follows_servers && matches!(store.facts().clock, ClockSource::Server)
     }
 
     /// Takes the time that the server told, in reply to a call that was `sent`.
-    pub(super) fn observe(&self, told: Timestamp, sent: Instant) {
+    pub(crate) fn observe(&self, told: Timestamp, sent: Instant) {
         let round_trip = wait::now() - sent;
         self.server.observe(told, round_trip, self.wall.now());
         let problem = self.problem();
@@ -84,7 +84,7 @@ impl StoreClock {
     }
 
     /// Says how far this machine's clock is from the server's, if they are seconds apart.
-    pub(super) fn problem(&self) -> Option<String> {
+    pub(crate) fn problem(&self) -> Option<String> {
         let (server, wall) = (self.server.now()?, self.wall.now());
         let (apart, side) = match wall > server {
             true => (wall.since(server), "ahead of"),
@@ -113,15 +113,15 @@ impl Clock for StoreClock {
 
 impl Sessions {
     /// Notes that a request arrives.
-    pub(super) fn arrival(&self) -> Arrival {
-        match self.shared.clock.follows(self.unwatched()) {
+    pub(crate) fn arrival(&self) -> Arrival {
+        match self.shared.clock.follows(self.uninstrumented()) {
             true => Arrival::Since(wait::now()),
             false => Arrival::At(self.now()),
         }
     }
 
     /// Returns the store's time of an arrival.
-    pub(super) async fn time_of(&self, arrival: Arrival) -> Timestamp {
+    pub(crate) async fn time_of(&self, arrival: Arrival) -> Timestamp {
         match arrival {
             Arrival::At(time) => time,
             Arrival::Since(instant) => {
@@ -135,8 +135,8 @@ impl Sessions {
     }
 
     /// Asks the store for its time. If it does not reply, the last estimate stays.
-    pub(super) async fn sync_clock(&self) {
-        let (clock, store) = (&self.shared.clock, self.unwatched());
+    pub(crate) async fn sync_clock(&self) {
+        let (clock, store) = (&self.shared.clock, self.uninstrumented());
         if !clock.follows(store) {
             return;
         }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use super::log::TARGET;
+use super::observe::log::TARGET;
 use super::sessions::Sessions;
 use crate::store::encryption::{self, Hidden};
 use crate::store::{ErrorKind, StoreError};
@@ -12,8 +12,8 @@ const NO_KEY: &str = "its sessions are encrypted, and this server has no key: pu
 
 impl Sessions {
     /// Looks whether the store is encrypted. The upkeep and every probe do.
-    pub(super) async fn look_for_keys(&self) -> Result<Hidden, StoreError> {
-        let hidden = encryption::hidden(self.unwatched()).await?;
+    pub(crate) async fn look_for_keys(&self) -> Result<Hidden, StoreError> {
+        let hidden = encryption::hidden(self.uninstrumented()).await?;
         let lacks_key = hidden != Hidden::Nothing;
         let lacked_key = self.shared.lacks_key.swap(lacks_key, Ordering::Relaxed);
         // A program without upkeep is a tool, and reports the errors that it gets.
@@ -24,7 +24,7 @@ impl Sessions {
     }
 
     /// Refuses to serve or begin a session if the store was found to be encrypted.
-    pub(super) fn require_key(&self) -> Result<(), StoreError> {
+    pub(crate) fn require_key(&self) -> Result<(), StoreError> {
         match self.shared.lacks_key.load(Ordering::Relaxed) {
             true => Err(self.no_key()),
             false => Ok(()),
@@ -33,7 +33,7 @@ impl Sessions {
 
     /// Refuses to search a store for what is `needed`, if that is hidden: a sign-out would report
     /// that there was nothing to end.
-    pub(super) async fn require_visible(&self, needed: Hidden) -> Result<(), StoreError> {
+    pub(crate) async fn require_visible(&self, needed: Hidden) -> Result<(), StoreError> {
         match self.briefly(self.look_for_keys()).await {
             Some(Hidden::Values) if needed == Hidden::Users => Ok(()),
             // If the list of keys is in a shard that is unreachable, the last look counts.
@@ -43,7 +43,7 @@ impl Sessions {
 
     /// Returns the error for a session that has turned out to be encrypted. If no server uses its
     /// key any more, only this session is lost.
-    pub(super) async fn refuse_encrypted(&self) -> StoreError {
+    pub(crate) async fn refuse_encrypted(&self) -> StoreError {
         match self.look_for_keys().await {
             Ok(Hidden::Nothing) => StoreError::new(self.store().facts().name, ErrorKind::Corrupt)
                 .because("it was encrypted with a key that is no longer in use"),

@@ -1,66 +1,44 @@
 //! The lifecycle of a session, the same for every store.
+//!
+//! `SessionHandle` and `Sessions` have their methods in the file of the feature:
+//!
+//! | folder | features |
+//! |---|---|
+//! | `request/` | entries, updates, flash messages, renewal, idle timeout, streams, the commit |
+//! | `auth/` | sign-in, sign-out, the current user, second factors, CSRF protection, devices |
+//! | `linked/` | impersonation, web views, identity providers, refresh token rotation |
+//! | `observe/` | events, the log, metrics, health |
 
-mod acting;
-mod activity;
-mod attempts;
+mod auth;
 mod builder;
-mod client;
 mod clock;
-mod commit;
-mod csrf;
-mod destroy;
-mod device;
 mod encryption;
-mod entries;
 mod error;
-mod event;
-mod flash;
-mod group_commit;
-mod handle;
-mod health;
-mod keep;
-mod key;
-mod log;
-#[cfg(feature = "metrics")]
-mod metrics;
-#[cfg(not(feature = "metrics"))]
-#[path = "no_metrics.rs"]
-mod metrics;
-mod notices;
-mod outage;
-mod presented;
-mod provider;
-mod renew;
+mod linked;
+mod observe;
+mod request;
 mod reserved;
-mod rotation;
+mod retry;
 mod sessions;
-mod settle;
-mod sign_in;
-mod staff;
-mod state;
 mod timeouts;
-mod update;
 mod upkeep;
-mod verdict;
-mod watched;
-mod web_view;
-mod within;
 
+pub use auth::device::Device;
+pub use auth::identity::Identity;
+pub use auth::keep::Keep;
+pub use auth::sign_in::SignIn;
 pub use builder::SessionsBuilder;
-pub use client::Client;
-pub use commit::{Commit, CommitOutcome, CookieAction, HandlerOutcome};
-pub use device::Device;
 pub use error::SessionError;
-pub use event::{EndCause, Event, EventKind, Observer};
-pub use handle::SessionHandle;
-pub use health::Health;
-pub use keep::Keep;
-pub use key::{Key, Named};
-pub use presented::{MAX_PRESENTED, Presented, RequestOrigin};
-pub use provider::ProviderSession;
+pub use linked::child::children_of;
+pub use linked::provider::ProviderSession;
+pub use linked::rotation::Repeats;
+pub use observe::event::{EndCause, Event, EventKind, Observer};
+pub use observe::health::Health;
+pub use request::client::Client;
+pub use request::commit::{Commit, CommitOutcome, CookieAction, HandlerOutcome};
+pub use request::handle::SessionHandle;
+pub use request::key::{Key, Named};
+pub use request::presented::{MAX_PRESENTED, Presented, RequestOrigin};
+pub use request::verdict::Verdict;
 pub(crate) use reserved::LINEAGE;
-pub use rotation::Repeats;
 pub use sessions::{CorruptPolicy, ReusePolicy, Sessions};
-pub use sign_in::SignIn;
-pub use verdict::Verdict;
-pub use within::{Identity, children_of};

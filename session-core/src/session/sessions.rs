@@ -1,24 +1,4 @@
 //! The sessions of one application: a store, limits and observers.
-//!
-//! The other methods of `Sessions` are in
-//!
-//! | file | methods |
-//! |---|---|
-//! | `verdict` | `judge`: whether a cookie may use its session |
-//! | `destroy` | `end`, `sign_out_everywhere` |
-//! | `device` | `devices` |
-//! | `staff` | `devices_of`, `ids_of`, `record_of`, `sign_out`, `end_session`, `count`, `all` |
-//! | `clock` | `arrival`, `sync_clock` |
-//! | `timeouts` | `lifetime`, `expires_at`, `expire` |
-//! | `encryption` | `look_for_keys`, `require_key` |
-//! | `notices` | `leave_notice`, `take_notices` |
-//! | `provider` | `sign_out_by_provider` |
-//! | `web_view` | `web_view_code_of` |
-//! | `within` | `is_held`, `end_children_of`, `touch_outer` |
-//! | `activity` | `timer`, `briefly`, `was_replaced` |
-//! | `health` | `health`, `status` |
-//! | `metrics`, `no_metrics` | `update_metrics` |
-//! | `upkeep` | `purge_expired`, `start_upkeep` |
 
 use std::fmt;
 use std::sync::atomic::AtomicBool;
@@ -26,17 +6,18 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use super::builder::SessionsBuilder;
-use super::client::Client;
 use super::clock::StoreClock;
 use super::error::SessionError;
-use super::event::{EndCause, Event, EventKind, Observers};
-use super::group_commit::Queues;
-use super::handle::SessionHandle;
-use super::outage::Outages;
-use super::presented::Presented;
+use super::observe::event::{EndCause, Event, EventKind, Observers};
+use super::observe::outage::Outages;
+use super::request::client::Client;
+use super::request::group_commit::Queues;
+use super::request::handle::SessionHandle;
+use super::request::presented::Presented;
 
-use super::within::Identity;
-use super::{log, metrics};
+use super::auth::identity::Identity;
+use super::observe::log;
+use super::observe::metrics;
 use crate::id::SessionId;
 use crate::limits::{SignInLimit, Timeouts};
 use crate::name::{InvalidName, Subject, is_reserved};
@@ -52,42 +33,42 @@ use crate::token::{SessionToken, TokenFormat};
 /// that for you; a program without HTTP can use it directly.
 #[derive(Clone, Debug)]
 pub struct Sessions {
-    pub(super) shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     /// The client on whose behalf this clone is used.
-    pub(super) client: Client,
+    pub(crate) client: Client,
 }
 
 #[derive(Debug)]
-pub(super) struct Shared {
-    pub(super) store: SharedStore,
+pub(crate) struct Shared {
+    pub(crate) store: SharedStore,
     /// The same store, for calls that are no sign of an outage.
-    unwatched: SharedStore,
-    pub(super) clock: Arc<StoreClock>,
+    uninstrumented: SharedStore,
+    pub(crate) clock: Arc<StoreClock>,
     /// Set if the store was encrypted at the last look, and these sessions have no key.
-    pub(super) lacks_key: AtomicBool,
+    pub(crate) lacks_key: AtomicBool,
     /// `None` unless the application has set them.
-    pub(super) timeouts: Option<Timeouts>,
+    pub(crate) timeouts: Option<Timeouts>,
     /// The name of the tokens that are issued for these sessions.
-    pub(super) tokens: OnceLock<String>,
-    pub(super) visitor_timeouts: Timeouts,
-    pub(super) touch_interval: Duration,
-    pub(super) limit: Option<SignInLimit>,
-    pub(super) visitor_bytes: usize,
-    pub(super) format: TokenFormat,
-    pub(super) on_reuse: ReusePolicy,
-    pub(super) on_corrupt: CorruptPolicy,
-    pub(super) turns: Turns<SessionId>,
-    pub(super) queues: Queues,
-    pub(super) observers: Observers,
-    pub(super) is_logged: bool,
-    pub(super) outages: Arc<Outages>,
-    pub(super) upkeep: Option<Duration>,
-    pub(super) has_upkeep: AtomicBool,
+    pub(crate) tokens: OnceLock<String>,
+    pub(crate) visitor_timeouts: Timeouts,
+    pub(crate) touch_interval: Duration,
+    pub(crate) limit: Option<SignInLimit>,
+    pub(crate) visitor_bytes: usize,
+    pub(crate) format: TokenFormat,
+    pub(crate) on_reuse: ReusePolicy,
+    pub(crate) on_corrupt: CorruptPolicy,
+    pub(crate) turns: Turns<SessionId>,
+    pub(crate) queues: Queues,
+    pub(crate) observers: Observers,
+    pub(crate) is_logged: bool,
+    pub(crate) outages: Arc<Outages>,
+    pub(crate) upkeep: Option<Duration>,
+    pub(crate) has_upkeep: AtomicBool,
     /// Set once a timer was needed in a runtime that has none.
-    pub(super) has_no_timer: AtomicBool,
+    pub(crate) has_no_timer: AtomicBool,
     /// The time at which the number of sessions was last estimated, in milliseconds.
     #[cfg(feature = "metrics")]
-    pub(super) estimated_at: std::sync::atomic::AtomicU64,
+    pub(crate) estimated_at: std::sync::atomic::AtomicU64,
 }
 
 /// The reaction to an old secret that is presented long after it was replaced. Under both policies,
@@ -165,7 +146,7 @@ impl Sessions {
         SessionsBuilder {
             shared: Shared {
                 clock: Arc::new(StoreClock::following(store.facts().clock.local())),
-                unwatched: Arc::clone(&store),
+                uninstrumented: Arc::clone(&store),
                 store,
                 lacks_key: AtomicBool::new(false),
                 timeouts: None,
@@ -333,8 +314,8 @@ impl Sessions {
         &self.shared.store
     }
 
-    pub(super) fn unwatched(&self) -> &dyn SessionStore {
-        &*self.shared.unwatched
+    pub(crate) fn uninstrumented(&self) -> &dyn SessionStore {
+        &*self.shared.uninstrumented
     }
 
     /// Returns the current time by the store's clock, which dates all sessions. Compare their times
@@ -365,7 +346,7 @@ impl Sessions {
         self.shared.timeouts.unwrap_or_default()
     }
 
-    pub(super) fn report(&self, kind: EventKind, id: Option<SessionId>, subject: Option<&str>) {
+    pub(crate) fn report(&self, kind: EventKind, id: Option<SessionId>, subject: Option<&str>) {
         self.publish(&Event {
             at: self.now(),
             kind,
@@ -378,12 +359,12 @@ impl Sessions {
     }
 
     /// Reports what happened to a session whose record is known.
-    pub(super) fn report_of(&self, kind: EventKind, id: SessionId, record: &Record) {
+    pub(crate) fn report_of(&self, kind: EventKind, id: SessionId, record: &Record) {
         self.publish(&self.event(kind, id, Some(record)));
     }
 
     /// Reports the end of a session, with its record if that is known.
-    pub(super) fn report_end(&self, kind: EventKind, id: SessionId, record: Option<&Record>) {
+    pub(crate) fn report_end(&self, kind: EventKind, id: SessionId, record: Option<&Record>) {
         self.publish(&Event {
             record: record.cloned(),
             ..self.event(kind, id, record)
@@ -392,7 +373,7 @@ impl Sessions {
 
     /// Logs the end of a session that is gone after a call whose reply was lost. Observers are not
     /// told: another call may have ended and reported it, and they hear of an end at most once.
-    pub(super) fn log_probable_end(&self, cause: EndCause, id: SessionId, record: Option<&Record>) {
+    pub(crate) fn log_probable_end(&self, cause: EndCause, id: SessionId, record: Option<&Record>) {
         if self.shared.is_logged {
             log::write(&self.event(EventKind::Destroyed(cause), id, record));
         }
@@ -423,7 +404,7 @@ impl Sessions {
 }
 
 /// Takes the id that an application has for a user as a subject.
-pub(super) fn user(id: impl fmt::Display) -> Result<Subject, SessionError> {
+pub(crate) fn user(id: impl fmt::Display) -> Result<Subject, SessionError> {
     let subject = Subject::new(id.to_string()).map_err(|_| InvalidName::User)?;
     match is_reserved(subject.as_str()) {
         true => Err(SessionError::Reserved(subject.to_string())),

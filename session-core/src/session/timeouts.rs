@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::event::EventKind;
-use super::presented::Presented;
+use super::observe::event::EventKind;
+use super::request::presented::Presented;
 use super::reserved::{self, DEFAULTS};
 use super::sessions::Sessions;
 use crate::id::SessionId;
@@ -15,16 +15,16 @@ use crate::time::Timestamp;
 
 /// The timeouts that hold for a session now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Lifetime {
-    pub(super) deadline: Timestamp,
-    pub(super) idle: Option<Duration>,
-    pub(super) renewal: Option<Duration>,
+pub(crate) struct Lifetime {
+    pub(crate) deadline: Timestamp,
+    pub(crate) idle: Option<Duration>,
+    pub(crate) renewal: Option<Duration>,
 }
 
 /// The mark of a session that took the defaults. An application may have one `Sessions` for browsers
 /// and another, with longer timeouts, for phones: each then meets the sessions of the other.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Defaults {
+pub(crate) struct Defaults {
     /// The name of the tokens, if the session has these in place of a cookie.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     tokens: Option<String>,
@@ -38,7 +38,7 @@ impl Sessions {
     }
 
     /// The mark for a session that a request signs in with the defaults.
-    pub(super) fn defaults(&self, presented: &Presented) -> Defaults {
+    pub(crate) fn defaults(&self, presented: &Presented) -> Defaults {
         let tokens = self
             .shared
             .tokens
@@ -51,14 +51,14 @@ impl Sessions {
 
     /// Returns whether a request may apply these timeouts to a session: not to that of another
     /// cookie, or of tokens that other `Sessions` issue.
-    pub(super) fn governs(&self, record: &Record, presented: &Presented) -> bool {
+    pub(crate) fn governs(&self, record: &Record, presented: &Presented) -> bool {
         match presented.vouched {
             Some(_) => self.shared.tokens.get().is_some(),
             None => reserved::is_of_cookie(record, presented),
         }
     }
 
-    pub(super) fn lifetime(&self, record: &Record) -> Lifetime {
+    pub(crate) fn lifetime(&self, record: &Record) -> Lifetime {
         let stored = Lifetime {
             deadline: record.deadline(),
             idle: record.idle(),
@@ -85,20 +85,20 @@ impl Sessions {
     }
 
     /// The time at which a session ends unless it is used again.
-    pub(super) fn expires_at(&self, record: &Record) -> Timestamp {
+    pub(crate) fn expires_at(&self, record: &Record) -> Timestamp {
         let Lifetime { deadline, idle, .. } = self.lifetime(record);
         idle.map_or(deadline, |idle| deadline.min(record.last_seen_at() + idle))
     }
 
     /// Returns whether a session that its store still holds has run out of shortened timeouts.
-    pub(super) fn is_overdue(&self, record: &Record) -> bool {
+    pub(crate) fn is_overdue(&self, record: &Record) -> bool {
         let expires_at = self.expires_at(record);
         expires_at < record.expires_at() && expires_at <= self.now()
     }
 
     /// Ends a session that looks [overdue](Self::is_overdue), unless it has been used since.
     /// Returns what is left of it.
-    pub(super) async fn expire(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
+    pub(crate) async fn expire(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
         match self.store().load(id, Freshness::Source).await? {
             LoadOutcome::Live(record) if self.is_overdue(&record) => {
                 if self.store().delete(id, Remember::Id).await? {

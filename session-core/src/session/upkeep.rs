@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 
-use super::client::Client;
-use super::event::EventKind;
-use super::outage::{Demand, News};
+use super::observe::event::EventKind;
+use super::observe::outage::{Demand, News};
+use super::request::client::Client;
 use super::sessions::{Sessions, Shared};
 use crate::store::StoreError;
 
@@ -54,7 +54,7 @@ impl Sessions {
 
     /// Starts the upkeep in the background, once, if it is enabled. It ends with the last clone of
     /// these sessions.
-    pub(super) fn start_upkeep(&self) {
+    pub(crate) fn start_upkeep(&self) {
         let Some(interval) = self.shared.upkeep else {
             return;
         };

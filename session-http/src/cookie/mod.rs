@@ -14,7 +14,7 @@ use http::header::SET_COOKIE;
 use http::{HeaderMap, HeaderValue};
 use session_core::{Timeouts, Timestamp};
 
-use crate::fetch::{DropReason, Head};
+use crate::request::head::{DropReason, Head};
 
 pub use error::InvalidCookie;
 pub use former::PreviousCookie;

@@ -1,0 +1,209 @@
+//! Calls for staff and their tools: the sessions of any user, and all of them.
+
+use std::cmp::Reverse;
+use std::fmt;
+
+use futures_util::stream::{self, Stream, TryStreamExt as _};
+
+use super::device::Device;
+use crate::id::SessionId;
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::linked::child::views_of;
+use crate::session::observe::event::EndCause;
+use crate::session::request::presented::Presented;
+use crate::session::sessions::Sessions;
+use crate::store::encryption::Hidden;
+use crate::store::{ErrorKind, Freshness, LoadOutcome, Record, Scan, StoreError};
+
+/// The number of sessions that [`Sessions::all`] holds in memory.
+const PAGE: usize = 100;
+
+impl Sessions {
+    /// Returns the live sessions of a user, the newest first, as that user's own
+    /// [list](crate::SessionHandle::devices) shows them. `user` is what
+    /// [`begin_sign_in`](Self::begin_sign_in) was given.
+    ///
+    /// ```
+    /// # use session_core::{SessionError, Sessions};
+    /// # async fn stolen_laptop(sessions: Sessions) -> Result<(), SessionError> {
+    /// for device in sessions.devices_of("alice").await? {
+    ///     if device.labels.get("device").is_some_and(|name| name == "laptop") {
+    ///         sessions.end_session(device.id).await?;
+    ///     }
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Name`] if the printed `user` is empty or too long; the store's failure.
+    pub async fn devices_of(&self, user: impl fmt::Display) -> Result<Vec<Device>, SessionError> {
+        let subject = Subject::new(user.to_string())?;
+        self.require_visible(Hidden::Users).await?;
+        Ok(self.devices(&subject, None, &Presented::nothing()).await?)
+    }
+
+    /// Returns the ids of all live sessions of a user, the newest sign-in first. Unlike the
+    /// [devices](Self::devices_of), these include web views, and sessions that were never used.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let sessions = session.sessions();
+    /// // Everything that is stored about a user:
+    /// for id in sessions.ids_of("alice").await? {
+    ///     println!("{:?}", sessions.record_of(id).await?);
+    /// }
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`devices_of`](Self::devices_of).
+    pub async fn ids_of(&self, user: impl fmt::Display) -> Result<Vec<SessionId>, SessionError> {
+        let subject = Subject::new(user.to_string())?;
+        self.require_visible(Hidden::Users).await?;
+        let mut listed = self.store().sessions_of(&subject).await?;
+        listed.retain(|(_, record)| !self.is_overdue(record));
+        listed.sort_by_key(|(id, record)| Reverse((record.created_at(), *id)));
+        let mut ids = Vec::new();
+        for (id, record) in listed {
+            ids.push(id);
+            ids.extend(self.still_live(views_of(&record)).await?);
+        }
+        Ok(ids)
+    }
+
+    /// Returns the record of a live session, whoever it belongs to.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let (sessions, id) = (session.sessions(), session.id().await?.ok_or("no session")?);
+    /// let record = sessions.record_of(id).await?.ok_or("it has ended")?;
+    /// assert_eq!(record.subject(), Some("alice"));
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure.
+    pub async fn record_of(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
+        Ok(match self.store().load(id, Freshness::Source).await? {
+            LoadOutcome::Live(record) if self.is_live(id, &record).await? => Some(record),
+            _ => None,
+        })
+    }
+
+    /// Signs a user out on all devices, refuses every sign-in of this user that is in progress, and
+    /// returns the number of sessions that ended. To spare one of them, use
+    /// [`sign_out_everywhere`](Self::sign_out_everywhere).
+    ///
+    /// `user` is the id that [`begin_sign_in`](Self::begin_sign_in) was given. When a password
+    /// changes, store the new hash first, and then call this.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let sessions = session.sessions();
+    /// let ended = sessions.sign_out("alice").await?;
+    /// println!("{ended} sessions of alice ended");
+    /// assert!(sessions.devices_of("alice").await?.is_empty());
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Name`]; the store's failure: calling again is safe.
+    pub async fn sign_out(&self, user: impl fmt::Display) -> Result<usize, SessionError> {
+        let subject = Subject::new(user.to_string())?;
+        Ok(self.sign_out_everywhere(&subject, None).await?.len())
+    }
+
+    /// Ends a session, whoever it belongs to, even if it cannot be read. Returns `false` if it was not
+    /// live.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let sessions = session.sessions();
+    /// let devices = sessions.devices_of("alice").await?;
+    /// assert!(sessions.end_session(devices[0].id).await?);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure: calling again is safe.
+    pub async fn end_session(&self, id: SessionId) -> Result<bool, SessionError> {
+        let ended = match self.store().load(id, Freshness::Source).await {
+            Ok(LoadOutcome::Live(record)) => self.end_chain(id, &record, EndCause::Staff).await,
+            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(false),
+            Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) => {
+                self.end(id, EndCause::Staff, None).await
+            }
+            Err(error) => Err(error),
+        };
+        Ok(ended?)
+    }
+
+    /// Returns the number of live sessions, of users and of visitors. The store looks through all of them, which takes
+    /// seconds if there are millions.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let sessions = session.sessions();
+    /// assert_eq!(sessions.count().await?, 1);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure; `Config` if it cannot list its sessions.
+    pub async fn count(&self) -> Result<u64, StoreError> {
+        self.scan()?.count().await
+    }
+
+    /// Returns all live sessions, with what they hold, in the order of their ids. Few of them are in
+    /// memory at a time. Sessions that begin or end meanwhile may be missing.
+    ///
+    /// ```
+    /// use futures_util::{TryStreamExt, pin_mut};
+    /// # use session_core::{Sessions, StoreError};
+    /// # async fn carts(sessions: Sessions) -> Result<usize, StoreError> {
+    /// let all = sessions.all();
+    /// pin_mut!(all);
+    /// let mut carts = 0;
+    /// while let Some((_id, record)) = all.try_next().await? {
+    ///     carts += usize::from(record.get("cart").is_some());
+    /// }
+    /// # Ok(carts)
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The stream ends with the store's failure, or with `Config` if the store cannot list its sessions.
+    pub fn all(&self) -> impl Stream<Item = Result<(SessionId, Record), StoreError>> + Send + '_ {
+        let pages = stream::try_unfold(Some(None), async move |after| {
+            let Some(after) = after else { return Ok(None) };
+            let page = self.scan()?.scan(after, PAGE).await?;
+            let last = page.last().map(|(id, _)| *id);
+            let next = last.filter(|_| page.len() == PAGE).map(Some);
+            let mut sessions = Vec::new();
+            for (id, record) in page {
+                if !record.is_reserved() && self.is_live(id, &record).await? {
+                    sessions.push(Ok((id, record)));
+                }
+            }
+            Ok::<_, StoreError>(Some((stream::iter(sessions), next)))
+        });
+        pages.try_flatten()
+    }
+
+    fn scan(&self) -> Result<&dyn Scan, StoreError> {
+        let store = self.store();
+        store.abilities().scan.ok_or_else(|| {
+            StoreError::new(store.facts().name, ErrorKind::Config)
+                .because("the store cannot list its sessions")
+        })
+    }
+}

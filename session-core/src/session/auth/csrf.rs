@@ -1,0 +1,201 @@
+//! CSRF protection: the check of a request's origin, and CSRF tokens, which also tell for whom a
+//! page was made.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+
+use crate::name::EntryName;
+use crate::random;
+use crate::session::error::SessionError;
+use crate::session::observe::event::EventKind;
+use crate::session::observe::log::TARGET;
+use crate::session::request::handle::{SessionHandle, decode, encode};
+use crate::session::request::presented::RequestOrigin;
+use crate::session::reserved::CSRF;
+
+/// The length of the random part, and of the mark of the user.
+const LENGTHS: (usize, usize) = (24, 8);
+
+/// Returns a random token. A signed-in user's token also has a mark, which tells this user's pages from those of
+/// others even after a renewal or another sign-in.
+pub(crate) fn new_token(subject: Option<&str>) -> String {
+    let random = URL_SAFE_NO_PAD.encode(random::bytes::<18>());
+    match subject {
+        Some(subject) => format!("{random}.{}", mark(&random, subject)),
+        None => random,
+    }
+}
+
+/// The random part makes the mark different in each token, so it tells others nothing about the user.
+fn mark(random: &str, subject: &str) -> String {
+    let hash = Sha256::new().chain_update(random).chain_update(subject);
+    let mut mark = URL_SAFE_NO_PAD.encode(hash.finalize());
+    mark.truncate(LENGTHS.1);
+    mark
+}
+
+/// Returns the two parts of a user's token. Tokens of visitors and of earlier releases have no mark, and the application
+/// may use tokens of its own.
+fn parts(token: &str) -> Option<(&str, &str)> {
+    let parts = token.split_once('.');
+    parts.filter(|(random, mark)| (random.len(), mark.len()) == LENGTHS)
+}
+
+impl SessionHandle {
+    /// Returns the session's CSRF token, and creates it at the first call. The token is random,
+    /// kept in the record, and new with each sign-in and each [`SessionHandle::renew`] (OWASP
+    /// Cross-Site Request Forgery Prevention, "Synchronizer Token Pattern").
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// let token = session.csrf_token().await?;
+    /// println!("<form method=post><input type=hidden name=csrf value={token}>");
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::insert`].
+    pub async fn csrf_token(&self) -> Result<String, SessionError> {
+        if let Some(text) = self.text(CSRF).await? {
+            return decode(CSRF, &text);
+        }
+        let token = new_token(self.subject().await?.as_deref());
+        let (name, text) = (EntryName::new(CSRF)?, encode(CSRF, &token)?);
+        self.edit(|pending| pending.set(name, text)).await?;
+        Ok(token)
+    }
+
+    /// Returns `true` if `token`, which the request carried in a header or a form, is the session's
+    /// CSRF token. The comparison takes constant time. With the right token, a request whose origin
+    /// was [`RequestOrigin::Unproven`] counts as the application's own.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// let token = session.csrf_token().await?;
+    /// assert!(session.is_csrf_token(&token).await?);
+    /// assert!(!session.is_csrf_token("guessed").await?);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn is_csrf_token(&self, token: &str) -> Result<bool, SessionError> {
+        let Some(text) = self.text(CSRF).await? else {
+            return Ok(false);
+        };
+        let expected: String = decode(CSRF, &text)?;
+        let is_token = expected.as_bytes().ct_eq(token.as_bytes()).into();
+        self.state(|state| state.showed_csrf_token |= is_token);
+        Ok(is_token)
+    }
+
+    /// Returns the origin of the request, as far as it is known by now.
+    ///
+    /// ```
+    /// # use session_core::adapter::RequestOrigin;
+    /// # test_example::visitor(async |session| {
+    /// match session.request_origin() {
+    ///     RequestOrigin::Own => println!("from a page of this application"),
+    ///     other => println!("perhaps from another site: {other:?}"),
+    /// }
+    /// # Ok(()) });
+    /// ```
+    #[must_use]
+    pub fn request_origin(&self) -> RequestOrigin {
+        match self.inner.presented.origin {
+            RequestOrigin::Unproven if self.state(|state| state.showed_csrf_token) => {
+                RequestOrigin::Own
+            }
+            origin => origin,
+        }
+    }
+
+    /// Refuses a request that does not come from the application's own pages. Call this before an
+    /// action that another site must not be able to trigger through a visitor's browser.
+    /// `csrf_token` is the token from a form, if there is one: most requests are recognised by
+    /// their headers, and need none. A form with a token is also refused if it was made for another
+    /// user, who was signed in before.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # struct Form { csrf: Option<String> }
+    /// # let form = Form { csrf: None };
+    /// session.require_same_origin(form.csrf.as_deref()).await?;
+    /// // … transfer the money …
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::CrossOrigin`], which says what is missing; [`SessionError::AnotherUser`]; the
+    /// store's failure to load.
+    pub async fn require_same_origin(&self, csrf_token: Option<&str>) -> Result<(), SessionError> {
+        if let Some(token) = csrf_token
+            && self.is_for_another_user(token).await?
+        {
+            return Err(SessionError::AnotherUser);
+        }
+        if let (RequestOrigin::Unproven, Some(token)) = (self.request_origin(), csrf_token) {
+            // The session remembers the result.
+            self.is_csrf_token(token).await?;
+        }
+        if self.request_origin() == RequestOrigin::Own {
+            return Ok(());
+        }
+        let detail = self.inner.presented.origin_detail;
+        self.sessions()
+            .report(EventKind::CrossOriginRefused, None, None);
+        let client = self.sessions().client();
+        tracing::warn!(
+            target: TARGET,
+            detail,
+            compared = self.inner.presented.compared.as_deref(),
+            client = client.address.map(tracing::field::display),
+            browser = client.browser.as_deref(),
+            "a request was refused: nothing shows that it comes from this application"
+        );
+        Err(SessionError::CrossOrigin { detail })
+    }
+
+    /// Refuses to sign in or out in answer to a prefetch: nobody has followed the link yet, and any page can ask for one.
+    pub(crate) fn refuse_prefetch(&self) -> Result<(), SessionError> {
+        if !self.inner.presented.prefetch {
+            return Ok(());
+        }
+        let detail = "the browser sent it in advance, and sends it again if somebody follows the link. Signing out is \
+                      better done by a form with `POST`";
+        tracing::warn!(
+            target: TARGET,
+            detail,
+            "a prefetch was refused, because it would have signed somebody in or out"
+        );
+        Err(SessionError::CrossOrigin { detail })
+    }
+
+    /// Returns `true` if a [CSRF token](Self::csrf_token) was made for a user other than the one who is signed in:
+    /// somebody else opened the form that carries it, in another tab, before the current user signed in.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// let form = session.csrf_token().await?;
+    /// # let session = test_example::sign_in(session.sessions(), "bob").await?;
+    /// // Bob has signed in since, in another tab of the same browser:
+    /// assert!(session.is_for_another_user(&form).await?);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn is_for_another_user(&self, csrf_token: &str) -> Result<bool, SessionError> {
+        let Some((random, of_page)) = parts(csrf_token) else {
+            return Ok(false);
+        };
+        let subject = self.subject().await?;
+        Ok(subject.is_some_and(|subject| mark(random, &subject) != of_page))
+    }
+}

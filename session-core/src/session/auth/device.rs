@@ -1,0 +1,157 @@
+//! The list of a subject's sessions, to show to the user: "my devices".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use crate::id::SessionId;
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::linked::child::impersonation_of;
+use crate::session::observe::event::EndCause;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::presented::Presented;
+use crate::session::reserved;
+use crate::session::sessions::Sessions;
+use crate::store::record::UNPRESENTED_GRACE;
+use crate::store::{Freshness, LoadOutcome, Record, StoreError};
+use crate::time::Timestamp;
+
+/// One session of a subject, as shown to its owner.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Device {
+    /// The session's public id, for [`SessionHandle::sign_out_device`].
+    pub id: SessionId,
+    /// `true` for the session of the current request.
+    pub current: bool,
+    /// The time of the sign-in.
+    pub created_at: Timestamp,
+    /// The time of the last use, accurate to the touch interval.
+    pub last_seen_at: Timestamp,
+    /// The time at which the session ends unless it is used again.
+    pub expires_at: Timestamp,
+    /// The labels that the application gave the session at its sign-in.
+    pub labels: BTreeMap<String, String>,
+    /// The user that the owner of the session is [acting as](SessionHandle::act_as), if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub acting_as: Option<Subject>,
+}
+
+impl Sessions {
+    /// Returns the sessions of a subject for a list, seen from the session `current` of a request
+    /// that `presented` its cookie.
+    pub(crate) async fn devices(
+        &self,
+        subject: &Subject,
+        current: Option<SessionId>,
+        presented: &Presented,
+    ) -> Result<Vec<Device>, StoreError> {
+        let mut listed = self.store().sessions_of(subject).await?;
+        // The sessions of another cookie have timeouts of their own.
+        let is_ours = |record: &Record| self.governs(record, presented);
+        listed.retain(|(_, record)| !(self.is_overdue(record) && is_ours(record)));
+        let now = self.now();
+        listed.retain(|(id, record)| {
+            Some(*id) == current
+                || record.was_presented()
+                || now < record.created_at() + UNPRESENTED_GRACE
+        });
+        let replaced: BTreeSet<_> = listed
+            .iter()
+            .filter_map(|(_, record)| record.predecessor())
+            .collect();
+        listed.retain(|(id, _)| !replaced.contains(id) || Some(*id) == current);
+        listed.sort_by_key(|(id, record)| std::cmp::Reverse((record.created_at(), *id)));
+        let mut devices = Vec::new();
+        for (id, record) in listed {
+            let mut acting = impersonation_of(&record);
+            if let Some(child) = acting.as_ref().map(|acting| acting.session)
+                && self.still_live(vec![child]).await?.is_empty()
+            {
+                acting = None;
+            }
+            devices.push(Device {
+                id,
+                current: Some(id) == current,
+                created_at: record.created_at(),
+                last_seen_at: record.last_seen_at(),
+                expires_at: match is_ours(&record) {
+                    true => self.expires_at(&record),
+                    false => record.expires_at(),
+                },
+                labels: reserved::labels(&record),
+                acting_as: acting.map(|acting| acting.subject),
+            });
+        }
+        Ok(devices)
+    }
+}
+
+impl SessionHandle {
+    /// Returns the live sessions of the signed-in subject, the newest first. A session that another
+    /// one has replaced is not listed beside its successor. A session whose cookie did not come
+    /// back within a minute is not listed either: the response to that sign-in was lost.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// for device in session.devices().await? {
+    ///     let name = device.labels.get("device").map_or("A browser", String::as_str);
+    ///     let here = if device.current { " (this one)" } else { "" };
+    ///     println!("{name}{here}, last used at {}", device.last_seen_at);
+    /// }
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`]; the store's failure.
+    pub async fn devices(&self) -> Result<Vec<Device>, SessionError> {
+        self.load().await?;
+        let (subject, live) = self.signed_in()?;
+        Ok(self
+            .sessions()
+            .devices(&subject, Some(live.listed()), &self.inner.presented)
+            .await?)
+    }
+
+    /// Ends one session of the signed-in subject. Returns `false` if there is no such session, or
+    /// if it belongs to another subject. To end the current session, use
+    /// [`SessionHandle::destroy`].
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # test_example::sign_in(session.sessions(), "alice").await?;
+    /// for device in session.devices().await?.iter().filter(|device| !device.current) {
+    ///     assert!(session.sign_out_device(device.id).await?);
+    /// }
+    /// assert_eq!(session.devices().await?.len(), 1);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
+    pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
+        self.load().await?;
+        self.immediately(move |session| async move {
+            let (subject, _) = session.in_person()?;
+            let loaded = session
+                .sessions()
+                .store()
+                .load(id, Freshness::Source)
+                .await?;
+            let LoadOutcome::Live(record) = loaded else {
+                return Ok(false);
+            };
+            if record.subject() != Some(subject.as_str()) {
+                return Ok(false);
+            }
+            let sessions = session.sessions();
+            Ok(sessions
+                .end_chain(id, &record, EndCause::SignOutOthers)
+                .await?)
+        })
+        .await
+    }
+}

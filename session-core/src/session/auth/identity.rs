@@ -1,0 +1,107 @@
+//! The identity of a session: its user, and the impersonator if there is one.
+
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::linked::child::ChildLink;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::Live;
+use crate::session::reserved::{self, WITHIN};
+use crate::store::record::Record;
+use crate::time::Timestamp;
+
+/// Who is signed in to a session.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Identity {
+    /// The user whose pages the session shows.
+    pub subject: Subject,
+    /// The member of staff who [acts as](SessionHandle::act_as) that user; `None` if it is the user.
+    pub actor: Option<Subject>,
+    /// The time of the sign-in. For a web view, that of the phone's.
+    pub authenticated_at: Timestamp,
+}
+
+impl Identity {
+    /// Reads who is signed in from a session's record; `None` if nobody is. A record has a
+    /// [subject](Record::subject) of its own only if its session is not within another one.
+    ///
+    /// ```
+    /// # use session_core::Identity;
+    /// # test_example::alice(async |session| {
+    /// let record = session.record().await?.ok_or("no session")?;
+    /// assert_eq!(Identity::of(&record).ok_or("nobody")?.subject.as_str(), "alice");
+    /// # Ok(()) });
+    /// ```
+    #[must_use]
+    pub fn of(record: &Record) -> Option<Self> {
+        if let Some(link) = reserved::read::<ChildLink>(record, WITHIN) {
+            return Some(Self {
+                subject: link.subject,
+                actor: link.actor,
+                authenticated_at: link.authenticated_at,
+            });
+        }
+        Some(Self {
+            subject: Subject::new(record.subject()?).ok()?,
+            actor: None,
+            authenticated_at: record.authenticated_at()?,
+        })
+    }
+}
+
+impl SessionHandle {
+    /// Returns who is signed in, and who acts as that user; `None` if nobody is signed in.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// session.act_as("customer 17").await?;
+    /// let identity = session.identity().await?.ok_or("nobody is signed in")?;
+    /// assert_eq!(identity.subject.as_str(), "customer 17");
+    /// assert!(identity.actor.is_some_and(|actor| actor.as_str() == "alice"));
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn identity(&self) -> Result<Option<Identity>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| Identity::of(&state.live()?.record)))
+    }
+
+    /// Returns the subject that is signed in; if a member of staff [acts](Self::act_as) as a user, that user.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// match session.subject().await? {
+    ///     Some(user) => println!("Hello, {user}!"),
+    ///     None => println!("Hello, stranger!"),
+    /// }
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn subject(&self) -> Result<Option<String>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| Some(state.live()?.subject()?.to_owned())))
+    }
+
+    pub(crate) fn signed_in(&self) -> Result<(Subject, Live), SessionError> {
+        let live = self
+            .state(|state| state.live().cloned())
+            .ok_or(SessionError::NotSignedIn)?;
+        let subject = live.subject().ok_or(SessionError::NotSignedIn)?;
+        Ok((Subject::new(subject)?, live))
+    }
+
+    /// Like [`SessionHandle::signed_in`], for what a member of staff who acts as the user must not do.
+    pub(crate) fn in_person(&self) -> Result<(Subject, Live), SessionError> {
+        let (subject, live) = self.signed_in()?;
+        match live.actor() {
+            Some(_) => Err(SessionError::Acting),
+            None => Ok((subject, live)),
+        }
+    }
+}

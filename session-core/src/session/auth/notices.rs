@@ -1,0 +1,98 @@
+//! Notices: what staff did from outside the application, for its log and its observers.
+//!
+//! A command that ends a session in the store is another program: the application's caches hear of it through the
+//! store's feed, but its log does not say who did it. So the command leaves a notice, as
+//! [metadata](crate::store::metadata). The upkeep of one of the application's servers takes it, and reports what it says.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::id::SessionId;
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::observe::log::TARGET;
+use crate::session::request::client::Client;
+use crate::session::sessions::Sessions;
+use crate::store::metadata::{self, Metadata, NOTICES, Stored};
+use crate::store::{Remember, StoreError};
+
+/// The time for which a notice waits for an application that does not run.
+const WAITS: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// What staff did.
+#[derive(Debug, Serialize, Deserialize)]
+struct Notice {
+    by: String,
+    ended: Vec<(SessionId, Option<Subject>)>,
+}
+
+impl Metadata for Notice {
+    const ENTRY: &str = "session:notice";
+}
+
+impl Sessions {
+    /// Tells the application that uses the same store which sessions staff have ended from outside, for programs such as
+    /// the command `sessions`. `by` says who, and perhaps why. An empty list stands for the sessions of everybody.
+    ///
+    /// One of the application's servers logs it with its next [upkeep](crate::SessionsBuilder::upkeep), within a minute
+    /// by default, and reports each session to its observers as ended by [staff](EndCause::Staff).
+    ///
+    /// ```
+    /// # use session_core::Subject;
+    /// # test_example::alice(async |session| {
+    /// # let sessions = session.sessions();
+    /// let id = session.id().await?.ok_or("no session")?;
+    /// sessions.end_session(id).await?;
+    /// sessions.leave_notice("root@ops-1: lost phone", &[(id, Some(Subject::new("alice")?))]).await?;
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure.
+    pub async fn leave_notice(
+        &self,
+        by: &str,
+        ended: &[(SessionId, Option<Subject>)],
+    ) -> Result<(), SessionError> {
+        let notice = Notice {
+            by: Client::staff(by)
+                .by
+                .as_deref()
+                .unwrap_or_default()
+                .to_owned(),
+            ended: ended.to_vec(),
+        };
+        let store = &**self.store();
+        let ticket = metadata::ticket(store, NOTICES).await?;
+        Ok(metadata::insert(store, &ticket, &notice, WAITS).await?)
+    }
+
+    /// Reports the notices that were left, each on one server alone.
+    pub(crate) async fn take_notices(&self) -> Result<(), StoreError> {
+        for Stored { id, value, .. } in metadata::list(&**self.store(), NOTICES).await? {
+            let Some(Notice { by, ended }) = value else {
+                continue;
+            };
+            // Of several servers, the one that removes the notice reports it.
+            if !self.store().delete(id, Remember::Id).await? {
+                continue;
+            }
+            // The events name staff as the client.
+            let staff = self.for_client(Client::staff(&by));
+            let by = staff.client().by.as_deref();
+            if ended.is_empty() {
+                tracing::warn!(target: TARGET, by, "staff ended everybody's sessions");
+            } else {
+                tracing::info!(target: TARGET, by, sessions = ended.len(), "staff ended sessions");
+            }
+            for (id, subject) in ended {
+                let subject = subject.as_ref().map(Subject::as_str);
+                staff.report(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,319 @@
+//! One-time numbers, which make a refresh token valid for a single use.
+//!
+//! A token names its session and a number. The record holds the next number that can be traded, so
+//! a token that was traded before is recognised without a table of tokens.
+
+use std::time::Duration;
+
+use crate::name::EntryName;
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::request::handle::{SessionHandle, decode, encode};
+use crate::session::request::update::back_off;
+use crate::store::Change;
+use crate::store::record::Record;
+use crate::time::Timestamp;
+
+/// The entry that holds the [`Trades`] of a session. Without this entry the next number is 0.
+const REFRESH: &str = "session:refresh";
+
+/// The maximum number of attempts at a trade while other requests change the session.
+const TRIES: u32 = 8;
+
+/// The rules for a one-time number that is presented again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Repeats {
+    /// The time after the first trade during which the same number gives the same successor again.
+    pub window: Duration,
+    /// `true` if the last traded number stays valid after the window until its successor is used.
+    /// It then gives a new successor, and the previous successor becomes invalid.
+    pub forgive: bool,
+}
+
+/// The number that can be traded next, the number that it was given for, and the time of that
+/// trade, in milliseconds by the clock of [`Sessions`](crate::Sessions).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+struct Trades(u32, Option<u32>, u64);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    /// The number is traded; these are the new numbers.
+    Next(Trades),
+    /// The number was traded a moment ago, for this successor.
+    Again(u32),
+    /// The number was traded before, and is no longer valid.
+    Reused,
+}
+
+fn step(numbers: Trades, presented: u32, now: Timestamp, repeats: Repeats) -> Step {
+    let Trades(current, from, at) = numbers;
+    let next = Trades(
+        current.max(presented).saturating_add(1),
+        Some(presented),
+        now.as_millis(),
+    );
+    let is_last_traded = from == Some(presented);
+    // A number ahead of the record is genuine as well: the store has lost a write, or has yet to receive it.
+    if presented >= current {
+        Step::Next(next)
+    } else if is_last_traded && now.since(Timestamp::from_millis(at)) < repeats.window {
+        Step::Again(current)
+    } else if is_last_traded && repeats.forgive {
+        Step::Next(next)
+    } else {
+        Step::Reused
+    }
+}
+
+fn numbers(record: &Record) -> Result<Trades, SessionError> {
+    record
+        .get(REFRESH)
+        .map_or(Ok(Trades::default()), |text| decode(REFRESH, text))
+}
+
+impl SessionHandle {
+    /// Returns the one-time number that can be traded next: 0 until the first
+    /// [`SessionHandle::rotate`].
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// assert_eq!(session.number().await?, 0); // nothing was traded yet
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`]; the store's failure to load.
+    pub async fn number(&self) -> Result<u32, SessionError> {
+        self.load().await?;
+        let (_, live) = self.in_person()?;
+        Ok(numbers(&live.record)?.0)
+    }
+
+    /// Trades a one-time number for the next one, immediately. A number that was traded before ends
+    /// the session, unless `repeats` allows it. The caller must have checked that this session
+    /// issued the number.
+    ///
+    /// Requests that trade the same number at the same time, on any server, all get the same
+    /// successor.
+    ///
+    /// ```
+    /// # use session_core::adapter::Repeats;
+    /// # use std::time::Duration;
+    /// # test_example::alice(async |session| {
+    /// let repeats = Repeats { window: Duration::from_secs(30), forgive: false };
+    /// let first = session.number().await?;
+    /// let second = session.rotate(first, repeats).await?;
+    /// assert_eq!(session.rotate(first, repeats).await?, second); // the answer was lost: the same again
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Reused`], after which the session has ended; [`SessionError::NotSignedIn`],
+    /// [`SessionError::Ended`]; [`SessionError::Conflict`] if others kept changing the session; the store's
+    /// failure, after which the same number can be presented again.
+    pub async fn rotate(&self, number: u32, repeats: Repeats) -> Result<u32, SessionError> {
+        self.load().await?;
+        self.immediately(move |session| async move { session.rotate_now(number, repeats).await })
+            .await
+    }
+
+    async fn rotate_now(&self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
+        let sessions = self.sessions();
+        let (subject, mut live) = self.in_person()?;
+        let mut is_from_source = false;
+        for attempt in 0..TRIES {
+            match step(numbers(&live.record)?, presented, sessions.now(), repeats) {
+                Step::Next(next) => {
+                    // Guarded, so that of requests with the same number one trades it, and the others find its successor.
+                    let change = Change::new()
+                        .set(EntryName::new(REFRESH)?, encode(REFRESH, &next)?)
+                        .guarded_by(live.record.revision());
+                    match self.apply(&live, self.with_use(change, &live)).await {
+                        Ok(_) => {
+                            sessions.report(
+                                EventKind::Renewed,
+                                Some(live.id),
+                                Some(subject.as_str()),
+                            );
+                            return Ok(next.0);
+                        }
+                        Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
+                        Err(SessionError::Conflict) => {}
+                        Err(error) => return Err(self.note_end(error, Some(live.id))),
+                    }
+                }
+                // The record may be an outdated copy, so the source is read first.
+                Step::Again(_) | Step::Reused if !is_from_source => {}
+                Step::Again(current) => return Ok(current),
+                // Nobody can tell the owner from the thief, so the session ends for both.
+                Step::Reused => {
+                    sessions.report(
+                        EventKind::ReuseSuspected,
+                        Some(live.id),
+                        Some(subject.as_str()),
+                    );
+                    sessions
+                        .end(live.id, EndCause::ReuseSuspected, Some(&live.record))
+                        .await?;
+                    self.state(|state| state.note_ended(live.id));
+                    return Err(SessionError::Reused);
+                }
+            }
+            live = self.fresh().await?;
+            is_from_source = true;
+        }
+        Err(SessionError::Conflict)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const WINDOW: Duration = Duration::from_secs(30);
+    const STRICT: Repeats = Repeats {
+        window: WINDOW,
+        forgive: false,
+    };
+    const FORGIVING: Repeats = Repeats {
+        window: WINDOW,
+        forgive: true,
+    };
+
+    /// A model of a session under these rules.
+    struct Model {
+        numbers: Trades,
+        now: Timestamp,
+        repeats: Repeats,
+    }
+
+    impl Model {
+        fn new(repeats: Repeats) -> Self {
+            Self {
+                numbers: Trades::default(),
+                now: Timestamp::from_millis(1_000_000),
+                repeats,
+            }
+        }
+
+        /// Presents a number. Returns its successor, or `None` once the session has ended.
+        fn present(&mut self, number: u32) -> Option<u32> {
+            match step(self.numbers, number, self.now, self.repeats) {
+                Step::Next(next) => {
+                    self.numbers = next;
+                    Some(next.0)
+                }
+                Step::Again(current) => Some(current),
+                Step::Reused => None,
+            }
+        }
+    }
+
+    fn seconds(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    proptest! {
+        /// SECURITY 74: an owner who tries again after each lost response, however late, is never
+        /// signed out.
+        #[test]
+        fn an_honest_owner_is_never_signed_out_where_lost_answers_are_forgiven(
+            tries in prop::collection::vec((any::<bool>(), 0_u64..4000), 1..200)
+        ) {
+            let (mut model, mut held) = (Model::new(FORGIVING), 0);
+            for (is_answered, pause) in tries {
+                let next = model.present(held);
+                prop_assert!(next.is_some());
+                held = next.filter(|_| is_answered).unwrap_or(held);
+                model.now = model.now + seconds(pause);
+            }
+        }
+
+        /// SECURITY 79: an owner who takes turns with a thief is found out within two refreshes
+        /// each, at whatever point the token was copied.
+        #[test]
+        fn two_holders_who_take_turns_are_found_out_within_two_refreshes_each(
+            before in prop::collection::vec((any::<bool>(), 0_u64..4000), 0..20),
+            pauses in prop::collection::vec(30_u64..100_000, 4),
+            forgive: bool,
+            thief_first: bool,
+        ) {
+            let repeats = Repeats { window: WINDOW, forgive };
+            let (mut model, mut held) = (Model::new(repeats), 0);
+            for (is_answered, pause) in before {
+                let is_answered = is_answered || !forgive;
+                held = model.present(held).filter(|_| is_answered).unwrap_or(held);
+                model.now = model.now + seconds(pause);
+            }
+            let mut holders = [held, held];
+            let mut ended = false;
+            for (turn, pause) in pauses.into_iter().enumerate() {
+                model.now = model.now + seconds(pause);
+                let holder = &mut holders[(turn + usize::from(thief_first)) % 2];
+                match model.present(*holder) {
+                    Some(next) => *holder = next,
+                    None => { ended = true; break; }
+                }
+            }
+            prop_assert!(ended);
+        }
+
+        /// SECURITY 73: within the window all repeats get the same successor, and the window is
+        /// never extended.
+        #[test]
+        fn repeats_within_the_window_give_the_same_successor(
+            pauses in prop::collection::vec(0_u64..10_000, 1..50),
+            forgive: bool,
+        ) {
+            let mut model = Model::new(Repeats { window: WINDOW, forgive });
+            let (first, began) = (model.present(0), model.now);
+            for pause in pauses {
+                model.now = model.now + Duration::from_millis(pause);
+                if model.now.since(began) >= WINDOW {
+                    prop_assert_ne!(model.present(0), first);
+                    break;
+                }
+                prop_assert_eq!(model.present(0), first);
+            }
+        }
+
+        /// SECURITY 74: a number two steps old always ends the session.
+        #[test]
+        fn a_number_two_steps_old_is_never_taken(steps in 2_u32..50, old in 0_u32..48, forgive: bool) {
+            let mut model = Model::new(Repeats { window: WINDOW, forgive });
+            for number in 0..steps {
+                prop_assert_eq!(model.present(number), Some(number + 1));
+            }
+            prop_assert_eq!(model.present(old.min(steps - 2)), None);
+        }
+    }
+
+    /// SECURITY 75: without a window, a number is valid for a single use.
+    #[test]
+    fn without_a_window_a_number_is_good_for_one_use() {
+        let mut model = Model::new(Repeats {
+            window: Duration::ZERO,
+            forgive: false,
+        });
+        assert_eq!(model.present(0), Some(1));
+        assert_eq!(model.present(0), None);
+    }
+
+    #[test]
+    fn a_number_ahead_of_the_record_is_taken() {
+        let mut model = Model::new(STRICT);
+        assert_eq!(model.present(8), Some(9));
+        assert_eq!(model.present(7), None);
+    }
+
+    #[test]
+    fn the_last_number_of_all_can_still_be_traded() {
+        let mut model = Model::new(STRICT);
+        assert_eq!(model.present(u32::MAX), Some(u32::MAX));
+        assert_eq!(model.present(u32::MAX), Some(u32::MAX));
+    }
+}

@@ -1,0 +1,232 @@
+//! From a phone to a web view: a code for one use opens a browser session that ends with the phone's.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use subtle::ConstantTimeEq;
+
+use super::child::{ChildLink, views_of};
+use crate::id::SessionId;
+use crate::name::{EntryName, Subject};
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::request::handle::SessionHandle;
+use crate::session::reserved::{self, CODE, VIEWS};
+use crate::session::retry;
+use crate::session::retry::TRIES;
+use crate::session::sessions::Sessions;
+use crate::store::record::Record;
+use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome};
+use crate::time::Timestamp;
+use crate::token::{SessionSecret, SessionToken};
+
+/// The time within which a code can be used.
+const LIFE: Duration = Duration::from_secs(60);
+
+/// The number of web views that a phone can have open. One more ends the oldest.
+const MOST_VIEWS: usize = 16;
+
+/// The entry of a session for which a code was issued. A newer code replaces it.
+#[derive(Serialize, Deserialize)]
+struct Code {
+    hash: [u8; 32],
+    until: Timestamp,
+}
+
+impl Sessions {
+    /// Issues the code of [`SessionHandle::web_view_code`] for a session. The caller must have checked that the client holds
+    /// what keeps the session alive, such as its refresh token: an access token alone must not become a session.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let (sessions, phone) = (session.sessions(), session.id().await?.ok_or("no session")?);
+    /// let code = sessions.web_view_code_of(phone).await?;
+    /// println!("https://shop.example/open#{code}");
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::web_view_code`].
+    pub async fn web_view_code_of(&self, id: SessionId) -> Result<String, SessionError> {
+        self.issue_code(id, Change::new()).await
+    }
+
+    /// Issues a code in one step with `change`.
+    async fn issue_code(&self, id: SessionId, change: Change) -> Result<String, SessionError> {
+        let record = self.record_of(id).await?.ok_or(SessionError::NotSignedIn)?;
+        if record.subject().is_none() {
+            return Err(SessionError::NotSignedIn);
+        }
+        let secret = SessionSecret::generate();
+        let code = Code {
+            hash: *secret.hash().as_bytes(),
+            until: self.now() + LIFE,
+        };
+        let (name, text) = reserved::entry(CODE, &code)?;
+        let change = change.set(name, text);
+        match retry::apply(self.store(), id, &change, &record).await? {
+            ApplyOutcome::Applied { .. } => Ok(self.encode(&SessionToken { id, secret })),
+            ApplyOutcome::Absent | ApplyOutcome::Conflict => Err(SessionError::Ended),
+        }
+    }
+
+    /// Returns the session for which a code was issued, if the code is still good.
+    async fn issuer_of(&self, code: &SessionToken) -> Result<Record, SessionError> {
+        let loaded = self.store().load(code.id, Freshness::Source).await?;
+        let LoadOutcome::Live(record) = loaded else {
+            return Err(SessionError::InvalidCode);
+        };
+        let issued = reserved::read::<Code>(&record, CODE).filter(|issued| {
+            let is_same = issued.hash.ct_eq(code.secret.hash().as_bytes());
+            bool::from(is_same) && self.now() < issued.until && !self.is_overdue(&record)
+        });
+        issued.map(|_| record).ok_or(SessionError::InvalidCode)
+    }
+
+    /// Spends a code on a web view. Of several requests with the same code, on any server, one succeeds. In a cluster, two
+    /// nodes may both do this before they hear of each other. But only one of the two lists of web views survives, and so
+    /// only one web view.
+    async fn spend(
+        &self,
+        code: &SessionToken,
+        mut phone: Record,
+        view: SessionId,
+    ) -> Result<(), SessionError> {
+        for _ in 0..TRIES {
+            let mut views = views_of(&phone);
+            if views.len() >= MOST_VIEWS {
+                views = self.still_live(views).await?;
+            }
+            views.push(view);
+            let newest = views.split_off(views.len().saturating_sub(MOST_VIEWS));
+            let (name, text) = reserved::entry(VIEWS, &newest)?;
+            // The web view records its use of the phone's session only after a while.
+            let change = Change::new()
+                .remove(EntryName::new(CODE)?)
+                .set(name, text)
+                .touch()
+                .guarded_by(phone.revision());
+            match retry::apply(self.store(), code.id, &change, &phone).await? {
+                ApplyOutcome::Applied { .. } => {
+                    self.end_children(views, EndCause::Limit).await;
+                    return Ok(());
+                }
+                // Something changed the session, perhaps another request with this code.
+                ApplyOutcome::Conflict => phone = self.issuer_of(code).await?,
+                ApplyOutcome::Absent => return Err(SessionError::InvalidCode),
+            }
+        }
+        Err(SessionError::Conflict)
+    }
+}
+
+impl SessionHandle {
+    /// Returns a code that signs a web view in as this session's user: once, and within a minute. A phone with tokens
+    /// gets it from `Tokens::web_view_code` of `session-token` instead.
+    ///
+    /// ```
+    /// # test_example::alice(async |phone| {
+    /// # let web_view = phone.sessions().open(session_core::adapter::Presented::nothing());
+    /// let code = phone.web_view_code().await?;
+    /// // The phone opens a page with it, which posts it:
+    /// web_view.open_web_view(&code).await?;
+    /// assert_eq!(web_view.subject().await?.as_deref(), Some("alice"));
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie of this session; [`SessionError::Acting`]; the
+    /// store's failure.
+    pub async fn web_view_code(&self) -> Result<String, SessionError> {
+        self.load().await?;
+        self.immediately(|session| async move {
+            let (_, live) = session.in_person()?;
+            if live.own.is_none() {
+                return Err(SessionError::NotSignedIn);
+            }
+            // A cookie that is revoked meanwhile must not leave a code behind.
+            let change = Change::new().presenting(live.secret);
+            session.sessions().issue_code(live.id, change).await
+        })
+        .await
+    }
+
+    /// Signs this browser in as the user for whose phone the code was issued. The session ends with the phone's, and
+    /// the list of devices shows one entry for both.
+    ///
+    /// Only a request with an unsafe method can spend a code, so a page that is merely fetched, for a preview or in
+    /// advance, signs nobody in and does not use up the code.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let web_view = session.sessions().open(session_core::adapter::Presented::nothing());
+    /// let code = session.web_view_code().await?; web_view.open_web_view(&code).await?;
+    /// assert!(web_view.open_web_view(&code).await.is_err()); // a code works once
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::InvalidCode`] if the code was used or is older than a minute, or the phone's session has ended;
+    /// [`SessionError::CrossOrigin`] if the method is safe, or as for a sign-in; [`SessionError::Committed`]; the store's
+    /// failure.
+    pub async fn open_web_view(&self, code: &str) -> Result<(), SessionError> {
+        if self.inner.presented.is_safe {
+            let detail =
+                "only a request with an unsafe method, such as `POST`, can open a web view";
+            return Err(SessionError::CrossOrigin { detail });
+        }
+        self.require_same_origin(None).await?;
+        let _ = self.load().await;
+        let code = code.to_owned();
+        self.immediately(|session| async move { session.open_web_view_now(&code).await })
+            .await
+    }
+
+    async fn open_web_view_now(&self, code: &str) -> Result<(), SessionError> {
+        if self.state(|state| state.committed) {
+            return Err(SessionError::Committed);
+        }
+        let sessions = self.sessions();
+        sessions.require_key()?;
+        let code = sessions.shared.format.decode(code.as_bytes());
+        let code = code.ok_or(SessionError::InvalidCode)?;
+        let phone = sessions.issuer_of(&code).await?;
+        let subject = phone.subject().ok_or(SessionError::InvalidCode)?;
+        let link = ChildLink {
+            outer: code.id,
+            subject: Subject::new(subject)?,
+            actor: None,
+            authenticated_at: phone.created_at(),
+        };
+        let created = self.create_child(&phone, &link, SessionSecret::generate);
+        let (token, record) = created.await?;
+        // Nobody can open the new session until the phone's session names it.
+        if let Err(error) = sessions.spend(&code, phone, token.id).await {
+            let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
+            return Err(error);
+        }
+        sessions.report_of(EventKind::SignedIn, token.id, &record);
+        let before = self.state(|state| {
+            let before = state.live().cloned();
+            // What another session of this browser holds may belong to somebody else.
+            state.pending = Change::new();
+            state.adopt(token, record);
+            state.is_new = true;
+            before
+        });
+        // The browser has lost the cookie of its session, and that of a member of staff who acted.
+        let replaced = before.iter().flat_map(|before| {
+            let staff = before.actor().map(|_| before.listed());
+            [Some(before.id), staff]
+        });
+        let replaced: Vec<_> = replaced.flatten().filter(|id| *id != code.id).collect();
+        for id in replaced {
+            // If this fails, the session expires.
+            let _ = sessions.end_replaced(id).await;
+        }
+        Ok(())
+    }
+}

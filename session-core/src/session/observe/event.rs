@@ -1,0 +1,182 @@
+//! Session events for observers. The `Debug` form of an event shows no secret, no token and no value of an entry.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::id::SessionId;
+use crate::name::Subject;
+use crate::session::request::client::Client;
+use crate::store::Record;
+use crate::time::Timestamp;
+
+/// An event in the life of a session (OWASP Session Management Cheat Sheet, "Logging Sessions Life
+/// Cycle").
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Event {
+    /// The time of the event, by the clock of [`Sessions`](crate::Sessions).
+    pub at: Timestamp,
+    /// The kind of event.
+    pub kind: EventKind,
+    /// The session, if the event concerns a particular one.
+    pub session: Option<SessionId>,
+    /// The subject of the session, if there is one.
+    pub subject: Option<Subject>,
+    /// The client whose request caused the event: staff, if they end a user's session. Empty if no request
+    /// did.
+    pub client: Client,
+    /// The member of staff who [acts as](crate::SessionHandle::act_as) the subject in this session.
+    pub actor: Option<Subject>,
+    /// The last state of a session that ended or expired: a shop, for example, can release the stock
+    /// that a cart had reserved. `None` for other events, and if the session was ended by a sign-in
+    /// or a sign-out of other sessions. Do not log its entries: they include the CSRF token.
+    pub record: Option<Record>,
+}
+
+/// The kind of an event. Each event is reported once, by the process in which it happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum EventKind {
+    /// An anonymous session was created.
+    Created,
+    /// A subject signed in.
+    SignedIn,
+    /// A sign-in was refused, although the application had accepted it: the subject was signed out
+    /// everywhere meanwhile, or has as many sessions as allowed.
+    SignInRefused,
+    /// A member of staff began to [act as](crate::SessionHandle::act_as) the subject.
+    ActingBegan,
+    /// A session was given a new secret.
+    Renewed,
+    /// A token was presented that no session accepts.
+    UnknownToken,
+    /// A token was presented that stopped being accepted less than a minute ago.
+    SupersededToken,
+    /// A token was presented, and the store cannot tell whether its session exists.
+    UncertainToken,
+    /// A token was presented whose session cannot be read: the record is damaged, or another
+    /// version wrote it.
+    Unreadable,
+    /// An entry was read that holds another type than the application expects. It was treated as
+    /// absent.
+    UnreadableEntry,
+    /// A sign-in, or another request that must come from the application's own pages, was refused
+    /// because nothing shows that it does.
+    CrossOriginRefused,
+    /// A secret was presented long after it was replaced: it may have been stolen.
+    ReuseSuspected,
+    /// Tokens of two different sessions were presented at once.
+    ConflictingTokens,
+    /// A session expired. Reported at most once, by the server that removes the session from the
+    /// store. Redis and clusters remove sessions on their own, and nobody reports those.
+    Expired,
+    /// A session was ended.
+    Destroyed(EndCause),
+    /// A request's writes were refused because its session had ended.
+    WriteRefused,
+}
+
+impl EventKind {
+    /// Returns the name of the event in the log and in metrics.
+    ///
+    /// ```
+    /// use session_core::{EndCause, EventKind};
+    ///
+    /// assert_eq!(EventKind::Destroyed(EndCause::SignOut).name(), "signed_out");
+    /// ```
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Created => "created",
+            Self::SignedIn => "signed_in",
+            Self::ActingBegan => "acting_began",
+            Self::SignInRefused => "sign_in_refused",
+            Self::Renewed => "renewed",
+            Self::UnknownToken => "unknown_token",
+            Self::SupersededToken => "superseded_token",
+            Self::UncertainToken => "uncertain_token",
+            Self::Unreadable => "unreadable",
+            Self::UnreadableEntry => "unreadable_entry",
+            Self::CrossOriginRefused => "cross_origin_refused",
+            Self::ReuseSuspected => "reuse_suspected",
+            Self::ConflictingTokens => "conflicting_tokens",
+            Self::Expired => "expired",
+            Self::WriteRefused => "write_refused",
+            Self::Destroyed(EndCause::SignOut) => "signed_out",
+            Self::Destroyed(EndCause::SignOutOthers) => "signed_out_by_another",
+            Self::Destroyed(EndCause::SignOutEverywhere) => "signed_out_everywhere",
+            Self::Destroyed(EndCause::Replaced) => "replaced",
+            Self::Destroyed(EndCause::Limit) => "ended_by_limit",
+            Self::Destroyed(EndCause::ReuseSuspected) => "ended_on_reuse",
+            Self::Destroyed(EndCause::Staff) => "ended_by_staff",
+            Self::Destroyed(EndCause::Provider) => "ended_by_provider",
+            Self::Destroyed(EndCause::WithOuter) => "ended_with_outer",
+        }
+    }
+}
+
+/// The reason why a session was ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum EndCause {
+    /// The session's own client signed out, or the application destroyed the session.
+    SignOut,
+    /// Another session of the same subject signed this one out.
+    SignOutOthers,
+    /// The subject was signed out everywhere.
+    SignOutEverywhere,
+    /// A sign-in replaced the session.
+    Replaced,
+    /// The session made room for another one, or came from a sign-in attempt whose response was
+    /// lost.
+    Limit,
+    /// A secret of the session was presented that may have been stolen.
+    ReuseSuspected,
+    /// Staff ended the session: [`Sessions::end_session`](crate::Sessions::end_session), or a
+    /// sign-out everywhere on behalf of [staff](crate::Client::staff).
+    Staff,
+    /// The identity provider signed the user out:
+    /// [`Sessions::sign_out_by_provider`](crate::Sessions::sign_out_by_provider).
+    Provider,
+    /// The session existed within another one, which ended: that of a member of staff who acted as a user, or of a
+    /// phone that had opened a web view.
+    WithOuter,
+}
+
+/// An observer of session events. It is called directly where an event happens, so it must not
+/// block.
+///
+/// Any `Fn(&Event)` is an observer:
+///
+/// ```
+/// use session_core::{Event, Observer};
+///
+/// let log = |event: &Event| println!("{:?}", event.kind);
+/// let _: &dyn Observer = &log;
+/// ```
+pub trait Observer: Send + Sync + 'static {
+    /// Receives an event.
+    fn observe(&self, event: &Event);
+}
+
+impl<F: Fn(&Event) + Send + Sync + 'static> Observer for F {
+    fn observe(&self, event: &Event) {
+        self(event);
+    }
+}
+
+/// The observers of an application's sessions.
+#[derive(Clone, Default)]
+pub(crate) struct Observers(pub(crate) Vec<Arc<dyn Observer>>);
+
+impl Observers {
+    pub(crate) fn notify(&self, event: &Event) {
+        self.0.iter().for_each(|observer| observer.observe(event));
+    }
+}
+
+impl fmt::Debug for Observers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} observers", self.0.len())
+    }
+}

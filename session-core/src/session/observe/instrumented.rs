@@ -1,0 +1,124 @@
+//! The store as `Sessions` call it: every call is measured, and counts as a sign of an outage or of its end.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+
+use super::metrics::Stopwatch;
+use super::outage::{Demand, News, Outages};
+use crate::id::SessionId;
+use crate::limits::SignInLimit;
+use crate::name::Subject;
+use crate::session::clock::StoreClock;
+use crate::store::{
+    Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord, Record,
+    Remember, SessionStore, SharedStore, SignInOutcome, StoreError, StoreFacts, wait,
+};
+use crate::ticket::Ticket;
+use crate::time::Clock as _;
+
+/// A store whose calls are watched.
+#[derive(Debug)]
+pub(crate) struct Instrumented {
+    pub(crate) inner: SharedStore,
+    pub(crate) outages: Arc<Outages>,
+    pub(crate) clock: Arc<StoreClock>,
+}
+
+impl Instrumented {
+    /// The store itself. A call through its `Arc` would allocate a second future.
+    fn store(&self) -> &dyn SessionStore {
+        &*self.inner
+    }
+
+    async fn call<T>(
+        &self,
+        name: &'static str,
+        demand: Demand,
+        call: impl Future<Output = Result<T, StoreError>> + Send,
+    ) -> Result<T, StoreError> {
+        let stopwatch = Stopwatch::start();
+        let answer = call.await;
+        stopwatch.stop(name, answer.as_ref().err());
+        let now = || self.clock.now();
+        match &answer {
+            Ok(_) => self.outages.succeeded(demand, now).for_each(News::write),
+            Err(error) => {
+                let news = self.outages.failed(demand, error, now);
+                news.into_iter().for_each(News::write);
+            }
+        }
+        answer
+    }
+}
+
+#[async_trait]
+#[deny(clippy::missing_trait_methods)]
+impl SessionStore for Instrumented {
+    fn facts(&self) -> &StoreFacts {
+        self.inner.facts()
+    }
+
+    fn abilities(&self) -> Abilities<'_> {
+        self.inner.abilities()
+    }
+
+    async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
+        let call = self.store().create(id, record);
+        self.call("create", Demand::Visitor, call).await
+    }
+
+    async fn load(&self, id: SessionId, freshness: Freshness) -> Result<LoadOutcome, StoreError> {
+        let call = self.store().load(id, freshness);
+        self.call("load", Demand::Read, call).await
+    }
+
+    async fn apply(
+        &self,
+        id: SessionId,
+        change: &Change,
+        seen: Option<&Record>,
+    ) -> Result<ApplyOutcome, StoreError> {
+        let call = self.store().apply(id, change, seen);
+        self.call("apply", Demand::Change, call).await
+    }
+
+    async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
+        let call = self.store().delete(id, remember);
+        self.call("delete", Demand::Change, call).await
+    }
+
+    async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
+        let (sent, call) = (wait::now(), self.store().ticket(subject));
+        let ticket = self.call("ticket", Demand::Read, call).await?;
+        if self.clock.follows(self.store()) {
+            self.clock.observe(ticket.issued_at(), sent);
+        }
+        Ok(ticket)
+    }
+
+    async fn sign_in(
+        &self,
+        ticket: &Ticket,
+        id: SessionId,
+        record: &NewRecord,
+        limit: Option<SignInLimit>,
+    ) -> Result<SignInOutcome, StoreError> {
+        let call = self.store().sign_in(ticket, id, record, limit);
+        self.call("sign_in", Demand::SignIn, call).await
+    }
+
+    async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
+        let call = self.store().sessions_of(subject);
+        self.call("sessions_of", Demand::Read, call).await
+    }
+
+    async fn revoke(
+        &self,
+        subject: &Subject,
+        except: Option<SessionId>,
+    ) -> Result<Vec<SessionId>, StoreError> {
+        let call = self.store().revoke(subject, except);
+        self.call("revoke", Demand::Change, call).await
+    }
+}

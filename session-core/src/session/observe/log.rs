@@ -1,0 +1,59 @@
+//! The log of sessions: a line for each sign-in, sign-out, refusal and end.
+
+use super::event::{EndCause, Event, EventKind};
+use crate::name::Subject;
+use crate::session::request::client::one_line;
+
+/// The target of these lines, by which a subscriber selects them. Unlike `session`, it is not the beginning of
+/// any crate's name.
+pub(crate) const TARGET: &str = "sessions";
+
+/// The longest name of a user that is written, in characters.
+const LONGEST: usize = 100;
+
+/// Writes the line for an event.
+///
+/// Routine events of visitors and cookies are written at `DEBUG`. `WARN` is for what somebody should look at.
+pub(crate) fn write(event: &Event) {
+    let is_member = event.subject.is_some();
+    macro_rules! line {
+        ($level:ident) => {{
+            let name = |subject: &Subject| one_line(subject.as_str(), LONGEST).into_owned();
+            let (user, actor) = (event.subject.as_ref().map(name), event.actor.as_ref().map(name));
+            tracing::$level!(
+                target: TARGET,
+                user,
+                actor,
+                client = event.client.address.map(tracing::field::display),
+                browser = event.client.browser.as_deref(),
+                by = event.client.by.as_deref(),
+                session = event.session.map(tracing::field::display),
+                "{}",
+                text(event)
+            )
+        }};
+    }
+    match event.kind {
+        EventKind::ReuseSuspected
+        | EventKind::Unreadable
+        | EventKind::Destroyed(EndCause::ReuseSuspected) => line!(warn),
+        EventKind::SignedIn
+        | EventKind::ActingBegan
+        | EventKind::SignInRefused
+        | EventKind::WriteRefused => line!(info),
+        EventKind::Destroyed(EndCause::Replaced) if event.actor.is_none() => line!(debug),
+        EventKind::Destroyed(_) | EventKind::Expired if is_member => line!(info),
+        // A more detailed line is written where these happen.
+        EventKind::CrossOriginRefused | EventKind::UnreadableEntry => {}
+        _ => line!(debug),
+    }
+}
+
+/// Says what happened.
+fn text(event: &Event) -> String {
+    match event.kind {
+        EventKind::Destroyed(EndCause::Replaced) if event.actor.is_some() => "acting ended".into(),
+        EventKind::Destroyed(EndCause::SignOutOthers) => "signed out by another device".into(),
+        kind => kind.name().replace('_', " "),
+    }
+}

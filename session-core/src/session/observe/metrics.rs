@@ -1,0 +1,148 @@
+//! Metrics through the crate `metrics`, whose recorder the application chooses. All labels have a fixed set of values.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
+
+use super::event::{EndCause, EventKind};
+use super::health::with_timeout;
+use crate::session::sessions::Sessions;
+use crate::store::{ErrorKind, Figure, StoreError};
+
+/// The shortest time between two estimates of the number of sessions. Each reads a few hundred of them.
+const ESTIMATE_EVERY: Duration = Duration::from_secs(60);
+
+/// Measures a call of the store.
+#[derive(Debug)]
+pub(crate) struct Stopwatch(Instant);
+
+impl Stopwatch {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "nothing depends on how long a call took"
+    )]
+    pub(crate) fn start() -> Self {
+        Self(Instant::now())
+    }
+
+    pub(crate) fn stop(self, call: &'static str, error: Option<&StoreError>) {
+        histogram!("session_store_call_seconds", "call" => call).record(self.0.elapsed());
+        if let Some(error) = error {
+            let kind = kind(error.kind());
+            counter!("session_store_errors_total", "call" => call, "kind" => kind).increment(1);
+        }
+    }
+}
+
+const fn kind(kind: ErrorKind) -> &'static str {
+    match kind {
+        ErrorKind::Unavailable => "unavailable",
+        ErrorKind::Uncertain => "uncertain",
+        ErrorKind::Corrupt => "corrupt",
+        ErrorKind::Newer => "newer",
+        ErrorKind::TooLarge => "too_large",
+        ErrorKind::Full => "full",
+        ErrorKind::Config => "config",
+    }
+}
+
+/// Counts an event.
+pub(crate) fn count(kind: EventKind) {
+    counter!("session_events_total", "event" => kind.name()).increment(1);
+}
+
+impl Sessions {
+    /// Updates the gauges: whether the store is reachable, how full it is, and how many sessions it has. This happens
+    /// automatically every minute ([`upkeep`](crate::SessionsBuilder::upkeep)). A handler for `/metrics` should also call it,
+    /// before it renders them.
+    ///
+    /// | metric | labels | |
+    /// |---|---|---|
+    /// | `session_events_total` | `event`: the [name](EventKind::name) | sign-ins, ends, refusals |
+    /// | `session_store_call_seconds` | `call` | the time of each call, as a histogram |
+    /// | `session_store_errors_total` | `call`, `kind` | calls that failed, by [`ErrorKind`] |
+    /// | `session_store_reachable` | | 0 while sessions cannot be read |
+    /// | `session_store_fullness` | | from 0 to 1, where the store knows its limit |
+    /// | `session_store_sessions` | | the number of sessions: exact in memory and in a cluster, otherwise [estimated](crate::store::Scan::estimate) once a minute, from a sample |
+    /// | `session_cluster_…`, `session_cache_…` | | the figures of a cluster's node and of a cache |
+    ///
+    /// Requires the feature `metrics`.
+    pub async fn update_metrics(&self) {
+        describe();
+        // Exported as 0 from the start, so that the first one shows up as an increase.
+        for kind in [
+            EventKind::UnknownToken,
+            EventKind::SupersededToken,
+            EventKind::UncertainToken,
+            EventKind::Unreadable,
+            EventKind::ReuseSuspected,
+            EventKind::Destroyed(EndCause::ReuseSuspected),
+        ] {
+            counter!("session_events_total", "event" => kind.name()).increment(0);
+        }
+        let status = self.status().await;
+        let is_reachable = status.is_ok() && self.shared.outages.can_read();
+        gauge!("session_store_reachable").set(f64::from(u8::from(is_reachable)));
+        let status = status.unwrap_or_default();
+        if let Some(fullness) = status.fullness {
+            gauge!("session_store_fullness").set(fullness);
+        }
+        let sessions = match status.sessions {
+            None if is_reachable => self.estimate_if_due().await,
+            known => known,
+        };
+        if let Some(sessions) = sessions {
+            let sessions = u32::try_from(sessions).unwrap_or(u32::MAX);
+            gauge!("session_store_sessions").set(sessions);
+        }
+        status.figures.into_iter().for_each(publish);
+    }
+
+    async fn estimate_if_due(&self) -> Option<u64> {
+        let (scan, now) = (self.store().abilities().scan?, self.now().as_millis());
+        let is_due = |last: u64| Duration::from_millis(now.abs_diff(last)) >= ESTIMATE_EVERY;
+        let (last, order) = (&self.shared.estimated_at, Ordering::Relaxed);
+        last.fetch_update(order, order, |last| is_due(last).then_some(now))
+            .ok()?;
+        let estimate = with_timeout(scan.estimate(0..=u16::MAX), self).await;
+        estimate
+            .inspect_err(
+                |error| tracing::debug!(%error, "the number of sessions could not be estimated"),
+            )
+            .ok()?
+    }
+}
+
+/// Publishes a figure that only this kind of store has.
+#[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
+fn publish(figure: Figure) {
+    let Figure {
+        name,
+        help,
+        labels,
+        value,
+    } = figure;
+    if name.ends_with("_total") {
+        describe_counter!(name, help);
+        counter!(name, &labels).absolute(value);
+    } else {
+        describe_gauge!(name, help);
+        gauge!(name, &labels).set(value as f64);
+    }
+}
+
+fn describe() {
+    describe_counter!("session_events_total", "Session events by kind");
+    describe_histogram!("session_store_call_seconds", "Time of the store's calls");
+    describe_counter!(
+        "session_store_errors_total",
+        "Calls of the store that failed"
+    );
+    describe_gauge!("session_store_reachable", "0 while sessions cannot be read");
+    describe_gauge!(
+        "session_store_fullness",
+        "How full the store is, from 0 to 1"
+    );
+    describe_gauge!("session_store_sessions", "Sessions in the store");
+}

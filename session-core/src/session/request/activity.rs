@@ -1,0 +1,270 @@
+//! The use of a session: when it is recorded, and how a request under way keeps its session alive.
+
+use std::convert::Infallible;
+use std::panic::catch_unwind;
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::{Either, lazy, select};
+use tokio::time::Sleep;
+
+use super::handle::SessionHandle;
+use super::state::Live;
+use crate::session::error::SessionError;
+use crate::session::sessions::Sessions;
+use crate::store::record::SecretState;
+use crate::store::{Change, Freshness, LoadOutcome, StoreError};
+use crate::time::Timestamp;
+
+/// The age at which a request under way first has its session checked and kept alive, and the shortest
+/// time until the next check.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// The longest time by which a sign-out is delayed for what it can do without.
+const BRIEFLY: Duration = Duration::from_millis(500);
+
+/// The checks that the session of a request under way still needs.
+enum Ahead {
+    MoreLooks,
+    Nothing,
+}
+
+impl SessionHandle {
+    /// Keeps this request from counting as use of the session, whatever it reads and writes: it neither extends the
+    /// idle timeout nor renews the cookie. Call this for a page that polls, so that an idle user is still signed out.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// // In a handler that a page calls every minute:
+    /// session.leave_idle();
+    /// let unread = session.get::<u32>("unread").await?.unwrap_or(0);
+    /// assert_eq!(unread, 0);
+    /// # Ok(()) });
+    /// ```
+    pub fn leave_idle(&self) {
+        self.inner.leaves_idle.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns the time after which the session ends unless it is used again, or `None` if there is no
+    /// session. A page that asks for it must [leave the session idle](Self::leave_idle).
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// session.leave_idle();
+    /// let left = session.time_left().await?.unwrap_or_default();
+    /// assert_eq!(left.as_secs().div_ceil(60), 30); // half an hour, unless the session is used again
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn time_left(&self) -> Result<Option<Duration>, SessionError> {
+        let expires_at = self.expires_at().await?;
+        Ok(expires_at.map(|expires_at| expires_at.since(self.sessions().now())))
+    }
+
+    /// Limits the remaining life of the session to `life`, immediately. A deadline is never
+    /// extended: a longer life takes another sign-in.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # test_example::alice(async |session| {
+    /// session.expire_in(Duration::from_secs(10 * 60)).await?; // on a computer in a library
+    /// assert!(session.time_left().await? <= Some(Duration::from_secs(10 * 60)));
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Ended`]; the store's failure.
+    #[doc(alias = "set_expiry")]
+    pub async fn expire_in(&self, life: Duration) -> Result<(), SessionError> {
+        self.load().await?;
+        self.immediately(move |session| async move {
+            session.save_now().await?;
+            let Some(live) = session.state(|state| state.live().cloned()) else {
+                return Ok(());
+            };
+            let change = session.with_use(Change::new().shorten(life), &live);
+            match session.apply(&live, change).await {
+                Ok(_) => {
+                    session.state(|state| state.shorten_cookie(life));
+                    Ok(())
+                }
+                Err(error) => Err(session.note_end(error, Some(live.id))),
+            }
+        })
+        .await
+    }
+
+    /// Runs a request's handler, and keeps its session alive while it runs: whoever was signed in when the
+    /// request arrived stays signed in until it ends, unless they are signed out. Adapters call this once.
+    ///
+    /// The session of a request that takes longer than a second is loaded, so that a cookie that was valid on arrival
+    /// still counts, however late the handler uses it. From then on the request counts as use, except one with a
+    /// [safe method](crate::adapter::Presented::with_safe_method) whose handler has not used the session: a page that
+    /// waits for news must not keep its user signed in.
+    ///
+    /// ```
+    /// # use session_core::adapter::HandlerOutcome;
+    /// # test_example::alice(async |session| {
+    /// let answer = session.keep_alive_during(async { "the response of the handler" }).await;
+    /// session.commit(HandlerOutcome::Answered).await;
+    /// assert_eq!(answer, "the response of the handler");
+    /// # Ok(()) });
+    /// ```
+    pub async fn keep_alive_during<F: Future>(&self, handler: F) -> F::Output {
+        // Most handlers are done before anything has to be kept alive.
+        let keep_alive = lazy(|_| Box::pin(self.keep_alive())).flatten();
+        match select(pin!(handler), pin!(keep_alive)).await {
+            Either::Left((answer, _)) => answer,
+            Either::Right((never, _)) => match never {},
+        }
+    }
+
+    async fn keep_alive(&self) -> Infallible {
+        let Some(first) = self.sessions().timer(LOOK) else {
+            return std::future::pending().await;
+        };
+        first.await;
+        // After a failure, the store may answer the next time.
+        while !matches!(Box::pin(self.look_after()).await, Ok(Ahead::Nothing)) {
+            let pause = self.state(|state| self.touch_interval(state.live()));
+            tokio::time::sleep(pause.max(LOOK)).await;
+        }
+        std::future::pending().await
+    }
+
+    async fn look_after(&self) -> Result<Ahead, SessionError> {
+        self.peek().await?;
+        let is_use = self.was_used() || !self.inner.presented.is_safe;
+        let is_due = |live: &Live| self.is_touch_due(live, self.sessions().now());
+        if !is_use || !self.state(|state| state.live().is_some_and(is_due)) {
+            return Ok(Ahead::MoreLooks);
+        }
+        self.immediately(|session| async move {
+            let Some(live) = session.state(|state| state.live().cloned()) else {
+                return Ok(Ahead::MoreLooks);
+            };
+            let change = session.with_use(Change::new(), &live);
+            match session.apply(&live, change).await {
+                Err(SessionError::Ended) => {}
+                applied => return applied.map(|_| Ahead::MoreLooks),
+            }
+            // A request keeps its rights when the session's deadline passes, and when its client signs in again.
+            let is_over =
+                session.sessions().now() >= session.sessions().lifetime(&live.record).deadline;
+            if !is_over && !session.sessions().was_replaced(&live).await? {
+                // Pending edits are refused at the commit, which tells the client.
+                session.state(|state| {
+                    if !state.pending.has_edits() {
+                        state.note_ended(live.id);
+                    }
+                });
+            }
+            Ok(Ahead::Nothing)
+        })
+        .await
+    }
+
+    /// Adds the secret that was used to a change, and the use of the session if it is due to be
+    /// recorded.
+    pub(crate) fn with_use(&self, change: Change, live: &Live) -> Change {
+        let change = match live.unrecorded_presentation() {
+            Some(secret) => change.promote(secret),
+            None => change,
+        };
+        let change = match &live.own {
+            Some(_) => change.presenting(live.secret),
+            None => change,
+        };
+        if self.is_touch_due(live, self.sessions().now()) {
+            change.touch()
+        } else {
+            change
+        }
+    }
+
+    /// Returns whether a request that changes nothing leaves nothing to store.
+    pub(crate) fn has_nothing_due(&self, live: &Live) -> bool {
+        let now = self.sessions().now();
+        let has_nothing_due = live.unrecorded_presentation().is_none()
+            && live.record.predecessor().is_none()
+            && !self.is_touch_due(live, now)
+            && !self.is_renewal_due(live, now);
+        has_nothing_due || !self.was_used()
+    }
+
+    /// The shortest time between two records of the session's use.
+    fn touch_interval(&self, live: Option<&Live>) -> Duration {
+        let longest = self.sessions().shared.touch_interval;
+        let idle = live.and_then(|live| self.sessions().lifetime(&live.record).idle);
+        idle.map_or(longest, |idle| longest.min(idle / 10))
+    }
+
+    fn leaves_idle(&self) -> bool {
+        self.inner.leaves_idle.load(Ordering::Relaxed)
+    }
+
+    fn is_touch_due(&self, live: &Live, now: Timestamp) -> bool {
+        let interval = self.touch_interval(Some(live));
+        let last = live.record.last_seen_at();
+        // If the clock that dated the last use was far ahead, too many touches are better than none.
+        let is_due = now >= last + interval || last >= now + interval;
+        is_due && !self.leaves_idle()
+    }
+
+    /// Returns whether an automatic renewal is due: for a signed-in session whose current secret has
+    /// reached the renewal interval, but never on a prefetch, or on a request that does not count
+    /// as use.
+    pub(crate) fn is_renewal_due(&self, live: &Live, now: Timestamp) -> bool {
+        let Some(interval) = self.sessions().lifetime(&live.record).renewal else {
+            return false;
+        };
+        let slot = live.record.slots().find(|slot| slot.hash == live.secret);
+        live.own.is_some()
+            && live.presented.is_some()
+            && live.subject().is_some()
+            && !self.inner.presented.prefetch
+            && !self.leaves_idle()
+            && slot.is_some_and(|slot| {
+                slot.state != SecretState::Former && now >= slot.issued_at + interval
+            })
+    }
+}
+
+impl Sessions {
+    /// A timer, or `None` in a runtime without timers: it serves requests, but cannot keep their sessions alive.
+    pub(crate) fn timer(&self, after: Duration) -> Option<Sleep> {
+        let has_none = &self.shared.has_no_timer;
+        if has_none.load(Ordering::Relaxed) {
+            return None;
+        }
+        let timer = catch_unwind(|| tokio::time::sleep(after));
+        has_none.store(timer.is_err(), Ordering::Relaxed);
+        timer.ok()
+    }
+
+    /// Returns the result of a call that a sign-out must not depend on, if it succeeds promptly.
+    pub(crate) async fn briefly<T>(
+        &self,
+        call: impl Future<Output = Result<T, StoreError>>,
+    ) -> Option<T> {
+        let Some(timeout) = self.timer(BRIEFLY) else {
+            return call.await.ok();
+        };
+        match select(pin!(call), pin!(timeout)).await {
+            Either::Left((result, _)) => result.ok(),
+            Either::Right(_) => None,
+        }
+    }
+
+    /// Returns whether another session of the same client has replaced this one less than a minute ago.
+    async fn was_replaced(&self, live: &Live) -> Result<bool, SessionError> {
+        let loaded = self.store().load(live.id, Freshness::Source).await?;
+        Ok(matches!(loaded, LoadOutcome::Ended(ended) if ended.secrets.contains(&live.secret)))
+    }
+}

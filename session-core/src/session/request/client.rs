@@ -1,0 +1,177 @@
+//! The client of a request, as events and the log name it.
+
+use std::borrow::Cow;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The longest `User-Agent` that is kept, in characters.
+const LONGEST: usize = 200;
+
+/// The marks of browsers in a `User-Agent`, and their names. The first that is found counts: browsers also name those that they
+/// are compatible with.
+const BROWSERS: &[(&str, &str)] = &[
+    ("Edg", "Edge"),
+    ("OPR/", "Opera"),
+    ("SamsungBrowser/", "Samsung Internet"),
+    ("Firefox/", "Firefox"),
+    ("FxiOS/", "Firefox"),
+    ("HeadlessChrome/", "Headless Chromium"),
+    ("Chrome/", "Chrome"),
+    ("CriOS/", "Chrome"),
+    ("Safari/", "Safari"),
+    ("curl/", "curl"),
+];
+
+/// The marks of operating systems, in the same way.
+const SYSTEMS: &[(&str, &str)] = &[
+    ("Android", "Android"),
+    ("iPhone", "iPhone"),
+    ("iPad", "iPad"),
+    ("Windows", "Windows"),
+    ("Mac OS X", "macOS"),
+    ("CrOS", "ChromeOS"),
+    ("Linux", "Linux"),
+];
+
+/// The client whose request caused an [`Event`](crate::Event), as far as the framework's adapter can tell.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Client {
+    /// The address. Behind a proxy it is that of the proxy, unless the adapter knows about the
+    /// proxy (`SessionLayer::with_proxies`).
+    pub address: Option<IpAddr>,
+    /// The header `User-Agent`: at most 200 characters, all in one line. The client chose it.
+    pub browser: Option<Arc<str>>,
+    /// The member of staff who uses a tool such as the command `sessions`, and perhaps the reason.
+    pub by: Option<Arc<str>>,
+}
+
+impl Client {
+    /// Describes a client by its address and the value of its `User-Agent`.
+    ///
+    /// ```
+    /// # use session_core::Client;
+    /// let client = Client::new("192.0.2.7".parse().ok(), Some(b"Mozilla/5.0 (X11; Linux x86_64)"));
+    /// assert!(client.address.is_some());
+    /// ```
+    #[must_use]
+    pub fn new(address: Option<IpAddr>, user_agent: Option<&[u8]>) -> Self {
+        let browser = user_agent.map(String::from_utf8_lossy);
+        Self {
+            // A dual-stack socket reports an IPv4 address as an IPv6 one.
+            address: address.map(|address| address.to_canonical()),
+            browser: browser.map(|browser| one_line(&browser, LONGEST).into()),
+            by: None,
+        }
+    }
+
+    /// Returns the browser and the operating system, such as "Firefox on Linux": a label for the list of devices.
+    ///
+    /// ```
+    /// # use session_core::SignIn;
+    /// # test_example::visitor(async |session| {
+    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
+    /// let device = session.sessions().client().device();
+    /// session.sign_in(SignIn::new(ticket).label("device", device)).await?;
+    /// # Ok(()) });
+    /// ```
+    #[must_use]
+    pub fn device(&self) -> String {
+        let agent = self.browser.as_deref().unwrap_or_default();
+        match (first(agent, BROWSERS), first(agent, SYSTEMS)) {
+            (Some(browser), Some(system)) => format!("{browser} on {system}"),
+            (Some(browser), None) => browser.to_owned(),
+            (None, Some(system)) => format!("A program on {system}"),
+            (None, None) => "A program".to_owned(),
+        }
+    }
+
+    /// Describes a member of staff who uses a tool. A user who is signed out everywhere
+    /// [for this client](crate::Sessions::for_client) is reported as signed out by [staff](crate::EndCause::Staff).
+    ///
+    /// ```
+    /// let client = session_core::Client::staff("root@ops-1: lost phone");
+    /// assert_eq!(client.by.as_deref(), Some("root@ops-1: lost phone"));
+    /// ```
+    #[must_use]
+    pub fn staff(by: &str) -> Self {
+        Self {
+            by: Some(one_line(by, LONGEST).into()),
+            ..Self::default()
+        }
+    }
+}
+
+fn first(agent: &str, names: &[(&str, &'static str)]) -> Option<&'static str> {
+    let found = names.iter().find(|(mark, _)| agent.contains(mark));
+    found.map(|(_, name)| *name)
+}
+
+/// Shortens untrusted text, and replaces every character that could end a line, move the cursor of a terminal, or
+/// change the direction of the text after it.
+pub(crate) fn one_line(text: &str, max: usize) -> Cow<'_, str> {
+    // Every request names its browser, nearly always in plain ASCII.
+    if text.len() <= max && text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return text.into();
+    }
+    let is_harmless = |letter: &char| {
+        !letter.is_control()
+            && !matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    };
+    let letters = text.chars().take(max);
+    letters
+        .map(|letter| Some(letter).filter(is_harmless).unwrap_or('\u{fffd}'))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_client_can_begin_a_line_of_its_own_or_fill_the_log() {
+        let hostile =
+            "a\r\nINFO forged \x1b[2J\u{2028}\u{202e}é\u{85}".to_owned() + &"x".repeat(999);
+        let client = Client::new(None, Some(hostile.as_bytes()));
+        let browser = client.browser.unwrap();
+        assert!(
+            browser
+                .starts_with("a\u{fffd}\u{fffd}INFO forged \u{fffd}[2J\u{fffd}\u{fffd}é\u{fffd}x")
+        );
+        assert_eq!(browser.chars().count(), LONGEST);
+        let client = Client::new(None, Some(b"\xff"));
+        assert_eq!(client.browser.as_deref(), Some("\u{fffd}"));
+    }
+
+    #[test]
+    fn browsers_are_told_apart_though_all_of_them_name_others() {
+        let device = |agent: &str| Client::new(None, Some(agent.as_bytes())).device();
+        for (agent, name) in [
+            (
+                "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0",
+                "Firefox on Linux",
+            ),
+            (
+                "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 \
+                 Safari/537.36 Edg/140.0.0.0",
+                "Edge on Windows",
+            ),
+            (
+                "Mozilla/5.0 (iPhone; CPU iPhone OS 18_6 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) \
+                 CriOS/140.0.7339.39 Mobile/15E148 Safari/604.1",
+                "Chrome on iPhone",
+            ),
+            ("curl/7.88.1", "curl"),
+            ("my-script", "A program"),
+        ] {
+            assert_eq!(device(agent), name);
+        }
+        assert_eq!(Client::default().device(), "A program");
+    }
+
+    #[test]
+    fn an_address_has_one_form() {
+        let mapped = "::ffff:192.0.2.7".parse().ok();
+        assert_eq!(Client::new(mapped, None).address, "192.0.2.7".parse().ok());
+    }
+}

@@ -1,0 +1,419 @@
+//! The commit: one step that stores a request's changes to its session, before the head of the
+//! response is sent.
+
+use std::sync::Arc;
+use std::sync::atomic::{Ordering, fence};
+use std::time::Duration;
+
+use super::handle::SessionHandle;
+use super::state::{Base, Cookie, Live, State};
+use crate::id::{SessionId, Shard};
+use crate::session::error::SessionError;
+use crate::session::observe::event::EventKind;
+use crate::session::reserved;
+use crate::session::retry::Attempts;
+use crate::session::sessions::Sessions;
+use crate::store::record::{NewRecord, Record, Renewal};
+use crate::store::{Applied, ApplyOutcome, Change, CreateOutcome, ErrorKind, StoreError};
+use crate::token::{SessionSecret, SessionToken};
+
+/// The outcome of a request's handler.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HandlerOutcome {
+    /// The handler returned a response: its edits are committed.
+    Answered,
+    /// The handler failed with a server error or panicked: its edits are dropped.
+    Failed,
+}
+
+/// The result of a commit, with everything that the response must tell the client.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Commit {
+    /// The change to the client's cookie.
+    pub cookie: CookieAction,
+    /// The outcome of the commit.
+    pub outcome: CommitOutcome,
+    /// `true` if the handler used the session, or tried to. The response then depends on the
+    /// cookie.
+    pub was_used: bool,
+    /// `true` if a clone of the handle outlives the commit, for example in a streamed body. The
+    /// response may then depend on the cookie, although the session has not been used yet.
+    pub may_be_used_later: bool,
+    /// `true` if the request changed entries of a session that the client already had. For as long
+    /// as the store's [`copies`](crate::store::StoreFacts::copies) may miss the change, the
+    /// client's requests should bypass those copies.
+    pub has_changed: bool,
+    /// `true` if somebody is signed in, or was at any time during the request. The response may
+    /// then show that user's data.
+    pub is_signed_in: bool,
+    /// `true` if the client gets a signed token for its session, with which it can come back without
+    /// a cookie.
+    pub has_token: bool,
+    /// The longest time for which the client's session can last, if the commit was successful and
+    /// there is a session.
+    pub lasts: Option<Duration>,
+}
+
+/// The change to the client's cookie.
+#[derive(Clone, Debug)]
+pub enum CookieAction {
+    /// Leaves the cookie as it is.
+    Keep,
+    /// Sets a token that was created in this request.
+    Set {
+        /// The token.
+        token: SessionToken,
+        /// The longest time that the session can last.
+        max_age: Duration,
+        /// `true` if the cookie outlives the browser: for a visitor's session, and for a sign-in
+        /// that [asked for it](crate::SignIn::remember).
+        outlives_browser: bool,
+    },
+    /// Removes the cookie: this request signed out.
+    Remove,
+}
+
+/// The outcome of a commit.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum CommitOutcome {
+    /// All pending changes are stored, or there were none.
+    Done,
+    /// The session ended while the request was in progress; its writes were refused.
+    Ended,
+    /// The store failed. The pending changes are not stored, or it is unknown whether they are.
+    Failed(Arc<StoreError>),
+}
+
+impl SessionHandle {
+    /// Commits the request: stores pending edits, the use of the session, the first presentation of
+    /// a secret, and an automatic renewal if one is due. Adapters call this once, when the handler
+    /// is done.
+    ///
+    /// After a handler that failed, edits and automatic renewals are dropped. The presentation is
+    /// still recorded, and the response still carries the cookie of an operation that took effect
+    /// immediately, such as a sign-in.
+    ///
+    /// ```
+    /// # use session_core::adapter::{CookieAction, HandlerOutcome};
+    /// # test_example::visitor(async |session| {
+    /// session.insert("language", &"de").await?;
+    /// let commit = session.commit(HandlerOutcome::Answered).await;
+    /// // The response has to set the cookie of the new session:
+    /// assert!(matches!(commit.cookie, CookieAction::Set { .. }));
+    /// # Ok(()) });
+    /// ```
+    pub async fn commit(&self, handler: HandlerOutcome) -> Commit {
+        match self.commit_unchanged() {
+            Some(commit) => commit,
+            // Boxed, so that a request that only reads does not have to hold this future.
+            None => Box::pin(self.commit_changes(handler)).await,
+        }
+    }
+
+    /// Commits the request if there is nothing to store. Returns `None` if there is, or if an
+    /// immediate operation is still under way.
+    fn commit_unchanged(&self) -> Option<Commit> {
+        let _turn = self.free_turn()?;
+        self.state(|state| {
+            let is_unchanged = state.pending.is_empty()
+                && state.live().is_none_or(|live| self.has_nothing_due(live));
+            is_unchanged.then(|| {
+                state.committed = true;
+                self.commit_result(state, CommitOutcome::Done)
+            })
+        })
+    }
+
+    async fn commit_changes(&self, handler: HandlerOutcome) -> Commit {
+        let _turn = self.turn().await;
+        let id = self.state(|state| {
+            // An edit that another task makes from now on would miss the commit.
+            state.committed = true;
+            state.live().map(|live| live.id)
+        });
+        let outcome = match self.write(handler).await {
+            Ok(()) => CommitOutcome::Done,
+            Err(error @ SessionError::Ended) => {
+                self.note_end(error, id);
+                CommitOutcome::Ended
+            }
+            Err(SessionError::Store(error)) => CommitOutcome::Failed(error),
+            // A write that the handle accepted returns no other error.
+            Err(_) => CommitOutcome::Failed(Arc::new(StoreError::new(
+                self.sessions().store().facts().name,
+                ErrorKind::Unavailable,
+            ))),
+        };
+        self.state(|state| self.commit_result(state, outcome))
+    }
+
+    fn commit_result(&self, state: &State, outcome: CommitOutcome) -> Commit {
+        let is_done = matches!(outcome, CommitOutcome::Done);
+        let cookie = match &state.cookie {
+            Cookie::Set {
+                token,
+                max_age,
+                outlives_browser,
+            } => CookieAction::Set {
+                token: token.clone(),
+                max_age: *max_age,
+                outlives_browser: *outlives_browser,
+            },
+            Cookie::Remove => CookieAction::Remove,
+            Cookie::None => CookieAction::Keep,
+        };
+        // Read before `was_used`, so that a task that uses its clone and drops it shows in either.
+        let may_be_used_later = Arc::strong_count(&self.inner) > 1;
+        fence(Ordering::Acquire);
+        let live = state.live().filter(|_| is_done && self.was_used());
+        Commit {
+            cookie,
+            // Both times are the store's.
+            lasts: live.map(|live| live.record.deadline().since(live.record.last_seen_at())),
+            outcome,
+            was_used: self.was_used(),
+            may_be_used_later,
+            has_changed: state.has_changed,
+            is_signed_in: state.saw_subject,
+            has_token: state.has_token,
+        }
+    }
+
+    /// Stores pending edits immediately.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// session.insert("step", &2).await?;
+    /// session.save().await?; // before something that takes long, or that another request has to see
+    /// assert!(session.id().await?.is_some());
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Ended`]; [`SessionError::Superseded`]; the store's failure.
+    pub async fn save(&self) -> Result<(), SessionError> {
+        self.load().await?;
+        if self.has_nothing_to_save() {
+            return Ok(());
+        }
+        self.immediately(|session| async move { session.save_now().await })
+            .await
+    }
+
+    /// Returns whether [`SessionHandle::save`] has nothing to do. An immediate operation that is under
+    /// way may still leave something.
+    fn has_nothing_to_save(&self) -> bool {
+        let turn = self.free_turn();
+        let is_open = |state: &State| !matches!(state.base, Base::Superseded | Base::Ended);
+        turn.is_some() && self.state(|state| is_open(state) && !state.pending.has_edits())
+    }
+
+    pub(crate) async fn save_now(&self) -> Result<(), SessionError> {
+        match self.state(|state| state.base.clone()) {
+            Base::Superseded => return Err(SessionError::Superseded),
+            Base::Ended => return Err(SessionError::Ended),
+            Base::Unread | Base::Empty | Base::Scratch | Base::Live(_) => {}
+        }
+        let id = self.state(|state| state.live().map(|live| live.id));
+        self.store_pending()
+            .await
+            .map_err(|error| self.note_end(error, id))
+    }
+
+    /// Records the end of the session `id` if `error` reports it.
+    pub(crate) fn note_end(&self, error: SessionError, id: Option<SessionId>) -> SessionError {
+        if let (SessionError::Ended, Some(id)) = (&error, id) {
+            self.state(|state| state.note_ended(id));
+            self.sessions()
+                .report(EventKind::WriteRefused, Some(id), None);
+        }
+        error
+    }
+
+    async fn write(&self, handler: HandlerOutcome) -> Result<(), SessionError> {
+        let answered = handler == HandlerOutcome::Answered;
+        if !answered {
+            self.state(|state| state.pending = Change::new());
+        }
+        let Base::Live(live) = self.state(|state| state.base.clone()) else {
+            // Rare paths are boxed to keep this future small: every request that writes copies it.
+            return Box::pin(self.store_pending()).await;
+        };
+        let mut change = self.state(|state| std::mem::take(&mut state.pending));
+        // Only lost edits are worth an error: the next request repeats everything else.
+        let matters = change.has_edits();
+        let is_due = answered && self.is_renewal_due(&live, self.sessions().now());
+        let renewal = live.own.as_ref().filter(|_| is_due);
+        let renewal = renewal.map(SessionSecret::next);
+        if let Some(secret) = &renewal {
+            let (issue, replaces) = (secret.hash(), live.secret);
+            change = change.renew(Renewal {
+                issue,
+                replaces,
+                soft: true,
+            });
+            change = reserved::with_present_cookie(change, &live.record, &self.inner.presented)?;
+        }
+        change = self.with_use(change, &live);
+        if !change.is_empty() {
+            match self.apply(&live, change).await {
+                Ok(record) => self.note_renewal(&live, renewal, &record),
+                Err(SessionError::Ended) if !matters => {
+                    self.state(|state| state.note_ended(live.id));
+                }
+                Err(_) if !matters => return Ok(()),
+                Err(error) => return Err(error),
+            }
+        }
+        if live.record.predecessor().is_some() {
+            Box::pin(self.settle_predecessor()).await;
+        }
+        Ok(())
+    }
+
+    fn note_renewal(&self, live: &Live, renewal: Option<SessionSecret>, record: &Record) {
+        let minted = renewal.filter(|secret| record.slots().any(|slot| slot.hash == secret.hash()));
+        if let Some(secret) = minted {
+            let token = SessionToken {
+                id: live.id,
+                secret,
+            };
+            self.state(|state| state.adopt(token, record.clone()));
+            self.sessions()
+                .report_of(EventKind::Renewed, live.id, record);
+        }
+    }
+
+    /// Stores pending edits in the existing session, or in a new one.
+    pub(crate) async fn store_pending(&self) -> Result<(), SessionError> {
+        let (base, pending) = self.state(|state| match state.base {
+            // Only this request sees these edits, so they must stay pending.
+            Base::Scratch => (Base::Scratch, Change::new()),
+            _ => (state.base.clone(), std::mem::take(&mut state.pending)),
+        });
+        if !pending.has_edits() {
+            return Ok(());
+        }
+        let stored = match base {
+            Base::Live(live) => {
+                let change = self.with_use(pending.clone(), &live);
+                self.apply(&live, change).await.map(drop)
+            }
+            Base::Empty => {
+                let entries: Vec<_> = pending
+                    .edits()
+                    .iter()
+                    .filter_map(|(name, value)| Some((name.clone(), value.clone()?)))
+                    .collect();
+                if entries.is_empty() {
+                    Ok(())
+                } else {
+                    self.create(entries).await
+                }
+            }
+            Base::Unread | Base::Scratch | Base::Superseded | Base::Ended => Ok(()),
+        };
+        if stored.is_err() {
+            // The edits are pending again, ahead of those that were made since.
+            self.state(|state| {
+                let before = pending.with_new_revision();
+                state.pending = before.followed_by(&state.pending);
+            });
+        }
+        stored
+    }
+
+    /// Applies a change to this request's session, and keeps the resulting record.
+    pub(crate) async fn apply(&self, live: &Live, change: Change) -> Result<Record, SessionError> {
+        let sessions = self.sessions();
+        match sessions
+            .apply_in_group(live.id, &change, &live.record)
+            .await?
+        {
+            ApplyOutcome::Applied { record, .. } => {
+                if change.touches() {
+                    Box::pin(self.sessions().touch_outer(live)).await;
+                }
+                self.state(|state| {
+                    state.has_changed |= change.has_edits();
+                    state.refresh(live.id, record.clone());
+                });
+                Ok(record)
+            }
+            ApplyOutcome::Absent => Err(SessionError::Ended),
+            ApplyOutcome::Conflict => Err(SessionError::Conflict),
+        }
+    }
+
+    /// Creates an anonymous session.
+    async fn create(
+        &self,
+        entries: Vec<(crate::store::record::EntryName, crate::JsonText)>,
+    ) -> Result<(), SessionError> {
+        let sessions = self.sessions();
+        sessions.require_key()?;
+        let outlived = self.state(|state| state.outlived.as_ref().map(|(id, _)| *id));
+        let new = || {
+            let secret = SessionSecret::generate();
+            let reserved = reserved::of_anonymous(&secret, &self.inner.presented, outlived)?;
+            let record = NewRecord::new(secret.hash(), sessions.shared.visitor_timeouts);
+            let record = record.with_entries(entries.iter().cloned());
+            Ok((secret, record.with_entries(reserved)))
+        };
+        let (token, record) = sessions.create(new).await?;
+        let id = token.id;
+        self.state(|state| {
+            state.adopt(token, record);
+            state.is_new = true;
+        });
+        sessions.report(EventKind::Created, Some(id), None);
+        Ok(())
+    }
+
+    /// Ends the session that this one replaces, once a secret of this one was presented and the
+    /// presentation is recorded; then removes the link to it. The next request repeats a step that
+    /// fails.
+    pub(crate) async fn settle_predecessor(&self) {
+        let Some(live) = self.state(|state| state.live().cloned()) else {
+            return;
+        };
+        let Some(predecessor) = live.record.predecessor() else {
+            return;
+        };
+        let sessions = self.sessions();
+        if live.record.was_presented() && sessions.end_replaced(predecessor).await.is_ok() {
+            // If this change is not applied, the next request tries again.
+            let _ = self.apply(&live, Change::new().settle_predecessor()).await;
+        }
+    }
+}
+
+impl Sessions {
+    /// Stores a session without an owner under a new id. Each attempt takes its secret from `new`.
+    pub(crate) async fn create(
+        &self,
+        new: impl Fn() -> Result<(SessionSecret, NewRecord), SessionError>,
+    ) -> Result<(SessionToken, Record), SessionError> {
+        let store = self.store();
+        let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
+        let mut attempts = Attempts::new(store.facts());
+        loop {
+            let (id, (secret, record)) = (SessionId::generate(Shard::random()), new()?);
+            match attempts.call(store.create(id, &record)).await {
+                Ok(CreateOutcome::Created(record)) => {
+                    return Ok((SessionToken { id, secret }, record));
+                }
+                Ok(CreateOutcome::Exists) => {}
+                // If this attempt created a session, it is abandoned: nobody has its secret.
+                Err(error) if error.applied() == Applied::Unknown => failure = error,
+                Err(error) => return Err(error.into()),
+            }
+            if !attempts.again() {
+                return Err(failure.into());
+            }
+        }
+    }
+}

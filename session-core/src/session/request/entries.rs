@@ -1,0 +1,183 @@
+//! Reading and writing the entries of a session.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::handle::{SessionHandle, encode, writable};
+use super::key::Named;
+use crate::session::error::SessionError;
+use crate::value::JsonText;
+
+impl SessionHandle {
+    /// Returns the value of an entry. Returns `None` if there is no such entry or no session, or if
+    /// the entry holds something other than a `T` and the key is not [strict](crate::Key::strict).
+    ///
+    /// ```
+    /// # use session_core::Key;
+    /// # test_example::visitor(async |session| {
+    /// const LANGUAGE: Key<String> = Key::new("language");
+    /// let language = session.get(LANGUAGE).await?.unwrap_or("en".to_owned());
+    /// assert_eq!(language, "en");
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Decode`] if a strict key's entry does not hold a `T`; the store's failure to load.
+    pub async fn get<T: DeserializeOwned>(
+        &self,
+        key: impl Named<T>,
+    ) -> Result<Option<T>, SessionError> {
+        let text = self.text(key.name()).await?;
+        self.decoded(&key, text.as_deref())
+    }
+
+    /// Returns the JSON text of an entry, as it was written.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// session.insert("sizes", &[38, 40]).await?;
+    /// assert_eq!(session.text("sizes").await?.as_deref(), Some("[38,40]"));
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn text(&self, name: &str) -> Result<Option<String>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| state.text(name)))
+    }
+
+    /// Returns the names of all entries, in order.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// session.insert("language", &"de").await?;
+    /// session.insert("currency", &"EUR").await?;
+    /// assert_eq!(session.names().await?, ["currency", "language"]);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn names(&self) -> Result<Vec<String>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| state.names()))
+    }
+
+    /// Returns `true` if the session has no entries.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// assert!(session.is_empty().await?);
+    /// session.insert("language", &"de").await?;
+    /// assert!(!session.is_empty().await?);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn is_empty(&self) -> Result<bool, SessionError> {
+        Ok(self.names().await?.is_empty())
+    }
+
+    /// Sets an entry at the commit. If there is no session, the commit creates one. An entry that
+    /// already holds this value is left alone.
+    ///
+    /// ```
+    /// # use session_core::Key;
+    /// # test_example::visitor(async |session| {
+    /// const CART: Key<Vec<String>> = Key::new("cart");
+    /// session.insert(CART, &vec!["tea".to_owned()]).await?;
+    /// session.insert("language", &"de").await?; // any text is a key, too
+    /// assert_eq!(session.names().await?, ["cart", "language"]);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// A value that cannot be encoded or is too large; a name that is invalid or reserved; a
+    /// session that is superseded, ended or committed; the store's failure to load.
+    pub async fn insert<T: Serialize>(
+        &self,
+        key: impl Named<T>,
+        value: &T,
+    ) -> Result<(), SessionError> {
+        let text = encode(key.name(), value)?;
+        self.insert_text(key.name(), text).await
+    }
+
+    /// Sets an entry to a JSON text, which is kept byte for byte.
+    ///
+    /// ```
+    /// # use session_core::JsonText;
+    /// # test_example::visitor(async |session| {
+    /// let theme = JsonText::parse(r#"{"dark":true}"#)?;
+    /// session.insert_text("theme", theme).await?;
+    /// assert_eq!(session.text("theme").await?.as_deref(), Some(r#"{"dark":true}"#));
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::insert`].
+    pub async fn insert_text(&self, name: &str, value: JsonText) -> Result<(), SessionError> {
+        let name = writable(name)?;
+        self.load().await?;
+        let is_equal =
+            self.state(|state| state.text(name.as_str())).as_deref() == Some(value.as_str());
+        if is_equal {
+            return self.edit(|pending| pending).await;
+        }
+        self.check_size(&name, &value)?;
+        self.edit(|pending| pending.set(name, value)).await
+    }
+
+    /// Removes an entry at the commit, and returns its value.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// session.insert("voucher", &"SPRING").await?;
+    /// let voucher: Option<String> = session.remove("voucher").await?;
+    /// assert_eq!(voucher.as_deref(), Some("SPRING"));
+    /// assert_eq!(session.get::<String>("voucher").await?, None);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::insert`]; [`SessionError::Decode`] for a strict key. Even then, the
+    /// entry is removed.
+    pub async fn remove<T: DeserializeOwned>(
+        &self,
+        key: impl Named<T>,
+    ) -> Result<Option<T>, SessionError> {
+        let name = writable(key.name())?;
+        let before = self.text(name.as_str()).await?;
+        if before.is_some() {
+            self.edit(|pending| pending.remove(name)).await?;
+        }
+        self.decoded(&key, before.as_deref())
+    }
+
+    /// Removes all entries at the commit. The session remains, and its user stays signed in.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// session.insert("cart", &["tea"]).await?;
+    /// session.clear().await?;
+    /// assert!(session.is_empty().await?);
+    /// assert_eq!(session.subject().await?.as_deref(), Some("alice")); // still signed in
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// A session that is superseded, ended or committed; the store's failure to load.
+    pub async fn clear(&self) -> Result<(), SessionError> {
+        self.edit(crate::store::Change::clear).await
+    }
+}

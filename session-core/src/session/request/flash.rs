@@ -1,0 +1,92 @@
+//! Messages for the next page.
+
+use super::handle::SessionHandle;
+use super::key::Key;
+use crate::random;
+use crate::session::error::SessionError;
+
+/// The beginning of the names of all messages. They are ordinary entries, so a sign-in keeps them. Each has
+/// an entry of its own, so that requests at the same time do not overwrite each other's.
+const PREFIX: &str = "flashes:";
+
+/// The entry in which earlier versions kept all messages together.
+pub(crate) const TOGETHER: Key<Vec<String>> = Key::new("flashes");
+
+/// The maximum number of waiting messages; the oldest are dropped first.
+const MAX_FLASHES: usize = 16;
+
+/// Returns `true` for the name of an entry that holds a message.
+pub(crate) fn is_flash(name: &str) -> bool {
+    name.starts_with(PREFIX)
+}
+
+impl SessionHandle {
+    /// Stores a message for the next page that shows [`flashes`](Self::flashes), such as "Saved."
+    /// before a redirect. At most 16 messages wait at a time; the oldest are dropped first.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// session.flash("Saved.").await?; // and redirect
+    /// assert_eq!(session.flashes().await?, ["Saved."]); // on the next page
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::insert`].
+    pub async fn flash(&self, message: impl Into<String>) -> Result<(), SessionError> {
+        let waiting = self.waiting().await?;
+        // Names sort in the order of the messages: each begins with the time in milliseconds, or with one
+        // more than the name before it.
+        let newest = waiting
+            .last()
+            .and_then(|name| name.get(PREFIX.len()..)?.get(..14));
+        let newest = newest.and_then(|digits| u64::from_str_radix(digits, 16).ok());
+        let number = newest.map_or(0, |newest| newest.saturating_add(1));
+        let number = number.max(self.sessions().now().as_millis());
+        let random = u32::from_be_bytes(random::bytes());
+        let name = format!("{PREFIX}{number:014x}{random:08x}");
+        self.insert(name.as_str(), &message.into()).await?;
+        let surplus = (waiting.len() + 1).saturating_sub(MAX_FLASHES);
+        for name in waiting.iter().take(surplus) {
+            self.remove::<String>(name.as_str()).await?;
+        }
+        Ok(())
+    }
+
+    /// Takes the waiting messages, the oldest first. A prefetch gets none, because nobody may ever see
+    /// the page: they wait for the next one.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// session.flash("Saved.").await?;
+    /// for message in session.flashes().await? {
+    ///     println!("<p>{message}</p>");
+    /// }
+    /// assert!(session.flashes().await?.is_empty()); // each message is shown once
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::insert`].
+    pub async fn flashes(&self) -> Result<Vec<String>, SessionError> {
+        if self.inner.presented.prefetch {
+            return Ok(Vec::new());
+        }
+        let mut messages = self.remove(TOGETHER).await?.unwrap_or_default();
+        for name in self.waiting().await? {
+            messages.extend(self.remove::<String>(name.as_str()).await?);
+        }
+        let surplus = messages.len().saturating_sub(MAX_FLASHES);
+        messages.drain(..surplus);
+        Ok(messages)
+    }
+
+    /// The names of the waiting messages, the oldest first.
+    async fn waiting(&self) -> Result<Vec<String>, SessionError> {
+        let mut names = self.names().await?;
+        names.retain(|name| is_flash(name));
+        Ok(names)
+    }
+}

@@ -1,0 +1,178 @@
+//! Group commit: the changes that wait for one session are stored as one.
+//!
+//! A store takes the changes of a session one after the other, each in at least one round trip. So
+//! a few at a time go to the store, and the others wait here and are merged. This is above the
+//! store, so it works with every store and layer.
+
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use crate::id::SessionId;
+use crate::session::retry;
+use crate::session::sessions::Sessions;
+use crate::store::wait::Deadline;
+use crate::store::{Applied, ApplyOutcome, Change, ErrorKind, Record, StoreError};
+
+/// The number of changes of one session that are sent without waiting. More than one, so that a
+/// change on a broken connection does not hold up the others.
+const IN_FLIGHT: usize = 4;
+
+/// The maximum number of changes that wait for one session.
+const WAITING: usize = 4096;
+
+/// What changes must have in common to be merged: the session, and the secrets that they present
+/// and promote. So the request of a revoked cookie cannot join that of a valid one.
+type Key = (SessionId, [Option<[u8; 32]>; 2]);
+
+type Answer = Result<ApplyOutcome, StoreError>;
+
+/// The queues of the sessions that are being changed.
+#[derive(Debug, Default)]
+pub(crate) struct Queues(Mutex<HashMap<Key, Queue>>);
+
+#[derive(Debug, Default)]
+struct Queue {
+    in_flight: usize,
+    waiting: Vec<Waiter>,
+}
+
+#[derive(Debug)]
+struct Waiter {
+    change: Change,
+    seen: Record,
+    /// `None` tells the waiter to send its change alone.
+    answer: oneshot::Sender<Option<Answer>>,
+}
+
+enum Admission {
+    Send(Permit),
+    Wait(oneshot::Receiver<Option<Answer>>),
+    Refuse,
+}
+
+impl Sessions {
+    /// Like [`retry::apply`]. The record in the answer may include other changes of the group.
+    pub(crate) async fn apply_in_group(
+        &self,
+        id: SessionId,
+        change: &Change,
+        seen: &Record,
+    ) -> Answer {
+        let admission = change
+            .can_merge()
+            .then(|| self.admit_change(id, change, seen));
+        let _permit = match admission {
+            None => None,
+            Some(Admission::Send(permit)) => Some(permit),
+            // Boxed, because it is rare, and would make the future of every change larger.
+            Some(Admission::Wait(answer)) => {
+                return Box::pin(self.wait_for_group(answer, id, change, seen)).await;
+            }
+            Some(Admission::Refuse) => return Err(self.busy()),
+        };
+        retry::apply(self.store(), id, change, seen).await
+    }
+
+    fn admit_change(&self, id: SessionId, change: &Change, seen: &Record) -> Admission {
+        let secrets = [change.presented(), change.promotion()];
+        let key = (id, secrets.map(|it| it.map(|hash| *hash.as_bytes())));
+        let mut queues = self.shared.queues.0.lock();
+        let queue = queues.entry(key).or_default();
+        if queue.in_flight < IN_FLIGHT {
+            queue.in_flight += 1;
+            let sessions = self.clone();
+            return Admission::Send(Permit { sessions, key });
+        }
+        if queue.waiting.len() >= WAITING {
+            return Admission::Refuse;
+        }
+        let (answer, receiver) = oneshot::channel();
+        let (change, seen) = (change.clone(), seen.clone());
+        queue.waiting.push(Waiter {
+            change,
+            seen,
+            answer,
+        });
+        Admission::Wait(receiver)
+    }
+
+    /// Waits for the answer to the group. The time in the queue counts towards the store's limit.
+    async fn wait_for_group(
+        &self,
+        answer: oneshot::Receiver<Option<Answer>>,
+        id: SessionId,
+        change: &Change,
+        seen: &Record,
+    ) -> Answer {
+        let answer = async {
+            match answer.await.ok()? {
+                Some(answer) => Some(answer),
+                None => Some(retry::apply(self.store(), id, change, seen).await),
+            }
+        };
+        let deadline = Deadline::after(self.store().facts().time_limit);
+        let answer = deadline.within(answer).await.flatten();
+        answer.unwrap_or_else(|| Err(self.busy().unknown()))
+    }
+
+    /// Stores the changes of a group as one, and answers each of them.
+    async fn commit_group(&self, id: SessionId, mut group: Vec<Waiter>) {
+        group.retain(|waiter| !waiter.answer.is_closed());
+        let changes = group.iter().map(|waiter| &waiter.change);
+        let (Some(merged), Some(last)) = (Change::merge(changes), group.last()) else {
+            return;
+        };
+        let answer = retry::apply(self.store(), id, &merged, &last.seen).await;
+        // One change that is too large must not take the others with it.
+        let lacks_room = answer
+            .as_ref()
+            .is_err_and(|error| error.is_for_want_of_room() && error.applied() == Applied::No);
+        for waiter in group {
+            let _ = waiter.answer.send((!lacks_room).then(|| answer.clone()));
+        }
+    }
+
+    fn busy(&self) -> StoreError {
+        let error = StoreError::new(self.store().facts().name, ErrorKind::Unavailable);
+        error
+            .contention()
+            .because("earlier changes of the session are still waiting for the store")
+    }
+}
+
+/// The right to send one change of a session. It passes to those who wait when it is dropped, also
+/// if its request was cancelled.
+struct Permit {
+    sessions: Sessions,
+    key: Key,
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let mut queues = self.sessions.shared.queues.0.lock();
+        let Some(queue) = queues.get_mut(&self.key) else {
+            return;
+        };
+        let waiting = std::mem::take(&mut queue.waiting);
+        let runtime = (!waiting.is_empty()).then(tokio::runtime::Handle::try_current);
+        if let Some(Ok(runtime)) = runtime {
+            drop(queues);
+            let next = Self {
+                sessions: self.sessions.clone(),
+                key: self.key,
+            };
+            // A task of its own, so that no request that goes away cancels the others' changes.
+            runtime.spawn(async move {
+                next.sessions.commit_group(next.key.0, waiting).await;
+                drop(next);
+            });
+            return;
+        }
+        queue.in_flight -= 1;
+        if queue.in_flight == 0 {
+            queues.remove(&self.key);
+        }
+    }
+}

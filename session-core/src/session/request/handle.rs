@@ -1,0 +1,414 @@
+//! The handle through which an application uses a session, and what is known of the session.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use futures_util::FutureExt as _;
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::key::Named;
+use super::presented::Presented;
+use super::state::{Base, State};
+use super::verdict::Verdict;
+use crate::id::SessionId;
+use crate::limits::{Size, TooLarge, check_limit};
+use crate::name::EntryName;
+use crate::session::clock::Arrival;
+use crate::session::error::SessionError;
+use crate::session::observe::event::EventKind;
+use crate::session::sessions::Sessions;
+use crate::store::record::Record;
+use crate::time::Timestamp;
+use crate::value::JsonText;
+
+/// The session of one request. Clones are cheap and share the session. The type is the same for
+/// every store.
+///
+/// The session is loaded on first use: a request that does not use it costs nothing, and a request
+/// that writes nothing stores nothing and sets no cookie. Edits are stored in one commit before the
+/// head of the response is sent. Sign-in and sign-out take effect immediately, on a task that
+/// continues if the caller is dropped.
+///
+/// ```
+/// # use session_core::{Key, SessionError, Sessions};
+/// # use session_core::adapter::Presented;
+/// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+/// const VISITS: Key<u32> = Key::new("visits");
+///
+/// let session = Sessions::new(store_memory::MemoryStore::new()).open(Presented::nothing());
+/// let visits = session.get(VISITS).await?.unwrap_or(0);
+/// session.insert(VISITS, &(visits + 1)).await?;
+/// assert_eq!(session.get(VISITS).await?, Some(1));
+/// # Ok::<(), SessionError>(())
+/// # })?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+pub struct SessionHandle {
+    pub(crate) inner: Arc<Inner>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Inner {
+    pub(crate) sessions: Sessions,
+    pub(crate) presented: Presented,
+    arrival: Arrival,
+    used: AtomicBool,
+    /// `true` if the request does not count as use of the session.
+    pub(crate) leaves_idle: AtomicBool,
+    state: Mutex<State>,
+    /// Allows one load at a time.
+    loading: Semaphore,
+    /// Allows one immediate operation at a time.
+    turn: Semaphore,
+}
+
+impl SessionHandle {
+    pub(crate) fn open(sessions: Sessions, presented: Presented) -> Self {
+        let arrival = sessions.arrival();
+        let state = State::new(presented.gets_no_cookie);
+        let inner = Inner {
+            sessions,
+            leaves_idle: AtomicBool::new(presented.leaves_idle),
+            presented,
+            arrival,
+            used: AtomicBool::new(false),
+            state: Mutex::new(state),
+            loading: Semaphore::new(1),
+            turn: Semaphore::new(1),
+        };
+        Self {
+            inner: Arc::new(inner),
+        }
+    }
+
+    /// Returns the session's public id, or `None` if there is no session.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// assert_eq!(session.id().await?, None); // nothing is stored for a visitor who only looks
+    /// session.insert("language", &"de").await?;
+    /// session.save().await?;
+    /// println!("session {}", session.id().await?.ok_or("no session")?);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn id(&self) -> Result<Option<SessionId>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| state.live().map(|live| live.id)))
+    }
+
+    /// Returns the record as the store last returned it, without pending edits, or `None` if there
+    /// is no session.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// let record = session.record().await?.ok_or("no session")?;
+    /// println!("signed in at {}, with {} entries", record.created_at(), record.entries().count());
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn record(&self) -> Result<Option<Record>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| state.live().map(|live| live.record.clone())))
+    }
+
+    /// Returns the time at which the session ends unless it is used again, or `None` if there is no
+    /// session. [`SessionHandle::time_left`] returns the time until then.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// let end = session.expires_at().await?.ok_or("no session")?;
+    /// println!("You will be signed out at {end}.");
+    /// assert!(end > session.sessions().now());
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn expires_at(&self) -> Result<Option<Timestamp>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| Some(self.sessions().expires_at(&state.live()?.record))))
+    }
+
+    /// Returns the verdict on the presented token.
+    ///
+    /// ```
+    /// # use session_core::Verdict;
+    /// # test_example::visitor(async |session| {
+    /// let greeting = match session.verdict().await? {
+    ///     Verdict::Unknown => "Your session has ended. Please sign in again.",
+    ///     _ => "Welcome!",
+    /// };
+    /// assert_eq!(greeting, "Welcome!"); // this visitor has no cookie yet
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn verdict(&self) -> Result<Verdict, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| state.verdict))
+    }
+
+    /// Returns `true` if the request proved its session by a signed token alone, and not by the
+    /// session's own secret.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// // This session was opened with its cookie. An access token would make it `true`.
+    /// assert!(!session.is_vouched().await?);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn is_vouched(&self) -> Result<bool, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| state.live().is_some_and(|live| live.own.is_none())))
+    }
+
+    /// Records that the client gets a signed token for this session, and can come back without a
+    /// cookie. Otherwise a sign-in fails where no cookie can be set.
+    ///
+    /// ```
+    /// # use session_core::SignIn;
+    /// # test_example::visitor(async |session| {
+    /// // In a handler that answers with tokens of its own, instead of a cookie:
+    /// let ticket = session.sessions().begin_sign_in("alice").await?;
+    /// session.note_token();
+    /// session.sign_in(SignIn::new(ticket)).await?;
+    /// # Ok(()) });
+    /// ```
+    pub fn note_token(&self) {
+        self.state(|state| state.has_token = true);
+    }
+
+    /// Returns `true` if this request has no session yet, or created the one it has.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// if session.is_new().await? {
+    ///     session.flash("Welcome! Orders over 50 euros are delivered for free.").await?;
+    /// }
+    /// assert_eq!(session.flashes().await?.len(), 1);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn is_new(&self) -> Result<bool, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| state.is_new || state.live().is_none()))
+    }
+
+    /// Returns `true` if edits wait for the commit.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// assert!(!session.is_modified());
+    /// session.insert("language", &"de").await?;
+    /// assert!(session.is_modified());
+    /// session.save().await?;
+    /// assert!(!session.is_modified());
+    /// # Ok(()) });
+    /// ```
+    #[must_use]
+    pub fn is_modified(&self) -> bool {
+        self.state(|state| state.pending.has_edits())
+    }
+
+    /// Returns the [`Sessions`] that this session belongs to.
+    ///
+    /// ```
+    /// # use session_core::SignIn;
+    /// # test_example::visitor(async |session| {
+    /// // A handler needs no other way to the application's sessions:
+    /// let ticket = session.sessions().begin_sign_in("alice").await?;
+    /// session.sign_in(SignIn::new(ticket)).await?;
+    /// # Ok(()) });
+    /// ```
+    #[must_use]
+    pub fn sessions(&self) -> &Sessions {
+        &self.inner.sessions
+    }
+
+    /// Decodes the text of an entry. A text that is not a `T` is treated as absent, unless the key
+    /// is strict.
+    pub(crate) fn decoded<T: DeserializeOwned>(
+        &self,
+        key: &impl Named<T>,
+        text: Option<&str>,
+    ) -> Result<Option<T>, SessionError> {
+        let Some(text) = text else { return Ok(None) };
+        match decode(key.name(), text) {
+            Ok(value) => Ok(Some(value)),
+            Err(error) if key.is_strict() => Err(error),
+            Err(_) => {
+                let id = self.state(|state| state.live().map(|live| live.id));
+                self.sessions().report(EventKind::UnreadableEntry, id, None);
+                // The decoder's error is not logged: it can quote the value of the entry.
+                tracing::warn!(
+                    entry = key.name(),
+                    expected = std::any::type_name::<T>(),
+                    "a session's entry holds another type than expected, and is treated as absent: the application \
+                     may have changed the type since the entry was stored"
+                );
+                Ok(None)
+            }
+        }
+    }
+
+    /// Loads the session if it is not loaded yet. A failure is not remembered: the next use tries
+    /// again.
+    pub(crate) async fn load(&self) -> Result<(), SessionError> {
+        self.inner.used.store(true, Ordering::Relaxed);
+        self.peek().await
+    }
+
+    /// Loads the session without counting as the handler's use of it.
+    pub(crate) async fn peek(&self) -> Result<(), SessionError> {
+        let inner = &self.inner;
+        if self.was_loaded() {
+            return Ok(());
+        }
+        let _loading = inner.loading.acquire().await;
+        if self.was_loaded() {
+            return Ok(());
+        }
+        // Boxed, so that the futures of handlers and of the layer stay small.
+        let judgement = inner.sessions.judge(&inner.presented, inner.arrival);
+        let judgement = Box::pin(judgement).await?;
+        self.state(|state| {
+            // A sign-in does not wait for a load, and may have been faster.
+            if matches!(state.base, Base::Unread) {
+                state.open(judgement);
+            }
+        });
+        Ok(())
+    }
+
+    /// Returns `true` if the request used its session, or tried to.
+    pub(crate) fn was_used(&self) -> bool {
+        self.inner.used.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn was_loaded(&self) -> bool {
+        self.state(|state| !matches!(state.base, Base::Unread))
+    }
+
+    pub(crate) fn state<R>(&self, read: impl FnOnce(&mut State) -> R) -> R {
+        read(&mut self.inner.state.lock())
+    }
+
+    pub(crate) async fn edit(
+        &self,
+        edit: impl FnOnce(crate::store::Change) -> crate::store::Change,
+    ) -> Result<(), SessionError> {
+        self.load().await?;
+        self.state(|state| {
+            if state.committed {
+                return Err(SessionError::Committed);
+            }
+            match state.base {
+                Base::Superseded => Err(SessionError::Superseded),
+                Base::Ended => Err(SessionError::Ended),
+                Base::Unread | Base::Empty | Base::Scratch | Base::Live(_) => {
+                    state.edit(edit);
+                    Ok(())
+                }
+            }
+        })
+    }
+
+    /// Checks a value against the store's limit, and a visitor's session against its own limit.
+    pub(crate) fn check_size(&self, name: &EntryName, value: &JsonText) -> Result<(), TooLarge> {
+        let sessions = self.sessions();
+        let max = sessions.store().facts().bounds.value_bytes;
+        check_limit(Size::Value, value.as_str().len(), max)?;
+        let max = sessions.shared.visitor_bytes;
+        self.state(|state| {
+            if state.at_most(name, value) <= max {
+                return Ok(());
+            }
+            let len = state.grows_to(name, value);
+            len.map_or(Ok(()), |len| check_limit(Size::Session, len, max))
+        })
+    }
+
+    /// Runs `work` after this session's earlier immediate operations. It continues if the caller is
+    /// dropped, because what cannot be done at once is done on a task of its own.
+    pub(crate) async fn immediately<T, F>(
+        &self,
+        work: impl FnOnce(Self) -> F + Send + 'static,
+    ) -> Result<T, SessionError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, SessionError>> + Send,
+    {
+        let session = self.clone();
+        let mut work = Box::pin(async move {
+            let _turn = session.turn().await;
+            work(session.clone()).await
+        });
+        // A store in memory never waits, and a task would take longer than the rest.
+        if let Some(answer) = (&mut work).now_or_never() {
+            return answer;
+        }
+        match tokio::spawn(work).await {
+            Ok(answer) => answer,
+            Err(stopped) if stopped.is_panic() => std::panic::resume_unwind(stopped.into_panic()),
+            Err(_) => Err(SessionError::from(
+                crate::StoreError::new("session", crate::ErrorKind::Unavailable).unknown(),
+            )),
+        }
+    }
+
+    /// Returns a turn if no immediate operation is under way.
+    pub(crate) fn free_turn(&self) -> Option<SemaphorePermit<'_>> {
+        self.inner.turn.try_acquire().ok()
+    }
+
+    pub(crate) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
+        self.inner.turn.acquire().await.ok()
+    }
+}
+
+/// Checks the name of an entry that an application wants to write.
+pub(crate) fn writable(name: &str) -> Result<EntryName, SessionError> {
+    let name = EntryName::new(name)?;
+    if name.is_reserved() {
+        return Err(SessionError::Reserved(name.into()));
+    }
+    Ok(name)
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(name: &str, text: &str) -> Result<T, SessionError> {
+    serde_json::from_str(text).map_err(|source| SessionError::Decode {
+        name: name.to_owned(),
+        source: Arc::new(source),
+    })
+}
+
+pub(crate) fn encode<T: Serialize + ?Sized>(
+    name: &str,
+    value: &T,
+) -> Result<JsonText, SessionError> {
+    JsonText::encode(value).map_err(|source| SessionError::Encode {
+        name: name.to_owned(),
+        source: Arc::new(source),
+    })
+}

@@ -1,0 +1,217 @@
+//! The tokens that a request presents, and what else of it matters to its session.
+
+use std::sync::Arc;
+
+use crate::id::SessionId;
+use crate::token::{SessionToken, TokenFormat};
+
+/// The maximum number of well-formed tokens that are tried for one request.
+pub const MAX_PRESENTED: usize = 8;
+
+/// The decoded tokens of a request, and the other properties of the request that matter to its
+/// session.
+///
+/// ```
+/// use session_core::TokenFormat;
+/// use session_core::adapter::Presented;
+///
+/// let presented = Presented::read(&TokenFormat::default(), [b"hostile".as_slice()]);
+/// assert!(presented.is_malformed());
+/// ```
+#[derive(Clone, Debug, Default)]
+pub struct Presented {
+    pub(crate) tokens: Vec<SessionToken>,
+    /// The session that a signed token identifies.
+    pub(crate) vouched: Option<SessionId>,
+    /// Tokens under a former name of the cookie. They count only if none of `tokens` is accepted.
+    pub(crate) former: Vec<SessionToken>,
+    /// The names of the cookie that the tokens belong to, the current one first.
+    pub(crate) cookies: Arc<[Box<str>]>,
+    malformed: bool,
+    pub(crate) prefetch: bool,
+    pub(crate) leaves_idle: bool,
+    pub(crate) is_safe: bool,
+    pub(crate) gets_no_cookie: bool,
+    pub(crate) past_copies: bool,
+    pub(crate) origin: RequestOrigin,
+    pub(crate) origin_detail: &'static str,
+    pub(crate) compared: Option<Box<str>>,
+}
+
+/// The origin of a request, as far as its adapter can tell. Signing in depends on it: otherwise
+/// another site could sign a visitor in to an attacker's account.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum RequestOrigin {
+    /// The application's own pages, or a program whose requests no browser imitates.
+    #[default]
+    Own,
+    /// An unknown origin: only the session's CSRF token can prove that the request comes from the
+    /// application.
+    Unproven,
+    /// Another site.
+    Foreign,
+}
+
+impl Presented {
+    /// Describes a request that presents nothing.
+    #[must_use]
+    pub fn nothing() -> Self {
+        Self::default()
+    }
+
+    /// Describes a request that belongs to this session, as a signed token proves. The caller must
+    /// have checked that token: an id alone proves nothing.
+    ///
+    /// Such a request gets no cookie. Its writes are not stored if there is no live session.
+    #[must_use]
+    pub fn vouched(id: SessionId) -> Self {
+        Self {
+            vouched: Some(id),
+            gets_no_cookie: true,
+            ..Self::default()
+        }
+    }
+
+    /// Decodes the texts that a request presents: the first [`MAX_PRESENTED`] different well-formed
+    /// ones. The others never reach a store.
+    #[must_use]
+    pub fn read<'a>(format: &TokenFormat, texts: impl IntoIterator<Item = &'a [u8]>) -> Self {
+        let (tokens, malformed) = decode(format, texts);
+        Self {
+            tokens,
+            malformed,
+            ..Self::default()
+        }
+    }
+
+    /// Adds the texts under a former name of the cookie. They count only if no token read so far is
+    /// accepted: somebody who can set the former cookie, as a sibling domain can, must not be able
+    /// to replace the current one.
+    #[must_use]
+    pub fn with_former<'a>(
+        self,
+        format: &TokenFormat,
+        texts: impl IntoIterator<Item = &'a [u8]>,
+    ) -> Self {
+        let (former, malformed) = decode(format, texts);
+        Self {
+            former,
+            malformed: self.malformed || malformed,
+            ..self
+        }
+    }
+
+    /// Sets the names of the cookie that the request's tokens belong to, the current one first. A session belongs to the
+    /// cookie for which it was created: under the name of another one, its token opens nothing. Without this, it does not
+    /// matter where a token comes from.
+    #[must_use]
+    pub fn of_cookie(self, names: Arc<[Box<str>]>) -> Self {
+        Self {
+            cookies: names,
+            ..self
+        }
+    }
+
+    /// Sets whether the request only reads: its method is a safe one (RFC 9110, 9.2.1). Writes of
+    /// such a request are not refused when a newer cookie has replaced the presented one.
+    #[must_use]
+    pub fn with_safe_method(self, is_safe: bool) -> Self {
+        Self { is_safe, ..self }
+    }
+
+    /// Sets whether it is impossible to send a cookie back. If it is, no session is created for the
+    /// request's writes.
+    #[must_use]
+    pub fn without_answer(self, gets_no_cookie: bool) -> Self {
+        Self {
+            gets_no_cookie,
+            ..self
+        }
+    }
+
+    /// Sets whether the client has just changed its session, perhaps through another server. If it
+    /// has, copies that may miss the change are bypassed.
+    #[must_use]
+    pub fn past_copies(self, past_copies: bool) -> Self {
+        Self {
+            past_copies,
+            ..self
+        }
+    }
+
+    /// Sets whether the request is a prefetch. The response to a prefetch may be thrown away, so
+    /// the request renews nothing.
+    #[must_use]
+    pub fn as_prefetch(self, prefetch: bool) -> Self {
+        Self { prefetch, ..self }
+    }
+
+    /// Sets whether the request does not count as use of the session, as after
+    /// [`SessionHandle::leave_idle`](crate::SessionHandle::leave_idle).
+    #[must_use]
+    pub fn leaving_idle(self, leaves_idle: bool) -> Self {
+        Self {
+            leaves_idle,
+            ..self
+        }
+    }
+
+    /// Sets the origin of the request; without this, it is the application itself. `detail` tells a
+    /// developer what the request lacks, if anything, and which option fits.
+    #[must_use]
+    pub fn with_origin(self, origin: RequestOrigin, detail: &'static str) -> Self {
+        Self {
+            origin,
+            origin_detail: detail,
+            ..self
+        }
+    }
+
+    /// Adds the values of this request that did not fit together, for the log. They are not sent to the
+    /// client.
+    #[must_use]
+    pub fn with_compared(self, compared: impl Into<Box<str>>) -> Self {
+        Self {
+            compared: Some(compared.into()),
+            ..self
+        }
+    }
+
+    /// Returns `true` if a text was presented that is not a token.
+    #[must_use]
+    pub const fn is_malformed(&self) -> bool {
+        self.malformed
+    }
+
+    /// Returns `true` if nothing was presented at all.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        self.tokens.is_empty()
+            && self.former.is_empty()
+            && self.vouched.is_none()
+            && !self.malformed
+    }
+}
+
+/// Decodes the first [`MAX_PRESENTED`] different well-formed tokens. Also returns whether any text
+/// is malformed.
+fn decode<'a>(
+    format: &TokenFormat,
+    texts: impl IntoIterator<Item = &'a [u8]>,
+) -> (Vec<SessionToken>, bool) {
+    let (mut tokens, mut malformed) = (Vec::new(), false);
+    let mut taken = [b"".as_slice(); MAX_PRESENTED];
+    for text in texts {
+        match (format.decode(text), taken.get_mut(tokens.len())) {
+            (Some(token), Some(free)) => {
+                *free = text;
+                if !taken.iter().take(tokens.len()).any(|taken| *taken == text) {
+                    tokens.push(token);
+                }
+            }
+            (Some(_), None) => {}
+            (None, _) => malformed = true,
+        }
+    }
+    (tokens, malformed)
+}

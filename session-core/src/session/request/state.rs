@@ -1,0 +1,310 @@
+//! The state of one session handle.
+
+use std::time::Duration;
+
+use super::verdict::{Judgement, Verdict};
+use crate::id::SessionId;
+use crate::name::{EntryName, Subject};
+use crate::session::auth::keep::shown;
+use crate::session::linked::child::ChildLink;
+use crate::session::reserved::{self, WITHIN, outlives_browser};
+use crate::store::Change;
+use crate::store::record::{Record, SecretState};
+use crate::token::{SecretHash, SessionSecret, SessionToken};
+use crate::value::JsonText;
+
+/// A live session, as this request knows it.
+#[derive(Clone, Debug)]
+pub(crate) struct Live {
+    pub(crate) id: SessionId,
+    pub(crate) record: Record,
+    /// The secret that the client presented, or the newest one that this request created. `None` if
+    /// a signed token identifies the session.
+    pub(crate) own: Option<SessionSecret>,
+    /// The hash of the secret; with a signed token, the hash of the secret that counts as
+    /// presented.
+    pub(crate) secret: SecretHash,
+    /// The state of the presented secret when it was loaded; `None` if this request created the
+    /// secret.
+    pub(crate) presented: Option<SecretState>,
+    /// The outer session, if this one exists within another.
+    pub(crate) link: Option<ChildLink>,
+}
+
+impl Live {
+    /// Creates the state of a session that this request created.
+    pub(crate) fn new(token: &SessionToken, record: Record) -> Self {
+        Self {
+            id: token.id,
+            link: reserved::read(&record, WITHIN),
+            record,
+            own: Some(token.secret.clone()),
+            secret: token.secret.hash(),
+            presented: None,
+        }
+    }
+
+    /// Creates the state of a session that a signed token identifies. The response that carried the
+    /// token either carried the session's secret as well, or carried the token in its place: so the
+    /// first use of a token counts as the presentation of that secret.
+    pub(crate) fn vouched(id: SessionId, record: Record) -> Option<Self> {
+        let last = record.slots().last()?;
+        let presented = if record.was_presented() {
+            SecretState::Current
+        } else {
+            last.state
+        };
+        Some(Self {
+            id,
+            link: reserved::read(&record, WITHIN),
+            record,
+            own: None,
+            secret: last.hash,
+            presented: Some(presented),
+        })
+    }
+
+    /// The user who is signed in; `None` in a visitor's session.
+    pub(crate) fn subject(&self) -> Option<&str> {
+        match &self.link {
+            Some(link) => Some(link.subject.as_str()),
+            None => self.record.subject(),
+        }
+    }
+
+    /// The member of staff who acts as that user.
+    pub(crate) fn actor(&self) -> Option<&Subject> {
+        self.link.as_ref()?.actor.as_ref()
+    }
+
+    /// The session that stands for this one in the user's list of devices.
+    pub(crate) fn listed(&self) -> SessionId {
+        self.link.as_ref().map_or(self.id, |link| link.outer)
+    }
+
+    /// Returns whether the client's cookie is revoked in a later `record` of the session. Routine
+    /// renewals revoke nothing, although a few of them push the secret out of the record.
+    pub(crate) fn is_revoked_in(&self, record: &Record) -> bool {
+        self.own.is_some()
+            && match record.slots().any(|slot| slot.hash == self.secret) {
+                true => record.was_cut(&self.secret),
+                false => !reserved::is_unrevoked(&self.record, record),
+            }
+    }
+
+    /// The secret that was presented for the first time, if that is not recorded yet.
+    pub(crate) fn unrecorded_presentation(&self) -> Option<SecretHash> {
+        (self.presented == Some(SecretState::Unpresented)).then_some(self.secret)
+    }
+}
+
+/// The session of a request.
+#[derive(Clone, Debug)]
+pub(crate) enum Base {
+    /// Not loaded yet.
+    Unread,
+    /// No session; a write creates one.
+    Empty,
+    /// No session, and a write creates none: only this request sees its writes.
+    Scratch,
+    /// No session, and a write is refused: the client has, or is about to receive, a newer cookie.
+    Superseded,
+    /// A live session.
+    Live(Live),
+    /// A session that others ended during the request.
+    Ended,
+}
+
+/// The change to the client's cookie that the response must carry.
+#[derive(Clone, Debug)]
+pub(crate) enum Cookie {
+    None,
+    Set {
+        token: SessionToken,
+        max_age: Duration,
+        outlives_browser: bool,
+    },
+    Remove,
+}
+
+#[derive(Debug)]
+pub(crate) struct State {
+    pub(crate) base: Base,
+    pub(crate) verdict: Verdict,
+    /// A live session for which the client presented a secret that is no longer accepted, but once
+    /// was: a sign-out ends it, and a sign-in replaces it.
+    pub(crate) outlived: Option<(SessionId, Record)>,
+    pub(crate) pending: Change,
+    pub(crate) cookie: Cookie,
+    /// `true` if this request created its session.
+    pub(crate) is_new: bool,
+    pub(crate) committed: bool,
+    /// `true` if entries of an existing session were changed.
+    pub(crate) has_changed: bool,
+    /// `true` if somebody is signed in, or was at any time during the request.
+    pub(crate) saw_subject: bool,
+    /// `true` if the request has presented the session's CSRF token.
+    pub(crate) showed_csrf_token: bool,
+    /// `true` if the client gets a signed token for the session.
+    pub(crate) has_token: bool,
+    /// `true` if no cookie can be sent back.
+    gets_no_cookie: bool,
+}
+
+impl State {
+    pub(crate) fn new(gets_no_cookie: bool) -> Self {
+        Self {
+            base: Base::Unread,
+            verdict: Verdict::None,
+            outlived: None,
+            pending: Change::new(),
+            cookie: Cookie::None,
+            is_new: false,
+            committed: false,
+            has_changed: false,
+            saw_subject: false,
+            showed_csrf_token: false,
+            has_token: false,
+            gets_no_cookie,
+        }
+    }
+
+    /// Sets the session that the presented tokens open.
+    pub(crate) fn open(&mut self, judgement: Judgement) {
+        self.verdict = judgement.verdict;
+        self.base = judgement.base;
+        self.outlived = judgement.outlived;
+        self.saw_subject |= self.live().is_some_and(|live| live.subject().is_some());
+    }
+
+    pub(crate) const fn live(&self) -> Option<&Live> {
+        match &self.base {
+            Base::Live(live) => Some(live),
+            _ => None,
+        }
+    }
+
+    /// Returns the JSON text of an entry as the handle shows it, with pending edits applied.
+    pub(crate) fn text(&self, name: &str) -> Option<String> {
+        if let Some(edit) = self.pending.edits().get(name) {
+            return edit.as_ref().map(|value| value.as_str().to_owned());
+        }
+        if self.pending.clears() && !crate::name::is_reserved(name) {
+            return None;
+        }
+        self.live()?.record.get(name).map(str::to_owned)
+    }
+
+    /// Returns the names of the entries as the handle shows them, in order and without reserved
+    /// ones.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let record = self.live().map(|live| &live.record);
+        let entries = shown(record, &self.pending);
+        entries.into_keys().map(str::to_owned).collect()
+    }
+
+    /// Returns an upper bound of the size of all entries, including this one. It is quick, and usually enough.
+    pub(crate) fn at_most(&self, name: &EntryName, value: &JsonText) -> usize {
+        let stored = self
+            .live()
+            .map_or(0, |live| live.record.entries_block().len());
+        let len = |value: Option<&JsonText>| value.map_or(0, |value| value.as_str().len());
+        let edits = self.pending.edits().iter();
+        let edits = edits.map(|(name, value)| name.as_str().len() + len(value.as_ref()));
+        stored + edits.sum::<usize>() + name.as_str().len() + len(Some(value))
+    }
+
+    /// Returns the size of all entries with this one, if nobody is signed in and the entry makes
+    /// the session grow.
+    pub(crate) fn grows_to(&self, name: &EntryName, value: &JsonText) -> Option<usize> {
+        if self.live().is_some_and(|live| live.subject().is_some()) {
+            return None;
+        }
+        let record = self.live().map(|live| &live.record);
+        let mut entries = shown(record, &self.pending);
+        let before = entries.insert(name.as_str(), value.as_str());
+        if before.is_some_and(|before| before.len() >= value.as_str().len()) {
+            return None;
+        }
+        Some(
+            entries
+                .iter()
+                .map(|(name, value)| name.len() + value.len())
+                .sum(),
+        )
+    }
+
+    pub(crate) fn edit(&mut self, edit: impl FnOnce(Change) -> Change) {
+        self.pending = edit(std::mem::take(&mut self.pending));
+    }
+
+    /// Adopts a session that this request created, or a new secret for the existing one.
+    pub(crate) fn adopt(&mut self, token: SessionToken, record: Record) {
+        let secret = token.secret.hash();
+        self.outlived = None;
+        // Both times are the store's, so a difference between its clock and ours does not matter.
+        let issued = record.slots().find(|slot| slot.hash == secret);
+        let issued_at = issued.map_or(record.last_seen_at(), |slot| slot.issued_at);
+        let max_age = record.deadline().since(issued_at);
+        let outlives_browser = outlives_browser(&record);
+        let live = Live::new(&token, record);
+        self.saw_subject |= live.subject().is_some();
+        self.base = Base::Live(live);
+        self.cookie = Cookie::Set {
+            token,
+            max_age,
+            outlives_browser,
+        };
+    }
+
+    /// Lets the cookie that the response sets live for `life` at most.
+    pub(crate) fn shorten_cookie(&mut self, life: Duration) {
+        if let Cookie::Set { max_age, .. } = &mut self.cookie {
+            *max_age = life.min(*max_age);
+        }
+    }
+
+    /// Takes a newer record of this request's session.
+    pub(crate) fn refresh(&mut self, id: SessionId, record: Record) {
+        if let Base::Live(live) = &mut self.base
+            && live.id == id
+        {
+            if record
+                .slots()
+                .any(|slot| slot.hash == live.secret && slot.state == SecretState::Current)
+                && live.presented.is_some()
+            {
+                live.presented = Some(SecretState::Current);
+            }
+            live.record = record;
+        }
+    }
+
+    /// Records that others ended a session: its pending edits are lost.
+    pub(crate) fn note_ended(&mut self, id: SessionId) {
+        if self.live().is_none_or(|live| live.id != id) {
+            return;
+        }
+        self.base = Base::Ended;
+        self.pending = Change::new();
+        self.cookie = Cookie::None;
+        self.is_new = false;
+    }
+
+    /// Records that this request ends the session: a write begins a new one.
+    pub(crate) fn note_sign_out(&mut self) {
+        let has_cookie = self.verdict != Verdict::None || !matches!(self.base, Base::Empty);
+        self.base = if self.gets_no_cookie {
+            Base::Scratch
+        } else {
+            Base::Empty
+        };
+        self.pending = Change::new();
+        self.cookie = if has_cookie {
+            Cookie::Remove
+        } else {
+            Cookie::None
+        };
+        self.is_new = false;
+    }
+}

@@ -1,0 +1,137 @@
+//! WebSockets and streams, which outlive their request: they keep the session alive, and learn of
+//! its end.
+
+use std::time::Duration;
+
+use super::handle::SessionHandle;
+use super::state::{Base, Live};
+use crate::session::error::SessionError;
+use crate::store::feed::FeedItem;
+use crate::store::record::Record;
+use crate::store::{Change, Freshness, LoadOutcome, StoreError};
+
+/// The longest time between two checks that a session is still live.
+const POLL_INTERVAL: Duration = Duration::from_secs(30);
+
+impl SessionHandle {
+    /// Records immediately that the session is in use. Call this for a socket or a stream, whose
+    /// request was answered long ago, so that its user is not signed out as idle.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let mut messages = vec!["hello"].into_iter();
+    /// while let Some(message) = messages.next() { // of a WebSocket
+    ///     session.touch().await?;
+    ///     println!("{message}");
+    /// }
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Ended`] if the session has ended, or the cookie of this request was
+    /// [revoked](Self::renew); the store's failure.
+    pub async fn touch(&self) -> Result<(), SessionError> {
+        self.load().await?;
+        self.immediately(|session| async move {
+            let live = match session.state(|state| state.base.clone()) {
+                Base::Live(live) => live,
+                Base::Ended => return Err(SessionError::Ended),
+                Base::Unread | Base::Empty | Base::Scratch | Base::Superseded => return Ok(()),
+            };
+            let change = Change::new().presenting(live.secret).touch();
+            let touched = async {
+                let sessions = session.sessions();
+                // A touch would revive a session that has run out of shortened timeouts.
+                let is_over = sessions.is_overdue(&live.record)
+                    && !matches!(sessions.expire(live.id).await?, LoadOutcome::Live(_));
+                let is_over = is_over
+                    || live.is_revoked_in(&session.apply(&live, change).await?)
+                    || !sessions.is_linked(&live, Freshness::Source).await?;
+                if is_over {
+                    Err(SessionError::Ended)
+                } else {
+                    Ok(())
+                }
+            };
+            let touched = touched.await;
+            touched.map_err(|error| session.note_end(error, Some(live.id)))
+        })
+        .await
+    }
+
+    /// Waits until the session has ended, on any server, or has expired, or the cookie that this
+    /// request presented is [revoked](Self::renew). Automatic renewals do not count. Use this for
+    /// sockets and streams that outlive their request. Returns immediately if there is no session.
+    /// If the feed has a gap, or the store has no feed, the store is asked every half minute.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let news = async { std::future::pending::<()>().await };
+    /// # session.sessions().sign_out("alice").await?;
+    /// tokio::select! {
+    ///     () = news => println!("a message for this socket"),
+    ///     () = session.ended() => println!("signed out: close the socket"),
+    /// }
+    /// # Ok(()) });
+    /// ```
+    pub async fn ended(&self) {
+        if self.load().await.is_err() {
+            return;
+        }
+        let Some(live) = self.state(|state| state.live().cloned()) else {
+            return;
+        };
+        let concerns = |changed| changed == live.id || changed == live.listed();
+        let sessions = self.sessions();
+        // Subscribed before the store is asked, so that no end between the two is missed.
+        let mut feed = sessions
+            .store()
+            .abilities()
+            .watch
+            .map(|watch| watch.watch());
+        loop {
+            let wait = match self.fresh_record(&live).await {
+                Ok(Some(record)) => sessions.expires_at(&record).since(sessions.now()),
+                Ok(None) => return,
+                // An outage is not an end.
+                Err(_) => POLL_INTERVAL,
+            };
+            let news = async {
+                match &mut feed {
+                    Some(feed) => loop {
+                        match feed.next().await {
+                            Some(FeedItem::Ended(changed) | FeedItem::Renewed(changed))
+                                if concerns(changed) =>
+                            {
+                                return;
+                            }
+                            Some(FeedItem::Gap) => return,
+                            Some(_) => {}
+                            None => std::future::pending().await,
+                        }
+                    },
+                    None => std::future::pending().await,
+                }
+            };
+            let wait = wait.clamp(Duration::from_millis(1), POLL_INTERVAL);
+            // Neither the news nor the time decides anything: in every case, the store knows the current state.
+            let _ = tokio::time::timeout(wait, news).await;
+        }
+    }
+
+    /// The record as it is now, unless the session or the one around it has ended, or the client's
+    /// cookie was revoked.
+    async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, StoreError> {
+        let sessions = self.sessions();
+        let LoadOutcome::Live(record) = sessions
+            .load(live.id, Freshness::Source, Some(&self.inner.presented))
+            .await?
+        else {
+            return Ok(None);
+        };
+        let is_open =
+            !live.is_revoked_in(&record) && sessions.is_linked(live, Freshness::Source).await?;
+        Ok(is_open.then_some(record))
+    }
+}

@@ -1,0 +1,202 @@
+//! Atomic read-modify-write of one entry.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::handle::{SessionHandle, encode, writable};
+use super::key::Named;
+use super::state::{Base, Live};
+use crate::session::error::SessionError;
+use crate::store::record::EntryName;
+use crate::store::{Change, Freshness, LoadOutcome};
+use crate::value::JsonText;
+
+/// The maximum number of attempts at a read-modify-write while other servers are faster.
+const TRIES: u32 = 64;
+
+impl SessionHandle {
+    /// Replaces the value of an entry with the result of `f`, atomically: a hundred concurrent
+    /// increments add a hundred. Returns the new value.
+    ///
+    /// ChildLink one process, updates of one session take turns, and each waits for at most 30 s. `f`
+    /// runs again if the session has changed since this request loaded it, at most 64 times: it
+    /// should have no other effects. Pending edits are stored first.
+    ///
+    /// ```
+    /// # use session_core::Key;
+    /// # test_example::visitor(async |session| {
+    /// const CART: Key<Vec<String>> = Key::new("cart");
+    /// let item = "tea".to_owned();
+    /// let cart = session.update(CART, |cart| {
+    ///     let mut cart = cart.unwrap_or_default();
+    ///     cart.push(item.clone()); // not `item`: the closure may run again
+    ///     cart
+    /// }).await?;
+    /// assert_eq!(cart, ["tea"]);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Conflict`] if others are faster every time; otherwise as
+    /// [`SessionHandle::insert`] and [`SessionHandle::save`].
+    pub async fn update<T, F>(&self, key: impl Named<T>, mut f: F) -> Result<T, SessionError>
+    where
+        T: Serialize + DeserializeOwned,
+        F: FnMut(Option<T>) -> T,
+    {
+        self.update_async(key, move |value| std::future::ready(f(value)))
+            .await
+    }
+
+    /// Works as [`SessionHandle::update`], with an asynchronous `f`.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// async fn price(item: &str) -> u32 { 4 * u32::try_from(item.len()).unwrap_or(0) }
+    ///
+    /// let total: u32 = session
+    ///     .update_async("total", async |total| total.unwrap_or(0) + price("tea").await)
+    ///     .await?;
+    /// assert_eq!(total, 12);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::update`].
+    pub async fn update_async<T, F, V>(
+        &self,
+        key: impl Named<T>,
+        mut f: F,
+    ) -> Result<T, SessionError>
+    where
+        T: Serialize + DeserializeOwned,
+        // Not `AsyncFnMut`: for a closure that holds a reference, the compiler does not see that
+        // its future is `Send`, and no handler could call this.
+        F: FnMut(Option<T>) -> V,
+        V: Future<Output = T>,
+    {
+        let name = writable(key.name())?;
+        self.save().await?;
+        let Some(id) = self.id().await? else {
+            return self.update_first(&key, f).await;
+        };
+        let turn = self.sessions().shared.turns.turn(id).await;
+        let turn = turn.ok_or(SessionError::Conflict)?;
+        // The write is guarded, so the copy that this request has loaded is good enough to begin with,
+        // unless it is certainly outdated.
+        let mut is_fresh = turn.had_to_wait();
+        let mut live = if is_fresh {
+            self.fresh().await?
+        } else {
+            self.loaded()?
+        };
+        for attempt in 0..TRIES {
+            let next = self.next_value(&key, &name, &live, &mut f).await;
+            if next.is_err() && !std::mem::replace(&mut is_fresh, true) {
+                live = self.fresh().await?;
+                continue;
+            }
+            let (value, text) = next?;
+            let change = Change::new()
+                .set(name.clone(), text)
+                .guarded_by(live.record.revision());
+            let applied = self
+                .immediately(move |session| async move {
+                    // A sign-in may have replaced the session.
+                    if session.state(|state| state.live().map(|now| now.id)) != Some(live.id) {
+                        return Err(SessionError::Conflict);
+                    }
+                    let change = session.with_use(change, &live);
+                    session.apply(&live, change).await
+                })
+                .await;
+            match applied {
+                Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
+                Err(SessionError::Conflict) => {}
+                Err(error) => return Err(self.note_end(error, Some(id))),
+                Ok(_) => return Ok(value),
+            }
+            live = self.fresh().await?;
+        }
+        Err(SessionError::Conflict)
+    }
+
+    /// Computes the next value of an entry, and its text.
+    async fn next_value<T, F, V>(
+        &self,
+        key: &impl Named<T>,
+        name: &EntryName,
+        live: &Live,
+        f: &mut F,
+    ) -> Result<(T, JsonText), SessionError>
+    where
+        T: Serialize + DeserializeOwned,
+        F: FnMut(Option<T>) -> V,
+        V: Future<Output = T>,
+    {
+        let before = self.decoded(key, live.record.get(name.as_str()))?;
+        let value = f(before).await;
+        let text = encode(name.as_str(), &value)?;
+        self.check_size(name, &text)?;
+        Ok((value, text))
+    }
+
+    /// Sets the value when there is no session yet. Nobody else can change it then: the first value
+    /// creates the session.
+    async fn update_first<T, F, V>(&self, key: &impl Named<T>, mut f: F) -> Result<T, SessionError>
+    where
+        T: Serialize + DeserializeOwned,
+        F: FnMut(Option<T>) -> V,
+        V: Future<Output = T>,
+    {
+        // The value that this request wrote itself, if its writes are not stored.
+        let before = self.text(key.name()).await?;
+        let before = self.decoded(key, before.as_deref())?;
+        let value = f(before).await;
+        self.insert_text(key.name(), encode(key.name(), &value)?)
+            .await?;
+        self.save().await?;
+        Ok(value)
+    }
+
+    /// Returns the session as this request has loaded it.
+    fn loaded(&self) -> Result<Live, SessionError> {
+        self.state(|state| match &state.base {
+            Base::Live(live) => Ok(live.clone()),
+            Base::Superseded => Err(SessionError::Superseded),
+            Base::Unread | Base::Empty | Base::Scratch | Base::Ended => Err(SessionError::Ended),
+        })
+    }
+
+    /// Loads the current state of the session from the source.
+    pub(crate) async fn fresh(&self) -> Result<Live, SessionError> {
+        let live = self.loaded()?;
+        match self
+            .sessions()
+            .store()
+            .load(live.id, Freshness::Source)
+            .await?
+        {
+            LoadOutcome::Live(record) => {
+                self.state(|state| state.refresh(live.id, record));
+                self.state(|state| state.live().cloned())
+                    .ok_or(SessionError::Ended)
+            }
+            LoadOutcome::Ended(_) | LoadOutcome::Absent => {
+                Err(self.note_end(SessionError::Ended, Some(live.id)))
+            }
+        }
+    }
+}
+
+/// Waits for a random time of up to 64 ms, so that faster requests can finish.
+pub(crate) async fn back_off(attempt: u32) {
+    let [random] = crate::random::bytes();
+    let most = 1_u64 << attempt.min(6);
+    tokio::time::sleep(std::time::Duration::from_millis(
+        u64::from(random) * most / 256,
+    ))
+    .await;
+}

@@ -1,0 +1,390 @@
+//! "May this cookie use its session?"
+//!
+//! | the cookie | [`Verdict`] | a page view gets | a change gets |
+//! |---|---|---|---|
+//! | belongs to a live session | `Accepted` | the session | the session |
+//! | was replaced by a newer one of the same client less than a minute ago | `Superseded` | no session, and stores nothing | 409 |
+//! | belongs to a session that ended after the request had arrived | `Unknown` | no session, and stores nothing | 409 |
+//! | belongs to a session that may be in a part of the store that does not answer | `Uncertain` | no session | a new session |
+//! | is not accepted, and the request is over a minute old: what replaced it may be forgotten | `Superseded` | no session, and stores nothing | 409 |
+//! | is older, forged or malformed, or its session is over | `Unknown` | no session | a new session |
+//! | is missing | `None` | no session | a new session |
+//! | cannot be judged, because the store does not answer | none | 503 | 503 |
+//!
+//! A page view is a request with a safe method. Where no cookie can be sent back, a new session would be lost, so a
+//! change stores nothing either. The code calls what a request gets its [`Base`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::presented::Presented;
+use super::state::{Base, Live};
+use crate::id::SessionId;
+use crate::session::clock::Arrival;
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::reserved::{is_of_cookie, is_of_lineage};
+use crate::session::sessions::{CorruptPolicy, ReusePolicy, Sessions};
+use crate::store::record::{REMEMBERED, Record, SecretVerdict};
+use crate::store::{ErrorKind, Freshness, LoadOutcome, StoreError, encryption};
+use crate::time::Timestamp;
+use crate::token::SessionToken;
+
+/// The longest time for which a request can use a secret that was acceptable when the request
+/// arrived.
+const LONGEST_REQUEST: Duration = Duration::from_secs(10 * 60);
+
+/// The verdict on the presented tokens. If the store is out of reach, there is an error and no
+/// verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Verdict {
+    /// Nothing was presented.
+    None,
+    /// A live session accepts the token.
+    Accepted,
+    /// No session accepts the token: it is malformed, forged or has an old secret, or its session
+    /// is absent, ended, expired or unreadable.
+    Unknown,
+    /// A newer cookie of the same client replaced the token less than a minute ago. The client has
+    /// that cookie, or is about to receive it. Also the verdict on any token that is not accepted
+    /// if the request arrived more than a minute ago: a newer cookie may have replaced it since.
+    Superseded,
+    /// The store cannot tell whether the session exists, because a part of the store does not
+    /// answer ([`ErrorKind::Uncertain`]). The request continues without a session. Its cookie stays
+    /// unless a write begins a new session.
+    Uncertain,
+}
+
+/// What one token turned out to be.
+enum Found {
+    Accepted(Live),
+    /// Replaced less than a minute ago, with the record of its session if that is still live.
+    Superseded(SessionId, Option<Record>),
+    /// Replaced longer ago, in a session that is still live.
+    Reused(SessionId, Record),
+    /// Of a session that ended after the request had arrived.
+    Ended,
+    Unknown,
+    Uncertain,
+}
+
+impl Found {
+    /// Judges a token by the time at which the request arrived. But a revoked secret is refused
+    /// even to requests in progress.
+    fn of(token: &SessionToken, record: Record, arrived_at: Timestamp) -> Self {
+        let live = Live::new(token, record);
+        match live.record.judge(&live.secret, arrived_at) {
+            SecretVerdict::Accepted(standing) => Self::Accepted(Live {
+                presented: Some(standing),
+                ..live
+            }),
+            SecretVerdict::Superseded => Self::Superseded(live.id, Some(live.record)),
+            SecretVerdict::Outdated => Self::Reused(live.id, live.record),
+            // A record keeps four secrets, but its lineage covers all of them.
+            SecretVerdict::Unknown if is_of_lineage(&live.record, &token.secret) => {
+                Self::Reused(live.id, live.record)
+            }
+            SecretVerdict::Unknown => Self::Unknown,
+        }
+    }
+
+    const fn record(&self) -> Option<&Record> {
+        match self {
+            Self::Accepted(live) => Some(&live.record),
+            Self::Superseded(_, record) => record.as_ref(),
+            Self::Reused(_, record) => Some(record),
+            Self::Ended | Self::Unknown | Self::Uncertain => None,
+        }
+    }
+}
+
+/// The answer for a whole request.
+pub(crate) struct Judgement {
+    pub(crate) verdict: Verdict,
+    pub(crate) base: Base,
+    /// A live session for which a secret was presented that is no longer accepted.
+    pub(crate) outlived: Option<(SessionId, Record)>,
+}
+
+impl Judgement {
+    fn accepted(live: Live) -> Self {
+        Self {
+            verdict: Verdict::Accepted,
+            base: Base::Live(live),
+            outlived: None,
+        }
+    }
+
+    /// No session. A change begins a new one, if the client can learn of it; or it is refused with `refusal`, if a new
+    /// session would replace a newer cookie of the client, or hide from it that the session has ended.
+    fn none(verdict: Verdict, refusal: Option<Base>, presented: &Presented) -> Self {
+        let base = match refusal {
+            Some(_) if presented.is_safe => Base::Scratch,
+            Some(refusal) => refusal,
+            None if presented.gets_no_cookie => Base::Scratch,
+            None => Base::Empty,
+        };
+        Self {
+            verdict,
+            base,
+            outlived: None,
+        }
+    }
+}
+
+impl Sessions {
+    /// Judges all tokens of a request by the time at which it arrived: a secret that was acceptable
+    /// then stays acceptable for the request.
+    pub(crate) async fn judge(
+        &self,
+        presented: &Presented,
+        arrival: Arrival,
+    ) -> Result<Judgement, SessionError> {
+        if presented.is_empty() {
+            return Ok(Judgement::none(Verdict::None, None, presented));
+        }
+        self.require_key()?;
+        let arrived_at = self.time_of(arrival).await;
+        let freshness = if presented.past_copies {
+            Freshness::Source
+        } else {
+            Freshness::Any
+        };
+        if let Some(id) = presented.vouched {
+            let live = self.find_vouched(id, presented, freshness).await?;
+            let none = || Judgement::none(Verdict::Unknown, None, presented);
+            return Ok(live.map_or_else(none, Judgement::accepted));
+        }
+        let now = self.now();
+        // The store may have forgotten by now what replaced the secret since the request arrived.
+        let is_late = now >= arrived_at + REMEMBERED;
+        let arrived_at = arrived_at.max(now - LONGEST_REQUEST);
+        let (mut superseded, mut outlived) = (None, None);
+        let (mut failed, mut is_uncertain, mut has_ended) = (None, false, false);
+        for tokens in [&presented.tokens, &presented.former] {
+            // Browsers send all cookies of a name that fit, and another site of the domain may have planted one.
+            let (mut accepted, mut reused) = (None::<Live>, Vec::new());
+            let find = |token| self.find(token, presented, arrived_at, freshness);
+            let (only, several) = match tokens.as_slice() {
+                [only] => (Some(find(only).await), Vec::new()),
+                all => (None, join_all(all.iter().map(find)).await),
+            };
+            for found in only.into_iter().chain(several) {
+                match found {
+                    Ok(Found::Accepted(live)) => accepted = Some(self.latest(accepted, live)),
+                    Ok(Found::Superseded(id, record)) => {
+                        superseded = Some(id);
+                        outlived = record.map(|record| (id, record)).or(outlived);
+                    }
+                    Ok(Found::Reused(id, record)) => reused.push((id, record)),
+                    Ok(Found::Ended) => has_ended = true,
+                    Ok(Found::Uncertain) => is_uncertain = true,
+                    Ok(Found::Unknown) => {}
+                    Err(error) => failed = Some(error),
+                }
+            }
+            if let Some(live) = accepted {
+                return Ok(Judgement::accepted(live));
+            }
+            // The cookie that could not be judged may be the good one: an outage is not a sign-out.
+            if let Some(error) = failed {
+                return Err(SessionError::Store(Arc::new(error)));
+            }
+            for (id, record) in reused {
+                if !is_late {
+                    Box::pin(self.reused(id, &record)).await?;
+                }
+                outlived = Some((id, record));
+            }
+            // Former cookies are tried only after a plain "no" to the current cookie.
+            if superseded.is_some() || is_uncertain || has_ended {
+                break;
+            }
+        }
+        // What the client does next depends on the strongest reason: with a newer cookie it only has to try again.
+        let (told, verdict, refusal) = if superseded.is_some() {
+            let refusal = Some(Base::Superseded);
+            (EventKind::SupersededToken, Verdict::Superseded, refusal)
+        } else if is_uncertain {
+            (EventKind::UncertainToken, Verdict::Uncertain, None)
+        } else if has_ended {
+            (EventKind::UnknownToken, Verdict::Unknown, Some(Base::Ended))
+        } else if is_late {
+            let refusal = Some(Base::Superseded);
+            (EventKind::UnknownToken, Verdict::Superseded, refusal)
+        } else {
+            (EventKind::UnknownToken, Verdict::Unknown, None)
+        };
+        self.report(told, superseded, None);
+        Ok(Judgement {
+            outlived,
+            ..Judgement::none(verdict, refusal, presented)
+        })
+    }
+
+    /// Finds the session that a signed token identifies. If a part of the store does not answer,
+    /// this is an error: a program tries again, where a page would continue without its session.
+    async fn find_vouched(
+        &self,
+        id: SessionId,
+        presented: &Presented,
+        freshness: Freshness,
+    ) -> Result<Option<Live>, SessionError> {
+        let live = match self.load(id, freshness, Some(presented)).await {
+            Ok(LoadOutcome::Live(record)) => match Live::vouched(id, record) {
+                // No tokens are issued to somebody who acts as a user.
+                Some(live)
+                    if live.actor().is_none() && self.is_linked(&live, freshness).await? =>
+                {
+                    Some(live)
+                }
+                _ => None,
+            },
+            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => None,
+            Err(error) if self.starts_anew_after(&error) => {
+                self.report(EventKind::Unreadable, Some(id), None);
+                None
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if live.is_none() {
+            self.report(EventKind::UnknownToken, Some(id), None);
+        }
+        Ok(live)
+    }
+
+    /// Loads a session in order to serve it: not if it has run out of shortened timeouts, and not
+    /// if it is encrypted. `presented` is the request that names it, if one does.
+    pub(crate) async fn load(
+        &self,
+        id: SessionId,
+        freshness: Freshness,
+        presented: Option<&Presented>,
+    ) -> Result<LoadOutcome, StoreError> {
+        // Both are boxed, because they are rare, and would make the future of every request larger.
+        match self.store().load(id, freshness).await? {
+            LoadOutcome::Live(record) if encryption::key_of(&record).is_some() => {
+                Err(Box::pin(self.refuse_encrypted()).await)
+            }
+            LoadOutcome::Live(record)
+                if self.is_overdue(&record)
+                    && presented.is_none_or(|it| self.governs(&record, it)) =>
+            {
+                Box::pin(self.expire(id)).await
+            }
+            loaded => Ok(loaded),
+        }
+    }
+
+    /// Returns whether a request continues without a session that cannot be read. One that a newer release wrote is
+    /// whole, so its cookie must not be replaced.
+    fn starts_anew_after(&self, error: &StoreError) -> bool {
+        error.kind() == ErrorKind::Corrupt && self.shared.on_corrupt == CorruptPolicy::StartAnew
+    }
+
+    /// Judges one token, and then the session within which its session exists, if there is one.
+    async fn find(
+        &self,
+        token: &SessionToken,
+        presented: &Presented,
+        arrived_at: Timestamp,
+        freshness: Freshness,
+    ) -> Result<Found, StoreError> {
+        let found = self
+            .find_by_itself(token, presented, arrived_at, freshness)
+            .await?;
+        if (found.record()).is_some_and(|record| !is_of_cookie(record, presented)) {
+            return Ok(Found::Unknown);
+        }
+        let Found::Accepted(live) = found else {
+            return Ok(found);
+        };
+        match self.is_linked(&live, freshness).await {
+            Ok(true) => Ok(Found::Accepted(live)),
+            Ok(false) => Ok(Found::Unknown),
+            Err(error) if error.kind() == ErrorKind::Uncertain => Ok(Found::Uncertain),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Judges one token by its own session. A secret is only rejected after a read from the source. A store reports a
+    /// session as absent only after a read from the source, too.
+    async fn find_by_itself(
+        &self,
+        token: &SessionToken,
+        presented: &Presented,
+        arrived_at: Timestamp,
+        freshness: Freshness,
+    ) -> Result<Found, StoreError> {
+        let mut loaded = self.load(token.id, freshness, Some(presented)).await;
+        if let Ok(LoadOutcome::Live(record)) = loaded {
+            let found = Found::of(token, record, arrived_at);
+            if matches!(found, Found::Accepted(_)) || freshness == Freshness::Source {
+                return Ok(found);
+            }
+            loaded = self
+                .load(token.id, Freshness::Source, Some(presented))
+                .await;
+        }
+        Ok(match loaded {
+            Ok(LoadOutcome::Live(record)) => Found::of(token, record, arrived_at),
+            Ok(LoadOutcome::Ended(ended))
+                if ended.secrets.contains(&token.secret.hash())
+                    && arrived_at < ended.at + REMEMBERED =>
+            {
+                Found::Superseded(token.id, None)
+            }
+            Ok(LoadOutcome::Ended(ended)) if arrived_at < ended.at => Found::Ended,
+            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Found::Unknown,
+            Err(error) if error.kind() == ErrorKind::Uncertain => Found::Uncertain,
+            Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) => {
+                self.report(EventKind::Unreadable, Some(token.id), None);
+                if !self.starts_anew_after(&error) {
+                    return Err(error);
+                }
+                Found::Unknown
+            }
+            Err(error) => return Err(error),
+        })
+    }
+
+    /// Selects the session with the later sign-in; an anonymous one only if both are anonymous.
+    fn latest(&self, before: Option<Live>, next: Live) -> Live {
+        let Some(before) = before else { return next };
+        if before.id == next.id {
+            let issued_at = |live: &Live| {
+                let own = live.record.slots().find(|slot| slot.hash == live.secret);
+                own.map(|slot| slot.issued_at)
+            };
+            return if issued_at(&next) > issued_at(&before) {
+                next
+            } else {
+                before
+            };
+        }
+        self.report(EventKind::ConflictingTokens, Some(next.id), None);
+        let rank = |live: &Live| {
+            (
+                live.record.authenticated_at(),
+                live.record.created_at(),
+                live.id,
+            )
+        };
+        if rank(&next) > rank(&before) {
+            next
+        } else {
+            before
+        }
+    }
+
+    async fn reused(&self, id: SessionId, record: &Record) -> Result<(), SessionError> {
+        self.report_of(EventKind::ReuseSuspected, id, record);
+        if self.shared.on_reuse == ReusePolicy::EndSession {
+            self.end(id, EndCause::ReuseSuspected, Some(record)).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,136 @@
+//! Retries of calls whose outcome the store could not report, within one deadline for all attempts.
+
+use crate::id::SessionId;
+use crate::store::record::Record;
+use crate::store::wait::Deadline;
+use crate::store::{
+    Applied, ApplyOutcome, Change, Consistency, ErrorKind, Freshness, LoadOutcome, SharedStore,
+    StoreError, StoreFacts,
+};
+
+/// The maximum number of times that one call is sent.
+pub(crate) const TRIES: usize = 3;
+
+/// The attempts at one call. Together they take no longer than the store's time limit, so a store
+/// that hangs costs a request that limit once.
+#[derive(Debug)]
+pub(crate) struct Attempts {
+    store: &'static str,
+    deadline: Deadline,
+    begun: usize,
+}
+
+impl Attempts {
+    /// Begins the first attempt.
+    pub(crate) fn new(facts: &StoreFacts) -> Self {
+        Self {
+            store: facts.name,
+            deadline: Deadline::after(facts.time_limit),
+            begun: 1,
+        }
+    }
+
+    /// Begins the next attempt. Returns `false` if there is no attempt or no time left.
+    pub(crate) fn again(&mut self) -> bool {
+        self.begun += 1;
+        self.begun <= TRIES && !self.deadline.has_passed()
+    }
+
+    /// Makes a call of the present attempt. The store itself limits those of the first.
+    pub(crate) async fn call<T>(
+        &self,
+        call: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        if self.begun == 1 {
+            return call.await;
+        }
+        // Boxed, because it is rare, and a timer would make the future of every call larger.
+        let answer = Box::pin(self.deadline.within(call)).await;
+        answer.unwrap_or_else(|| {
+            let late = StoreError::new(self.store, ErrorKind::Unavailable);
+            Err(late.unknown().because("no answer within the time limit"))
+        })
+    }
+}
+
+/// Applies a change. If its outcome is unknown, the source is read: if it holds the revision of
+/// this change, the change was applied; if it still holds the revision that the change started
+/// from, the change can safely be sent again, guarded. Otherwise the outcome stays unknown, and the
+/// error says so. It also does once the store's time limit is used up.
+///
+/// An attempt whose answer never came may arrive at any later time. After such an attempt, neither
+/// a conflict nor an error of a later one proves that nothing was done: only the state at the
+/// source does.
+pub(crate) async fn apply(
+    store: &SharedStore,
+    id: SessionId,
+    change: &Change,
+    seen: &Record,
+) -> Result<ApplyOutcome, StoreError> {
+    let attempts = Attempts::new(store.facts());
+    match store.apply(id, change, Some(seen)).await {
+        // Boxed, because it is rare, and would make the future of every change larger.
+        Err(doubt) if doubt.applied() == Applied::Unknown => {
+            Box::pin(settle(store, id, change, seen, attempts, doubt)).await
+        }
+        answer => answer,
+    }
+}
+
+/// Finds out what became of a change, and sends it again if it was lost. Returns `doubt` if nobody can tell.
+async fn settle(
+    store: &SharedStore,
+    id: SessionId,
+    change: &Change,
+    seen: &Record,
+    mut attempts: Attempts,
+    mut doubt: StoreError,
+) -> Result<ApplyOutcome, StoreError> {
+    if change.is_pure_touch() || store.facts().consistency == Consistency::Eventual {
+        return Err(doubt);
+    }
+    // The guard lets only one of all attempts through.
+    let guarded = change.clone().guarded_by(seen.revision());
+    while attempts.again() {
+        match attempts.call(found(store, id, change, seen)).await {
+            Ok(Settled::Applied(application)) => return Ok(application),
+            Ok(Settled::NotApplied) => {}
+            Ok(Settled::Unknown) | Err(_) => return Err(doubt),
+        }
+        match attempts.call(store.apply(id, &guarded, Some(seen))).await {
+            // Something was faster: an earlier attempt, or another change.
+            Ok(ApplyOutcome::Conflict) => {}
+            Ok(application) => return Ok(application),
+            Err(error) => doubt = error.unknown(),
+        }
+    }
+    match attempts.call(found(store, id, change, seen)).await {
+        Ok(Settled::Applied(application)) => Ok(application),
+        Ok(Settled::NotApplied | Settled::Unknown) | Err(_) => Err(doubt),
+    }
+}
+
+enum Settled {
+    Applied(ApplyOutcome),
+    NotApplied,
+    Unknown,
+}
+
+async fn found(
+    store: &SharedStore,
+    id: SessionId,
+    change: &Change,
+    seen: &Record,
+) -> Result<Settled, StoreError> {
+    Ok(match store.load(id, Freshness::Source).await? {
+        LoadOutcome::Live(record) if record.revision() == change.revision() => {
+            Settled::Applied(ApplyOutcome::Applied {
+                previous: seen.clone(),
+                record,
+            })
+        }
+        LoadOutcome::Live(record) if record.revision() == seen.revision() => Settled::NotApplied,
+        LoadOutcome::Live(_) => Settled::Unknown,
+        LoadOutcome::Ended(_) | LoadOutcome::Absent => Settled::Applied(ApplyOutcome::Absent),
+    })
+}

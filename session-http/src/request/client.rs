@@ -1,0 +1,116 @@
+//! The client of a request: its address and its browser, for the log.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Once;
+
+use session_core::{Client, Sessions};
+
+use crate::request::head::{Head, KnownHeader, USER_AGENT};
+use crate::transport::Transport;
+
+static X_FORWARDED_FOR: KnownHeader = KnownHeader::new("x-forwarded-for");
+
+impl Transport {
+    /// Sets the number of proxies between the application and its clients, 0 by default. Each adds the address from which it got
+    /// the request to `X-Forwarded-For`, so the client's address stands as far from the end of this header. Whatever stands before
+    /// it, the client may have invented.
+    ///
+    /// Events and the log name that address. Nothing else depends on it.
+    #[must_use]
+    pub fn with_proxies(self, proxies: usize) -> Self {
+        Self { proxies, ..self }
+    }
+
+    /// Returns the sessions for the client of this request. `sessions` know the address of its connection, if the adapter does.
+    pub(crate) fn for_client(&self, sessions: &Sessions, head: Head<'_>) -> Sessions {
+        let peer = sessions.client().address;
+        let address = if self.proxies > 0 {
+            forwarded(head, self.proxies).or(peer)
+        } else {
+            if peer.is_some_and(is_internal) && head.has(&X_FORWARDED_FOR) {
+                warn_of_unknown_proxy();
+            }
+            peer
+        };
+        let browser = head.only(&USER_AGENT);
+        sessions.for_client(Client::new(address, browser))
+    }
+}
+
+/// Returns the address that the outermost of our own proxies has seen.
+fn forwarded(head: Head<'_>, proxies: usize) -> Option<IpAddr> {
+    let values = head.all(&X_FORWARDED_FOR);
+    let mut addresses = values
+        .rev()
+        .flat_map(|value| value.as_bytes().rsplit(|byte| *byte == b','));
+    let address = addresses.nth(proxies - 1)?;
+    let address = std::str::from_utf8(address.trim_ascii()).ok()?;
+    // Some proxies add the port, and brackets around an address of IPv6.
+    let with_port = address.parse().map(|address: SocketAddr| address.ip());
+    let bare = address.trim_start_matches('[').trim_end_matches(']');
+    with_port.or_else(|_| bare.parse()).ok()
+}
+
+/// Returns `true` for an address that no client on the internet has.
+fn is_internal(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => address.is_private() || address.is_loopback(),
+        IpAddr::V6(address) => address.is_unique_local() || address.is_loopback(),
+    }
+}
+
+/// Logs, once per process, that events name a proxy in place of the client.
+fn warn_of_unknown_proxy() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            "requests come through a proxy, so the log names its address instead of the client's: tell the session layer the \
+             number of proxies with `with_proxies`"
+        );
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use http::Request;
+    use store_memory::MemoryStore;
+
+    use super::*;
+    use crate::RequestHead;
+
+    fn address(proxies: usize, forwarded: &[&str]) -> Option<String> {
+        let mut request = Request::get("/");
+        for value in forwarded {
+            request = request.header(&X_FORWARDED_FOR.name, *value);
+        }
+        let request = request.body(()).unwrap();
+        let peer = Client::new("10.0.0.1".parse().ok(), None);
+        let sessions = Sessions::new(MemoryStore::new()).for_client(peer);
+        let transport = Transport::new().with_proxies(proxies);
+        let sessions = transport.for_client(&sessions, RequestHead::from(&request).into());
+        sessions.client().address.map(|address| address.to_string())
+    }
+
+    #[test]
+    fn the_address_is_the_one_that_our_own_proxies_have_seen() {
+        let invented = ["6.6.6.6, 192.0.2.1", "10.0.0.2"];
+        for (proxies, headers, expected) in [
+            (0, invented.as_slice(), "10.0.0.1"),
+            (1, &invented, "10.0.0.2"),
+            (2, &invented, "192.0.2.1"),
+            // Whoever comes past the proxies is named by the connection.
+            (4, &invented, "10.0.0.1"),
+            (1, &[], "10.0.0.1"),
+            (1, &["nonsense\tINFO"], "10.0.0.1"),
+            (1, &["192.0.2.1:4711"], "192.0.2.1"),
+            (1, &["[2001:db8::1]:4711"], "2001:db8::1"),
+            (1, &["[2001:db8::1]"], "2001:db8::1"),
+        ] {
+            assert_eq!(
+                address(proxies, headers).as_deref(),
+                Some(expected),
+                "{proxies} {headers:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Reading a request: its headers, its origin, its client, and the path that proxies removed.
+
+pub(crate) mod base_path;
+pub(crate) mod client;
+pub(crate) mod head;
+pub(crate) mod origin;

@@ -1,0 +1,397 @@
+//! The guard against requests that another site makes a visitor's browser send.
+
+use std::sync::Arc;
+
+use session_core::adapter::RequestOrigin;
+
+use crate::request::base_path;
+use crate::request::head::{HOST, Head, KnownHeader, ORIGIN, RequestHead, SEC_FETCH_SITE};
+use crate::settings::Function;
+
+static CONTENT_TYPE: KnownHeader = KnownHeader::new("content-type");
+static UPGRADE: KnownHeader = KnownHeader::new("upgrade");
+static X_FORWARDED_HOST: KnownHeader = KnownHeader::new("x-forwarded-host");
+static X_FORWARDED_PREFIX: KnownHeader = KnownHeader::new("x-forwarded-prefix");
+static X_FORWARDED_PROTO: KnownHeader = KnownHeader::new("x-forwarded-proto");
+
+/// The verdict on a request's headers: whether the application's own pages sent the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OriginVerdict {
+    /// The request comes from the application's own pages, from the user directly, or from a
+    /// program whose requests no browser imitates.
+    Allowed,
+    /// The headers do not tell; the session's CSRF token would.
+    NeedsCsrfToken,
+    /// The request comes from another site.
+    Refused(CrossOrigin),
+}
+
+impl OriginVerdict {
+    /// Returns the same verdict for the session, with a hint for developers: the header that is
+    /// missing, and the option that fits.
+    pub(crate) fn origin(self, head: Head<'_>) -> (RequestOrigin, &'static str) {
+        match self {
+            Self::Allowed => (RequestOrigin::Own, ""),
+            Self::NeedsCsrfToken if head.only(&ORIGIN) == Some(b"null") => (
+                RequestOrigin::Unproven,
+                "its header `Origin` is `null`, as a browser sends it over plain HTTP if the page has \
+                 `Referrer-Policy: no-referrer`, or from a sandbox. Serve the page with `Referrer-Policy: same-origin`, or \
+                 send the session's CSRF token in `X-CSRF-Token`",
+            ),
+            Self::NeedsCsrfToken => (
+                RequestOrigin::Unproven,
+                "it has neither the header `Sec-Fetch-Site` nor a usable `Origin`, as is usual for programs and tests. \
+                 Send `Origin: http://` followed by the requested host, or the session's CSRF token in \
+                 `X-CSRF-Token`; `SameOrigin::with_json_programs` admits programs that send JSON",
+            ),
+            Self::Refused(CrossOrigin::FetchSite) => (
+                RequestOrigin::Foreign,
+                "its header `Sec-Fetch-Site` says that a page of another origin sent it. Name your own other origins \
+                 with `SameOrigin::with_origins`, and that of an identity provider that posts its answer; after its \
+                 redirect, or from a link in a mail, use `SignIn::from_any_origin`",
+            ),
+            Self::Refused(CrossOrigin::Origin) => (
+                RequestOrigin::Foreign,
+                "its header `Origin` does not match the requested host. Behind a proxy, make the proxy forward `Host`, \
+                 or use `SameOrigin::with_forwarded`; name your own other origins with `SameOrigin::with_origins`",
+            ),
+        }
+    }
+}
+
+/// The header that showed that a request comes from another origin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum CrossOrigin {
+    /// `Sec-Fetch-Site` names another site, or another origin of the same site.
+    #[error("Sec-Fetch-Site names another origin")]
+    FetchSite,
+    /// `Origin` is not one of the application's origins.
+    #[error("Origin is not one of the application's origins")]
+    Origin,
+}
+
+/// The error for a text that is not an origin.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not an origin such as https://example.com or https://*.example.com")]
+pub struct InvalidOrigin(String);
+
+/// The application's own decision on an origin.
+type Predicate = dyn Fn(&str) -> bool + Send + Sync;
+
+/// The guard that tells the application's own requests from those of other sites. It uses
+/// `Sec-Fetch-Site`, else `Origin`, else the session's CSRF token (OWASP Cross-Site Request Forgery
+/// Prevention, "Fetch Metadata").
+///
+/// The guard is on for every sign-in. [`SameOrigin::with_unsafe_methods`], or a cookie with
+/// `SameSite=None`, also turns it on for every `POST`, `PUT`, `DELETE` and so on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SameOrigin {
+    /// `None` if the application did not choose: then the cookie decides.
+    unsafe_methods: Option<bool>,
+    /// In their normal form. After `://`, `*.` stands for all hosts below a domain.
+    origins: Vec<String>,
+    predicate: Option<Function<Predicate>>,
+    behind_proxy: bool,
+    json_programs: bool,
+}
+
+impl SameOrigin {
+    /// Creates a guard that is on for sign-in only. The application's own origin is the request's
+    /// `Host`.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets whether a request with an unsafe method, or for a WebSocket, is refused with 403 before
+    /// any handler sees it, unless it is shown to come from the application. If the headers do not
+    /// tell, the request needs the CSRF token in the header `X-CSRF-Token`.
+    ///
+    /// Without this choice, the guard is on if the cookie is
+    /// [`SameSite::None`](crate::SameSite::None), because browsers send that with the forms of every site.
+    #[must_use]
+    pub const fn with_unsafe_methods(mut self, unsafe_methods: bool) -> Self {
+        self.unsafe_methods = Some(unsafe_methods);
+        self
+    }
+
+    /// Adds origins of the application beside the requested host, such as `https://app.example.com`. A
+    /// request from one of these may come from another site.
+    ///
+    /// `https://*.example.com` names all hosts below `example.com`, but not that host itself. Name a domain
+    /// only if nobody else can have a page below it.
+    ///
+    /// # Errors
+    ///
+    /// If a text is not an origin: a scheme and a host, perhaps a port, nothing else; or if it has a `*`
+    /// elsewhere.
+    pub fn with_origins<T: Into<String>>(
+        mut self,
+        origins: impl IntoIterator<Item = T>,
+    ) -> Result<Self, InvalidOrigin> {
+        for origin in origins {
+            let origin = origin.into();
+            match normal(origin.as_bytes()) {
+                Some(normal) if is_pattern(&normal) => self.origins.push(normal),
+                _ => return Err(InvalidOrigin(origin)),
+            }
+        }
+        Ok(self)
+    }
+
+    /// Adds the origins for which `is_own` returns `true`, for hosts that are not known beforehand: the domains of
+    /// tenants, or previews. It is given an origin as browsers write it, such as `https://shop.example.org`, and is
+    /// called for each request from another origin, so it must not block.
+    ///
+    /// ```
+    /// use session_http::SameOrigin;
+    ///
+    /// let guard = SameOrigin::new().with_origin_predicate(|origin| {
+    ///     origin.strip_prefix("https://preview-").is_some_and(|rest| rest.ends_with(".example.com"))
+    /// });
+    /// ```
+    #[must_use]
+    pub fn with_origin_predicate(
+        mut self,
+        is_own: impl Fn(&str) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.predicate = Some(Function(Arc::new(is_own)));
+        self
+    }
+
+    /// Sets whether the application is behind a proxy that sets `X-Forwarded-Host` and
+    /// `X-Forwarded-Proto`, and removes those that a client sends. Only then are these headers
+    /// trusted. So is `X-Forwarded-Prefix`, in which a proxy names the beginning of a path that it
+    /// removed: it counts instead of [`Transport::with_base_path`](crate::Transport::with_base_path).
+    #[must_use]
+    pub const fn with_forwarded(mut self, behind_proxy: bool) -> Self {
+        self.behind_proxy = behind_proxy;
+        self
+    }
+
+    /// Sets whether a program that sends neither `Sec-Fetch-Site` nor `Origin` needs no CSRF token
+    /// if its `Content-Type` is `application/json`: a page of another site cannot send that without
+    /// a CORS preflight (Fetch, "CORS-safelisted request-header"). Use this only if the application
+    /// grants CORS preflights to no other origins.
+    #[must_use]
+    pub const fn with_json_programs(mut self, json_programs: bool) -> Self {
+        self.json_programs = json_programs;
+        self
+    }
+
+    /// Returns `true` if this request must be shown to come from the application before any handler
+    /// sees it. With [`SameOrigin::with_unsafe_methods`], that applies to unsafe methods and to
+    /// requests that open a WebSocket.
+    #[must_use]
+    pub fn guards(&self, head: RequestHead<'_>) -> bool {
+        self.guards_unless_chosen(head.into(), false)
+    }
+
+    /// As [`Self::guards`], with `by_default` in the place of a choice that the application did not make.
+    pub(crate) fn guards_unless_chosen(&self, head: Head<'_>, by_default: bool) -> bool {
+        let opens_socket = || {
+            head.all(&UPGRADE)
+                .any(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
+        };
+        self.unsafe_methods.unwrap_or(by_default) && (!head.method.is_safe() || opens_socket())
+    }
+
+    /// Returns the two values that differ if `Origin` is not the application's own, for the log.
+    pub(crate) fn compared(&self, head: Head<'_>) -> String {
+        let origin = head.text(&ORIGIN).unwrap_or_default();
+        let host = self.host(head).unwrap_or_default();
+        let short = |text: &str| text.chars().take(100).collect::<String>();
+        format!("{} with the host {}", short(origin), short(host))
+    }
+
+    /// Judges a request by its headers.
+    #[must_use]
+    pub fn judge(&self, head: RequestHead<'_>) -> OriginVerdict {
+        self.verdict(head.into())
+    }
+
+    pub(crate) fn verdict(&self, head: Head<'_>) -> OriginVerdict {
+        if head.has(&SEC_FETCH_SITE) {
+            return match head.only(&SEC_FETCH_SITE) {
+                // Chromium says `none` for a prefetch, whatever page asked for it.
+                Some(b"none") if head.is_prefetch() => OriginVerdict::NeedsCsrfToken,
+                Some(b"same-origin" | b"none") => OriginVerdict::Allowed,
+                _ if self.is_listed(head) => OriginVerdict::Allowed,
+                _ => OriginVerdict::Refused(CrossOrigin::FetchSite),
+            };
+        }
+        match (head.has(&ORIGIN), head.only(&ORIGIN)) {
+            (true, Some(b"null")) => OriginVerdict::NeedsCsrfToken,
+            (true, _) if self.is_own(head) => OriginVerdict::Allowed,
+            (true, _) => OriginVerdict::Refused(CrossOrigin::Origin),
+            (false, _) if self.json_programs && is_json(head) => OriginVerdict::Allowed,
+            (false, _) => OriginVerdict::NeedsCsrfToken,
+        }
+    }
+
+    /// Returns `true` if a page of another site caused the request, as far as the headers tell. Browsers send
+    /// `Sec-Fetch-Site` only to hosts that they trust, so not over plain HTTP; but all send `Origin` with what a
+    /// page posts.
+    pub(crate) fn is_cross_site(&self, head: Head<'_>) -> bool {
+        match head.only(&SEC_FETCH_SITE) {
+            Some(site) => site == b"cross-site",
+            None => {
+                let names_page = head.only(&ORIGIN).is_some_and(|origin| origin != b"null");
+                names_page && !self.is_own(head) && !self.was_host_replaced(head)
+            }
+        }
+    }
+
+    /// Returns `true` if the requested host is one that no browser asks for without `Sec-Fetch-Site`: a proxy passes on its
+    /// own name for this server, such as `127.0.0.1:3000` or `app`, as nginx does by default.
+    fn was_host_replaced(&self, head: Head<'_>) -> bool {
+        let host = self.host(head).unwrap_or_default();
+        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+        !name.contains('.') || name.starts_with("127.")
+    }
+
+    fn is_listed(&self, head: Head<'_>) -> bool {
+        head.only(&ORIGIN).and_then(normal).is_some_and(|origin| {
+            self.origins.iter().any(|listed| covers(listed, &origin))
+                || self
+                    .predicate
+                    .as_ref()
+                    .is_some_and(|is_own| is_own.0(&origin))
+        })
+    }
+
+    fn is_own(&self, head: Head<'_>) -> bool {
+        if self.is_listed(head) {
+            return true;
+        }
+        let origin = head.only(&ORIGIN).and_then(normal);
+        let parts = origin
+            .as_deref()
+            .and_then(|origin| origin.split_once("://"));
+        // Over plain HTTP, somebody who controls a name can let it lead to this server, and a list is there to refuse it.
+        let has_list = !self.origins.is_empty() || self.predicate.is_some();
+        parts.is_some_and(|(scheme, authority)| {
+            (scheme == "https" || !has_list) && self.is_requested(head, scheme, authority)
+        })
+    }
+
+    /// Returns `true` if an address that the browser names is on the host that it requested. If the browser says so
+    /// itself, a proxy may have replaced `Host`.
+    pub(crate) fn is_of_requested_host(
+        &self,
+        head: Head<'_>,
+        scheme: &str,
+        authority: &str,
+    ) -> bool {
+        head.only(&SEC_FETCH_SITE) == Some(b"same-origin")
+            || normal_authority(scheme, authority)
+                .is_some_and(|authority| self.is_requested(head, scheme, &authority))
+    }
+
+    /// Returns `true` for a page on the requested host. One that came over plain HTTP is another site's if the request
+    /// came over HTTPS: anybody on the way could have written it.
+    fn is_requested(&self, head: Head<'_>, scheme: &str, authority: &str) -> bool {
+        let is_https = self.behind_proxy
+            && head
+                .first(&X_FORWARDED_PROTO)
+                .is_some_and(|proto| proto.eq_ignore_ascii_case("https"));
+        let is_page = scheme == "https" || (scheme == "http" && !is_https);
+        is_page
+            && self
+                .host(head)
+                .and_then(|host| normal_authority(scheme, host))
+                .is_some_and(|host| host == authority)
+    }
+
+    /// Returns the beginning of the path that trusted proxies have removed. Each names its own part, the outermost
+    /// proxy first.
+    pub(crate) fn removed_path(&self, head: Head<'_>) -> Option<String> {
+        if !self.behind_proxy || !head.has(&X_FORWARDED_PREFIX) {
+            return None;
+        }
+        let values = head.all(&X_FORWARDED_PREFIX);
+        let parts = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
+        let is_path = |byte: &u8| byte.is_ascii_graphic() && !b"\\?#\"<>".contains(byte);
+        parts
+            .map(|part| {
+                let part = part.trim_ascii();
+                let part = part.iter().all(is_path).then_some(part)?;
+                Some(base_path::normal(std::str::from_utf8(part).ok()?))
+            })
+            .collect()
+    }
+
+    /// Returns the host that the client requested.
+    fn host<'a>(&self, head: Head<'a>) -> Option<&'a str> {
+        if self.behind_proxy && head.has(&X_FORWARDED_HOST) {
+            return head.first(&X_FORWARDED_HOST);
+        }
+        head.authority.or_else(|| head.text(&HOST))
+    }
+}
+
+fn is_json(head: Head<'_>) -> bool {
+    head.only(&CONTENT_TYPE).is_some_and(|value| {
+        value
+            .split(|byte| *byte == b';')
+            .next()
+            .is_some_and(|essence| {
+                essence
+                    .trim_ascii()
+                    .eq_ignore_ascii_case(b"application/json")
+            })
+    })
+}
+
+/// Returns the normal form of an origin (RFC 6454, 6.2): lower case, without the default port of
+/// its scheme.
+fn normal(origin: &[u8]) -> Option<String> {
+    let origin = std::str::from_utf8(origin).ok()?.to_ascii_lowercase();
+    let (scheme, authority) = origin.split_once("://")?;
+    let is_scheme = !scheme.is_empty()
+        && scheme
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'));
+    let authority = normal_authority(scheme, authority)?;
+    is_scheme.then(|| format!("{scheme}://{authority}"))
+}
+
+/// Returns `true` if an origin in its normal form has no `*`, or one that stands for all hosts below a domain.
+fn is_pattern(origin: &str) -> bool {
+    let domain = origin.split_once("://*.").map(|(_, domain)| domain);
+    domain.is_none_or(|domain| !domain.is_empty()) && !domain.unwrap_or(origin).contains('*')
+}
+
+/// Returns `true` if `listed` is this origin, or a pattern that names it. Both are in their normal form.
+fn covers(listed: &str, origin: &str) -> bool {
+    let Some((scheme, domain)) = listed.split_once("://*.") else {
+        return listed == origin;
+    };
+    let below = origin.split_once("://").filter(|(its, _)| *its == scheme);
+    below
+        .and_then(|(_, host)| host.strip_suffix(domain)?.strip_suffix('.'))
+        .is_some_and(|name| !name.is_empty())
+}
+
+fn normal_authority(scheme: &str, authority: &str) -> Option<String> {
+    let authority = authority.to_ascii_lowercase();
+    let is_legal = !authority.is_empty()
+        && authority.bytes().all(|byte| {
+            byte.is_ascii_graphic() && !matches!(byte, b'/' | b'?' | b'#' | b'@' | b'\\' | b',')
+        });
+    if !is_legal {
+        return None;
+    }
+    let port = match scheme {
+        "https" => ":443",
+        "http" => ":80",
+        _ => return Some(authority),
+    };
+    Some(
+        authority
+            .strip_suffix(port)
+            .unwrap_or(&authority)
+            .to_owned(),
+    )
+}

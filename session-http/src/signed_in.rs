@@ -1,0 +1,85 @@
+//! Somebody who is signed in.
+
+use std::ops::Deref;
+use std::time::Duration;
+
+use session_core::{Identity, SessionError, SessionHandle, Subject, Timestamp};
+
+use crate::response::problem::Problem;
+use crate::response::rejection::Rejection;
+
+/// A session in which somebody is signed in. `S` is the session as a framework's extractor.
+#[derive(Clone, Debug)]
+pub struct Member<S> {
+    session: S,
+    identity: Identity,
+}
+
+impl<S: Deref<Target = SessionHandle>> Member<S> {
+    /// Reads who is signed in.
+    ///
+    /// # Errors
+    ///
+    /// If nobody is, or the session cannot be loaded. [`Rejection::is_not_signed_in`] tells which.
+    pub async fn of(session: S) -> Result<Self, Rejection> {
+        let identity = session.identity().await?;
+        let identity = identity.ok_or(SessionError::NotSignedIn)?;
+        Ok(Self { session, identity })
+    }
+
+    /// The user who is signed in.
+    pub const fn subject(&self) -> &Subject {
+        &self.identity.subject
+    }
+
+    /// The member of staff who [acts as](SessionHandle::act_as) the user: a reason for a mark on every page.
+    pub const fn actor(&self) -> Option<&Subject> {
+        self.identity.actor.as_ref()
+    }
+
+    /// The instant of the sign-in.
+    pub const fn authenticated_at(&self) -> Timestamp {
+        self.identity.authenticated_at
+    }
+
+    /// The session.
+    pub const fn session(&self) -> &S {
+        &self.session
+    }
+
+    /// Requires that nobody acts as the user, before something that only the user may do, such as to pay.
+    ///
+    /// # Errors
+    ///
+    /// A rejection of 403.
+    pub fn in_person(&self) -> Result<(), Rejection> {
+        match self.actor() {
+            Some(_) => Err(SessionError::Acting.into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Requires that the sign-in was at most `age` ago, before something that matters (ASVS 5.0,
+    /// 7.5.1 and 7.5.3).
+    ///
+    /// # Errors
+    ///
+    /// A rejection of 401 that asks to sign in again, or of 403 if somebody acts as the user.
+    pub fn within(&self, age: Duration) -> Result<(), Rejection> {
+        self.in_person()?;
+        let now = self.session.sessions().now();
+        if now.since(self.authenticated_at()) <= age {
+            Ok(())
+        } else {
+            Err(Problem::SIGN_IN_AGAIN.into())
+        }
+    }
+}
+
+impl<S: Deref<Target = SessionHandle>> Deref for Member<S> {
+    type Target = SessionHandle;
+
+    fn deref(&self) -> &Self::Target {
+        &self.session
+    }
+}

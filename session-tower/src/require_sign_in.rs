@@ -1,0 +1,118 @@
+//! Routes that only signed-in users may use.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use http::uri::PathAndQuery;
+use http::{Request, Response};
+use session_core::SessionHandle;
+use session_http::{Problem, Rejection, SignInPage, Transport, WayToSignIn};
+use tower_layer::Layer;
+use tower_service::Service;
+
+use crate::{head, response};
+
+/// Admits only signed-in users. All others are sent to the sign-in page at `path`, with the way back in the parameter
+/// `return_to` (see [`return_path`](crate::return_path)). Scripts find that address as `sign_in` in their answer, and
+/// other programs get 401.
+///
+/// The same happens to users who have to sign in again, because a handler takes
+/// [`RecentlySignedIn`](crate::RecentlySignedIn) or calls [`within`](session_http::Member::within). The address then ends
+/// with `again=true`: show the form, although somebody is signed in.
+///
+/// It goes inside the [`SessionLayer`](crate::SessionLayer):
+///
+/// ```
+/// # #[cfg(feature = "axum")] {
+/// use axum::{Router, routing::get};
+/// use session_tower::{SessionLayer, Sessions, SignedIn, require_sign_in};
+///
+/// async fn orders(user: SignedIn) -> String {
+///     format!("The orders of {}.", user.subject())
+/// }
+///
+/// let sessions = Sessions::new(store_memory::MemoryStore::new());
+/// let app: Router = Router::new()
+///     .route("/orders", get(orders))
+///     .route_layer(require_sign_in("/sign-in"))
+///     .route("/sign-in", get("a form"))
+///     .layer(SessionLayer::new(sessions));
+/// # }
+/// ```
+#[must_use]
+pub fn require_sign_in(path: impl Into<String>) -> RequireSignIn {
+    RequireSignIn(SignInPage::new(path))
+}
+
+/// The layer of [`require_sign_in`].
+#[derive(Clone, Debug)]
+pub struct RequireSignIn(SignInPage);
+
+impl<S> Layer<S> for RequireSignIn {
+    type Service = MembersOnly<S>;
+
+    fn layer(&self, inner: S) -> Self::Service {
+        MembersOnly {
+            inner,
+            page: self.0.clone(),
+        }
+    }
+}
+
+/// A service for members only: see [`require_sign_in`].
+#[derive(Clone, Debug)]
+pub struct MembersOnly<S> {
+    inner: S,
+    page: SignInPage,
+}
+
+impl<S, ReqBody, ResBody> Service<Request<ReqBody>> for MembersOnly<S>
+where
+    S: Service<Request<ReqBody>, Response = Response<ResBody>> + Clone + Send + 'static,
+    S::Future: Send,
+    ReqBody: Send + 'static,
+    ResBody: Default + 'static,
+{
+    type Response = Response<ResBody>;
+    type Error = S::Error;
+    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Self::Error>> + Send>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
+        self.inner.poll_ready(context)
+    }
+
+    fn call(&mut self, request: Request<ReqBody>) -> Self::Future {
+        // The service that was polled ready is the one to call.
+        let clone = self.inner.clone();
+        let mut inner = std::mem::replace(&mut self.inner, clone);
+        let page = self.page.clone();
+        Box::pin(async move {
+            let Some(session) = request.extensions().get::<SessionHandle>().cloned() else {
+                return Ok(response::of(response::without_layer().response()));
+            };
+            let refused = match session.subject().await {
+                Ok(Some(_)) => {
+                    let way = way(&page, &request);
+                    let answer = inner.call(request).await?;
+                    match answer.extensions().get::<Problem>() {
+                        Some(&Problem::SIGN_IN_AGAIN) => way.refuse(Problem::SIGN_IN_AGAIN),
+                        _ => return Ok(answer),
+                    }
+                }
+                Ok(None) => way(&page, &request).refuse(Problem::NOT_SIGNED_IN),
+                Err(error) => Rejection::from(error).response(),
+            };
+            Ok(response::of(refused))
+        })
+    }
+}
+
+/// The way from a request to the sign-in page and back.
+fn way<B>(page: &SignInPage, request: &Request<B>) -> WayToSignIn {
+    let transport = request.extensions().get::<Arc<Transport>>();
+    let transport = transport.cloned().unwrap_or_default();
+    let target = head::target(request).path_and_query();
+    let target = target.map_or("/", PathAndQuery::as_str);
+    page.way(&transport, head::read(request), target)
+}
