@@ -1,5 +1,5 @@
-//! A JSON API for a page of another origin, such as a single-page application: `app.example.com` asks
-//! `api.example.com`. `cargo run --bin api`
+//! A JSON API for a page of another origin, such as a single-page application: `app.example.com`
+//! asks `api.example.com`. `cargo run --bin api`
 //!
 //! In a package of your own: `cargo add tower-http --features cors`
 
@@ -46,8 +46,8 @@ async fn sign_in(
 }
 
 pub fn app(sessions: Sessions) -> Result<Router, InvalidOrigin> {
-    // The cookie goes along with requests of the page, since both hosts are of one site. The page alone may send
-    // requests that change something.
+    // The cookie goes along with requests of the page, since both hosts are of one site. The page
+    // alone may send requests that change something.
     let guard = SameOrigin::new()
         .with_unsafe_methods(true)
         .with_origins([PAGE])?;

@@ -1,4 +1,5 @@
-//! "My devices": lists a user's sessions, ends one of them, or all others. `cargo run --bin devices`
+//! "My devices": lists a user's sessions, ends one of them, or all others.
+//! `cargo run --bin devices`
 //!
 //! Sign in: `curl -c jar -X POST -H 'Origin: http://127.0.0.1:3000' http://127.0.0.1:3000/enter/1`
 //! List: `curl -b jar http://127.0.0.1:3000/devices`

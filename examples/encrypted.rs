@@ -1,6 +1,8 @@
-//! Notes that are unreadable in the database. `KEY=$(openssl rand -hex 32) cargo run --bin encrypted`
+//! Notes that are unreadable in the database. `KEY=$(openssl rand -hex 32) cargo run --bin
+//! encrypted`
 //!
-//! In a package of your own, it needs `store-layers` with the feature `encryption`, and `store-sqlite`.
+//! In a package of your own, it needs `store-layers` with the feature `encryption`, and
+//! `store-sqlite`.
 
 use axum::response::{Html, Redirect};
 use axum::routing::get;

@@ -52,7 +52,8 @@ async fn callback(
     }
     let id = user_id(&address, &answer.code).await;
     let id = id.map_err(|_| Problem::INTERNAL)?;
-    // The provider has checked the password already, and only now said whose: so the sign-in begins here.
+    // The provider has checked the password already, and only now said whose: so the sign-in begins
+    // here.
     let ticket = session.sessions().begin_sign_in(id).await?;
     // The browser comes from the provider's site; the state has shown that it went there from here.
     let sign_in = SignIn::new(ticket).from_any_origin();

@@ -1,12 +1,14 @@
-//! A phone, as a program: signs in to the demo and asks who it is, until it is signed out from elsewhere. It survives
-//! killed servers and lost answers. `cargo run -p demo --example phone http://127.0.0.1:3000`
+//! A phone, as a program: signs in to the demo and asks who it is, until it is signed out from
+//! elsewhere. It survives killed servers and lost answers. `cargo run -p demo --example phone
+//! http://127.0.0.1:3000`
 
 use std::time::Duration;
 
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
 
-/// Sends a request until a server answers it. All requests below can be repeated after a lost answer.
+/// Sends a request until a server answers it. All requests below can be repeated after a lost
+/// answer.
 async fn ask(request: impl Fn() -> RequestBuilder) -> (StatusCode, Value) {
     loop {
         if let Ok(answer) = request().send().await

@@ -1,7 +1,9 @@
-//! Whoever signs out at the identity provider is signed out here, too (OpenID Connect Back-Channel Logout).
-//! `PROVIDER=https://provider.example KEYS=https://provider.example/jwks cargo run --bin provider_logout`
+//! Whoever signs out at the identity provider is signed out here, too (OpenID Connect Back-Channel
+//! Logout). `PROVIDER=https://provider.example KEYS=https://provider.example/jwks cargo run --bin
+//! provider_logout`
 //!
-//! In a package of your own, it needs the feature `public-keys` of `session-tower`, and `cargo add reqwest`.
+//! In a package of your own, it needs the feature `public-keys` of `session-tower`, and
+//! `cargo add reqwest`.
 
 use std::time::Duration;
 
@@ -24,7 +26,8 @@ struct IdToken {
     sid: Option<String>,
 }
 
-/// In this example, the browser brings the claims along. In yours, an OpenID library gets them from the provider.
+/// In this example, the browser brings the claims along. In yours, an OpenID library gets them from
+/// the provider.
 async fn sign_in(
     session: Session,
     Form(token): Form<IdToken>,

@@ -1,5 +1,5 @@
-//! A page that is updated for as long as its user is signed in: the stream ends a moment after a sign-out, on whatever
-//! server that was, and an open page counts as used. `cargo run --bin stream`
+//! A page that is updated for as long as its user is signed in: the stream ends a moment after a
+//! sign-out, on whatever server that was, and an open page counts as used. `cargo run --bin stream`
 //!
 //! Sign in: `curl -c jar -X POST -H 'Origin: http://127.0.0.1:3000' http://127.0.0.1:3000/enter`
 //! Watch: `curl -N -b jar http://127.0.0.1:3000/dashboard`

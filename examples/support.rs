@@ -1,5 +1,5 @@
-//! A small shop whose support acts as a customer, and goes back with one click. `cargo run --bin support`
-//! Sign in as bob, and act as alice.
+//! A small shop whose support acts as a customer, and goes back with one click.
+//! `cargo run --bin support` Sign in as bob, and act as alice.
 
 use axum::response::{Html, Redirect};
 use axum::routing::{get, post};

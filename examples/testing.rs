@@ -1,4 +1,5 @@
-//! Tests an application in its own process: a clock that can be moved, and browsers that keep cookies.
+//! Tests an application in its own process: a clock that can be moved, and browsers that keep
+//! cookies.
 
 use std::time::Duration;
 

@@ -20,8 +20,8 @@ pub struct Group {
     pub service: Service,
     /// The operations that are compared.
     pub operations: &'static [Operation],
-    /// The number of calls that a task makes before it checks the time and lets others run. One, if calls leave
-    /// the process and so wait anyway.
+    /// The number of calls that a task makes before it checks the time and lets others run. One, if
+    /// calls leave the process and so wait anyway.
     pub burst: usize,
     /// The divisor of the number of sessions, where it takes long to create them.
     pub divisor: usize,
@@ -44,7 +44,8 @@ pub enum Service {
     MySql,
     /// An empty directory on the disk.
     Directory,
-    /// An empty directory in memory, so that nobody waits for a file that the system has dropped from its cache.
+    /// An empty directory in memory, so that nobody waits for a file that the system has dropped
+    /// from its cache.
     MemoryDirectory,
 }
 

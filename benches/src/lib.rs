@@ -1,8 +1,8 @@
 //! Benchmarks of our stores, of the libraries that they are built on, and of other session stores.
 //!
-//! A [`Subject`] is anything that holds sessions. The subjects of a [`Group`] hold the same data and take turns
-//! in random order, so that other load on the machine affects all of them. Compare ratios, not single figures.
-//! `benches/README.md` describes the method and has the results.
+//! A [`Subject`] is anything that holds sessions. The subjects of a [`Group`] hold the same data
+//! and take turns in random order, so that other load on the machine affects all of them. Compare
+//! ratios, not single figures. `benches/README.md` describes the method and has the results.
 //!
 //! The stores of other projects are in a separate package, `benches/peers`, outside the workspace.
 

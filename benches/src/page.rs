@@ -15,7 +15,8 @@ pub(crate) fn update(path: &Path, tables: &str) {
     std::fs::write(path, replaced(&page, &text).unwrap()).unwrap();
 }
 
-/// The line of a missed target, with the limit that the page names for it: whoever takes a profile writes it there.
+/// The line of a missed target, with the limit that the page names for it: whoever takes a profile
+/// writes it there.
 fn with_limit(line: &str, page: &str) -> Option<String> {
     let (figures, _) = line.split_once(MISSED)?;
     let target = line.split('|').nth(1);

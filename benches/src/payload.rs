@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 /// The name of the entry that writes change, a small number.
 pub const COUNTER: &str = "visits";
 
-/// The entries of a session, as JSON texts that a web shop might store. All sessions of a run have the same
-/// ones.
+/// The entries of a session, as JSON texts that a web shop might store. All sessions of a run have
+/// the same ones.
 #[derive(Clone, Debug)]
 pub struct Payload {
     /// The size of all entries, including their names.

@@ -35,15 +35,15 @@ pub struct Bench {
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench")]
 struct Options {
-    /// The part to measure, such as memory, redis/load, postgres/write/2KB/64, http, cluster, cluster/heal,
-    /// tokens, bytes or growth; everything but growth by default
+    /// The part to measure, such as memory, redis/load, postgres/write/2KB/64, http, cluster,
+    /// cluster/heal, tokens, bytes or growth; everything but growth by default
     #[arg(default_value = "")]
     filter: String,
     /// Runs a short version, for a first impression
     #[arg(long)]
     quick: bool,
-    /// Counts the processor time of this process instead of the time on the clock, for stores on a machine that is busy
-    /// with something else. The time of servers and disks is left out.
+    /// Counts the processor time of this process instead of the time on the clock, for stores on a
+    /// machine that is busy with something else. The time of servers and disks is left out.
     #[arg(long)]
     processor_time: bool,
     /// The seed of the random order of sessions and subjects
@@ -131,7 +131,8 @@ impl Bench {
             results.write(options);
             return results;
         }
-        // What was measured is written after each part, because a whole run takes long, and the next part may fail.
+        // What was measured is written after each part, because a whole run takes long, and the
+        // next part may fail.
         results.bytes = weight::measure(&self.weights, &filter, sessions);
         results.tokens = measure_tokens(&self.tokens, &filter, length, options.seed).await;
         results.write(options);

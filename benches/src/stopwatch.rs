@@ -23,7 +23,8 @@ impl Stopwatch {
     }
 }
 
-/// Measures the processor time of this process, on all cores. Other load on the machine does not count.
+/// Measures the processor time of this process, on all cores. Other load on the machine does not
+/// count.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProcessorTime(Duration);
 

@@ -26,12 +26,14 @@ pub struct Length {
     pub rounds: usize,
     /// The length of a turn.
     pub turn: Duration,
-    /// `true` for rates by the processor time of this process, so that other load on the machine does not count.
+    /// `true` for rates by the processor time of this process, so that other load on the machine
+    /// does not count.
     pub processor_time: bool,
 }
 
 impl Length {
-    /// For published figures. The speed of a shared machine changes within a second, so turns are short and many.
+    /// For published figures. The speed of a shared machine changes within a second, so turns are
+    /// short and many.
     pub const WHOLE: Self = Self {
         sessions: 100_000,
         rounds: 15,
@@ -126,8 +128,8 @@ pub async fn measure(groups: &[Group], filter: &Filter, length: Length, seed: u6
     rows
 }
 
-/// The selected measurements of a group at one size. Creation is measured last, because the sessions stay, and
-/// only with small ones.
+/// The selected measurements of a group at one size. Creation is measured last, because the
+/// sessions stay, and only with small ones.
 fn cells(group: &Group, filter: &Filter, payload: &Payload) -> Vec<(Operation, usize)> {
     let all = group
         .operations
@@ -140,7 +142,8 @@ fn cells(group: &Group, filter: &Filter, payload: &Payload) -> Vec<(Operation, u
         .collect()
 }
 
-/// One measurement: the same operation, size and number of concurrent calls for all subjects of a group.
+/// One measurement: the same operation, size and number of concurrent calls for all subjects of a
+/// group.
 struct Cell {
     group: &'static str,
     operation: Operation,
@@ -156,7 +159,8 @@ impl Cell {
         let mut outcomes: BTreeMap<usize, Vec<Outcome>> = BTreeMap::new();
         // The first round warms up.
         for round in 0..=length.rounds {
-            // A new order in each round, so that no subject always runs in the wake of the same other one.
+            // A new order in each round, so that no subject always runs in the wake of the same
+            // other one.
             let mut order: Vec<usize> = (0..subjects.len()).collect();
             let seed = seed.wrapping_add(round as u64);
             Rng::with_seed(seed).shuffle(&mut order);

@@ -242,8 +242,8 @@ async fn work<S: Subject>(
             latencies.extend(call.map(|call| call.seconds()));
             calls += 1;
         }
-        // Tasks whose calls never wait would keep others from running. A yield after each call would delay callers that are
-        // answered together, which no application does.
+        // Tasks whose calls never wait would keep others from running. A yield after each call
+        // would delay callers that are answered together, which no application does.
         if calls.is_multiple_of(CALLS_BETWEEN_YIELDS) {
             tokio::task::yield_now().await;
         }

@@ -181,7 +181,8 @@ pub struct TokenSubject {
     pub name: &'static str,
     /// The subject's role in the comparison.
     pub role: Role,
-    /// Reads the keys and returns the check of this token. `None` if the subject has no such figure.
+    /// Reads the keys and returns the check of this token. `None` if the subject has no such
+    /// figure.
     pub open: fn(TokenFigure, &IssuedToken) -> Option<Checks>,
 }
 
@@ -328,7 +329,8 @@ pub async fn measure_tokens(
     let mut times = vec![Vec::new(); opened.len()];
     // The first round warms up.
     for round in 0..=length.rounds {
-        // A new order in each round, so that no subject always runs in the wake of the same other one.
+        // A new order in each round, so that no subject always runs in the wake of the same other
+        // one.
         let mut order: Vec<usize> = (0..opened.len()).collect();
         Rng::with_seed(seed.wrapping_add(round as u64)).shuffle(&mut order);
         for at in order {

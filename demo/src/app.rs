@@ -67,8 +67,8 @@ impl App {
     ///
     /// # Errors
     ///
-    /// The store cannot be reached or opened, the socket for the command `sessions` cannot be created, or the flags
-    /// contradict each other.
+    /// The store cannot be reached or opened, the socket for the command `sessions` cannot be
+    /// created, or the flags contradict each other.
     pub async fn open(config: Config) -> Result<Self, Box<dyn Error + Send + Sync>> {
         let sticky = sticky(&config)?;
         let mut opened = stores::open_all(&config).await?;
@@ -84,7 +84,8 @@ impl App {
         } else {
             opened.store
         };
-        // This comes before the sessions are built: metrics that are registered without a recorder are lost.
+        // This comes before the sessions are built: metrics that are registered without a recorder
+        // are lost.
         recorder::install();
         let live = Live::new();
         let sessions = Sessions::shared_builder(store)
@@ -188,7 +189,8 @@ impl App {
         }
     }
 
-    /// Refuses sensitive actions to users who signed in too long ago, so that a stolen cookie is not enough.
+    /// Refuses sensitive actions to users who signed in too long ago, so that a stolen cookie is
+    /// not enough.
     pub(crate) fn require_recent(&self, user: &SignedIn) -> Result<(), Problem> {
         let recent = user.within(self.config().fresh_sign_in);
         recent.map_err(|refused| Problem::Session(refused.problem()))

@@ -37,8 +37,8 @@ pub(crate) const SHOP: [Asset; 3] = [
 ];
 
 impl Asset {
-    /// Returns the file as a response. Debug builds read it from the disk, so that a change shows without a new
-    /// build.
+    /// Returns the file as a response. Debug builds read it from the disk, so that a change shows
+    /// without a new build.
     pub(crate) async fn serve(self) -> impl IntoResponse {
         let headers = [
             (header::CONTENT_TYPE, self.kind),

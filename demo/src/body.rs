@@ -11,11 +11,11 @@ use crate::problem::{Kind, Problem};
 
 /// The maximum size of a request body.
 const MAX_BODY: usize = 64 << 10;
-/// The maximum size of a body that is an entry's value. The session accepts values up to 1 MiB, and reports a
-/// slightly longer one itself.
+/// The maximum size of a body that is an entry's value. The session accepts values up to 1 MiB, and
+/// reports a slightly longer one itself.
 const MAX_VALUE: usize = (1 << 20) + (4 << 10);
-/// The number of bytes read from an oversized body, so that the client receives the error instead of a broken
-/// connection.
+/// The number of bytes read from an oversized body, so that the client receives the error instead
+/// of a broken connection.
 const MAX_READ: usize = 8 << 20;
 
 /// A JSON body with a matching `Content-Type`. An empty body counts as `{}`.

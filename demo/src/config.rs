@@ -16,58 +16,63 @@ pub struct Config {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:3000", value_parser = address)]
     pub listen: SocketAddr,
 
-    /// The session store: sqlite: (the file demo-sessions.db in the current directory), sqlite:FILE, memory:,
-    /// memory:?max=50 (at most 50 sessions), redis://host, rediss://host, redis-cluster://a,b,c,
-    /// redis-sentinel://a,b,c/name, postgres://host/database, mysql://host/database, or
-    /// cluster://NAME@127.0.0.1:7001?seeds=127.0.0.1:7002,127.0.0.1:7003. With cluster:// this server is a
-    /// node of the cluster NAME, and listens for the other nodes on the address before the question mark.
-    /// Further options of cluster:// are node=NAME, certs=DIRECTORY, ack=local, one or all (the number of
-    /// other nodes that must have a write before it is acknowledged), limit=TIME (the time limit of a call, 1s
-    /// by default), wait=TIME (the time to look for other nodes before starting an empty cluster, 5s by
-    /// default), expect=NUMBER (the number of nodes that start an empty cluster together), memory=SIZE (such as
-    /// 200MiB, the maximum for sessions, by default half of the container's limit), and plaintext (no
-    /// certificates, only for nodes on one machine). Certificates are created on
+    /// The session store: sqlite: (the file demo-sessions.db in the current directory),
+    /// sqlite:FILE, memory:, memory:?max=50 (at most 50 sessions), redis://host, rediss://host,
+    /// redis-cluster://a,b,c, redis-sentinel://a,b,c/name, postgres://host/database,
+    /// mysql://host/database, or cluster://NAME@127.0.0.1:7001?seeds=127.0.0.1:7002,127.0.0.1:7003.
+    /// With cluster:// this server is a node of the cluster NAME, and listens for the other nodes
+    /// on the address before the question mark. Further options of cluster:// are node=NAME,
+    /// certs=DIRECTORY, ack=local, one or all (the number of other nodes that must have a write
+    /// before it is acknowledged), limit=TIME (the time limit of a call, 1s by default), wait=TIME
+    /// (the time to look for other nodes before starting an empty cluster, 5s by default),
+    /// expect=NUMBER (the number of nodes that start an empty cluster together), memory=SIZE (such
+    /// as 200MiB, the maximum for sessions, by default half of the container's limit), and
+    /// plaintext (no certificates, only for nodes on one machine). Certificates are created on
     /// first use, in demo-certs/NAME.
     #[arg(long, value_name = "URL", default_value = "sqlite:")]
     pub store: String,
 
-    /// Starts even if the store cannot be opened, and keeps trying. Until then, whatever needs a session is answered with
+    /// Starts even if the store cannot be opened, and keeps trying. Until then, whatever needs a
+    /// session is answered with
     /// 503. A node of a cluster waits for the others in any case.
     #[arg(long)]
     pub wait_for_store: bool,
 
-    /// Encrypts what the store keeps, also users' names, with this key: 64 hexadecimal digits, from `openssl rand -hex
-    /// 32`. It must be the same on all servers. What was stored without a key can still be read.
+    /// Encrypts what the store keeps, also users' names, with this key: 64 hexadecimal digits, from
+    /// `openssl rand -hex 32`. It must be the same on all servers. What was stored without a key
+    /// can still be read.
     #[arg(long, value_name = "HEX")]
     pub encryption_key: Option<String>,
 
-    /// Puts a cache in front of the store. A session that was ended on another server may still be accepted for
-    /// this time, which must be at least 30ms.
+    /// Puts a cache in front of the store. A session that was ended on another server may still be
+    /// accepted for this time, which must be at least 30ms.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     pub cache: Option<Duration>,
 
-    /// The maximum age of a cached session, and so the longest time for which changes to its entries on another
-    /// server may be missed. Defaults to the value of --cache.
+    /// The maximum age of a cached session, and so the longest time for which changes to its
+    /// entries on another server may be missed. Defaults to the value of --cache.
     #[arg(long, value_name = "TIME", requires = "cache", value_parser = humantime::parse_duration)]
     pub cache_age: Option<Duration>,
 
-    /// Also reads this older store until it is empty: its sessions stay there until they end, and new sessions
-    /// go to --store. Use this flag once every server reads both stores; see --drain-to.
+    /// Also reads this older store until it is empty: its sessions stay there until they end, and
+    /// new sessions go to --store. Use this flag once every server reads both stores; see
+    /// --drain-to.
     #[arg(long, value_name = "URL", conflicts_with = "drain_to")]
     pub drain_from: Option<String>,
 
-    /// Also reads this newer store, to prepare a move to it. New sessions still go to --store, until POST
-    /// /api/lab/switch, or until a restart with the two stores swapped and --drain-from.
+    /// Also reads this newer store, to prepare a move to it. New sessions still go to --store,
+    /// until POST /api/lab/switch, or until a restart with the two stores swapped and --drain-from.
     #[arg(long, value_name = "URL")]
     pub drain_to: Option<String>,
 
-    /// The name of this server, shown on its pages and used in its cluster. The name must be unique, and must
-    /// stay the same across restarts. By default, a node of a cluster is named after its address.
+    /// The name of this server, shown on its pages and used in its cluster. The name must be
+    /// unique, and must stay the same across restarts. By default, a node of a cluster is named
+    /// after its address.
     #[arg(long, value_name = "NAME")]
     pub node: Option<String>,
 
-    /// Sets a second cookie, node=NAME with the name of --node, by which a load balancer sends each client back to
-    /// the server that has its session.
+    /// Sets a second cookie, node=NAME with the name of --node, by which a load balancer sends each
+    /// client back to the server that has its session.
     #[arg(long)]
     pub sticky: bool,
 
@@ -87,19 +92,20 @@ pub struct Config {
     #[arg(long, value_name = "NUMBER", default_value = "10")]
     pub max_sessions: NonZeroUsize,
 
-    /// The maximum age of a sign-in for checking out or signing out other devices. After that, the user must
-    /// sign in again.
+    /// The maximum age of a sign-in for checking out or signing out other devices. After that, the
+    /// user must sign in again.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = humantime::parse_duration)]
     pub fresh_sign_in: Duration,
 
-    /// The secret that signs tokens for phones: 64 hexadecimal digits, from `openssl rand -hex 32`. It must be
-    /// the same on all servers. By default a random secret is used, so tokens are not valid on other servers or
-    /// after a restart.
+    /// The secret that signs tokens for phones: 64 hexadecimal digits, from `openssl rand -hex 32`.
+    /// It must be the same on all servers. By default a random secret is used, so tokens are not
+    /// valid on other servers or after a restart.
     #[arg(long, value_name = "HEX")]
     pub token_secret: Option<String>,
 
-    /// Signs access tokens with this private key instead of the secret: EC (P-256), Ed25519 or RSA, in PEM and
-    /// PKCS#8, from `openssl genpkey`. The public key is served at /.well-known/jwks.json.
+    /// Signs access tokens with this private key instead of the secret: EC (P-256), Ed25519 or RSA,
+    /// in PEM and PKCS#8, from `openssl genpkey`. The public key is served at
+    /// /.well-known/jwks.json.
     #[arg(long, value_name = "FILE.pem")]
     pub token_key: Option<PathBuf>,
 
@@ -107,18 +113,19 @@ pub struct Config {
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = humantime::parse_duration)]
     pub token_life: Duration,
 
-    /// The time during which a refresh token that is sent again gets the same answer. Defaults to 30s, and is
-    /// at most a twentieth of --token-life.
+    /// The time during which a refresh token that is sent again gets the same answer. Defaults to
+    /// 30s, and is at most a twentieth of --token-life.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     pub token_window: Option<Duration>,
 
-    /// Accepts a used refresh token again, at any time, until its successor has been used: the answer with the
-    /// successor may have been lost.
+    /// Accepts a used refresh token again, at any time, until its successor has been used: the
+    /// answer with the successor may have been lost.
     #[arg(long)]
     pub forgive_lost_answers: bool,
 
-    /// Sets cookies without Secure and without the __Host- prefix: for plain http from other machines, and for
-    /// browsers such as Safari that drop Secure cookies on plain http even on this machine.
+    /// Sets cookies without Secure and without the __Host- prefix: for plain http from other
+    /// machines, and for browsers such as Safari that drop Secure cookies on plain http even on
+    /// this machine.
     #[arg(long)]
     pub insecure_cookies: bool,
 
@@ -127,26 +134,28 @@ pub struct Config {
     #[arg(long, value_name = "PATH")]
     pub admin_socket: Option<PathBuf>,
 
-    /// Adds the endpoints under /api/lab, with which tests cause failures. Never use this flag on a public
-    /// server.
+    /// Adds the endpoints under /api/lab, with which tests cause failures. Never use this flag on a
+    /// public server.
     #[arg(long)]
     pub lab: bool,
 
-    /// The path below which a proxy serves this application. The proxy removes it from requests. No flag sets it.
+    /// The path below which a proxy serves this application. The proxy removes it from requests. No
+    /// flag sets it.
     #[arg(skip)]
     pub path: Option<String>,
 }
 
 impl Default for Config {
-    /// Returns the configuration of the program when it is started without flags, but with sessions in memory:
-    /// applications in one process then share none.
+    /// Returns the configuration of the program when it is started without flags, but with sessions
+    /// in memory: applications in one process then share none.
     fn default() -> Self {
         Self::parse_from(["demo", "--store", "memory:"])
     }
 }
 
 impl Config {
-    /// The lifetime of a session signed in with "Remember me": thirty days, whether the session is used or not.
+    /// The lifetime of a session signed in with "Remember me": thirty days, whether the session is
+    /// used or not.
     pub(crate) const REMEMBERED: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
     pub(crate) fn timeouts(&self) -> Timeouts {

@@ -1,4 +1,5 @@
-//! The server's connections: limited in number, with time limits, and finished before the program ends.
+//! The server's connections: limited in number, with time limits, and finished before the program
+//! ends.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,12 +21,15 @@ use tower::ServiceExt;
 
 use crate::guards::TIME_LIMIT;
 
-/// The maximum number of connections served at once. Further connections wait in the system's queue.
+/// The maximum number of connections served at once. Further connections wait in the system's
+/// queue.
 const MAX_CONNECTIONS: usize = 1_024;
-/// The time limit for the first request of a connection to begin, and for the head of each later request.
+/// The time limit for the first request of a connection to begin, and for the head of each later
+/// request.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
-/// The longest time for which the server may send nothing on a connection. Responses start sooner than that,
-/// and streams send keep-alives more often. After a longer silence, the client is either idle or not reading.
+/// The longest time for which the server may send nothing on a connection. Responses start sooner
+/// than that, and streams send keep-alives more often. After a longer silence, the client is either
+/// idle or not reading.
 const SILENCE: Duration = TIME_LIMIT.saturating_add(HEAD_TIMEOUT);
 /// The time that requests in flight have to finish once the program is stopping.
 const GRACE: Duration = Duration::from_secs(10);
@@ -43,7 +47,8 @@ impl Connection {
     }
 }
 
-/// Serves `app` until `shutdown` resolves and the requests then in flight are finished or out of time.
+/// Serves `app` until `shutdown` resolves and the requests then in flight are finished or out of
+/// time.
 pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Future<Output = ()>) {
     let graceful = GracefulShutdown::new();
     let room = Arc::new(Semaphore::new(MAX_CONNECTIONS));
@@ -60,8 +65,8 @@ pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Fut
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                // The process is out of file descriptors, or the client has already gone. Neither is a reason
-                // to stop.
+                // The process is out of file descriptors, or the client has already gone. Neither
+                // is a reason to stop.
                 tracing::warn!(%error, "cannot accept a connection");
                 sleep(Duration::from_millis(50)).await;
                 continue;
@@ -115,8 +120,8 @@ async fn connection(
     }
 }
 
-/// Resolves when the client makes no use of its connection: its first request did not arrive in time, or the
-/// server has sent nothing for too long.
+/// Resolves when the client makes no use of its connection: its first request did not arrive in
+/// time, or the server has sent nothing for too long.
 async fn unused(asked: &Notify, taken: &Notify) {
     if timeout(HEAD_TIMEOUT, asked.notified()).await.is_ok() {
         while timeout(SILENCE, taken.notified()).await.is_ok() {}
@@ -135,8 +140,8 @@ mod tests {
 
     use super::*;
 
-    /// Starts a server and sends `said` to it. Returns the client's end, the server's task, and the guard that
-    /// keeps the server running.
+    /// Starts a server and sends `said` to it. Returns the client's end, the server's task, and the
+    /// guard that keeps the server running.
     async fn says(said: &[u8]) -> (DuplexStream, JoinHandle<()>, GracefulShutdown) {
         let large = get(async || vec![b'x'; 1 << 20]);
         let live = get(async || {
@@ -183,7 +188,8 @@ mod tests {
         assert!(cut.is_err());
     }
 
-    /// HTTP/2 has no time limit of its own. The server's first frames to a silent client must not count as use.
+    /// HTTP/2 has no time limit of its own. The server's first frames to a silent client must not
+    /// count as use.
     #[tokio::test(start_paused = true)]
     async fn a_client_that_asks_for_nothing_is_cut_off() {
         let http2 = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";

@@ -12,7 +12,8 @@ pub(crate) enum Device {
     Browser {
         remember: bool,
     },
-    /// A phone keeps tokens instead of a cookie, and is often unused for longer than a browser's session lasts.
+    /// A phone keeps tokens instead of a cookie, and is often unused for longer than a browser's
+    /// session lasts.
     Phone,
 }
 
@@ -35,10 +36,11 @@ pub(crate) async fn sign_in(
             "the sign-in page lists the users and their passwords",
         )
     };
-    // The ticket must come before the password check: if the user is signed out everywhere in between, the old
-    // password no longer signs anybody in. A ticket is requested for unknown users, too, so that the response
-    // time does not reveal which users exist. The typed name can be the subject only because these users
-    // have no other id, and their names are compared byte for byte: with a database, pass the user's id.
+    // The ticket must come before the password check: if the user is signed out everywhere in
+    // between, the old password no longer signs anybody in. A ticket is requested for unknown
+    // users, too, so that the response time does not reveal which users exist. The typed name can
+    // be the subject only because these users have no other id, and their names are compared byte
+    // for byte: with a database, pass the user's id.
     let ticket = match app.sessions().begin_sign_in(credentials.user).await {
         Ok(ticket) => ticket,
         Err(SessionError::Name(_)) => return Err(wrong()),

@@ -1,4 +1,5 @@
-//! Middleware around all handlers: a time limit and security headers; and the answers for unknown routes.
+//! Middleware around all handlers: a time limit and security headers; and the answers for unknown
+//! routes.
 
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use crate::problem::{Kind, Problem};
 /// The time limit for a request, until the head of its response.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(30);
 
-/// Ends requests that take too long. No session is left half written: a commit happens completely or not at
-/// all.
+/// Ends requests that take too long. No session is left half written: a commit happens completely
+/// or not at all.
 pub(crate) async fn time_limit(request: Request, next: Next) -> Response {
     match tokio::time::timeout(TIME_LIMIT, next.run(request)).await {
         Ok(response) => response,
@@ -21,8 +22,8 @@ pub(crate) async fn time_limit(request: Request, next: Next) -> Response {
     }
 }
 
-/// Adds the security headers: scripts and styles only from this site, no framing, and no guessing of content
-/// types. A response with a policy of its own keeps it.
+/// Adds the security headers: scripts and styles only from this site, no framing, and no guessing
+/// of content types. A response with a policy of its own keeps it.
 pub(crate) async fn security_headers(request: Request, next: Next) -> Response {
     const HEADERS: [(HeaderName, HeaderValue); 5] = [
         (

@@ -1,8 +1,8 @@
-//! A small web application with sessions: a shop, a list of devices, and a panel that shows the session as the
-//! server sees it.
+//! A small web application with sessions: a shop, a list of devices, and a panel that shows the
+//! session as the server sees it.
 //!
-//! `cargo run -p demo` serves the application on <http://127.0.0.1:3000>. The library exists so that tests can
-//! start the application in their own process:
+//! `cargo run -p demo` serves the application on <http://127.0.0.1:3000>. The library exists so
+//! that tests can start the application in their own process:
 //!
 //! ```
 //! # tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {

@@ -9,13 +9,14 @@ use tokio::sync::broadcast;
 
 /// The maximum number of open panels.
 const MAX_LISTENERS: usize = 256;
-/// The maximum number of open panels for one session. It is below the number of connections that a browser
-/// opens to one site.
+/// The maximum number of open panels for one session. It is below the number of connections that a
+/// browser opens to one site.
 const MAX_OF_SESSION: usize = 4;
 /// The number of events queued for a slow panel. Older events are dropped.
 const BACKLOG: usize = 256;
 
-/// An observer that passes the session events of this process on to open panels. Clones share the same panels.
+/// An observer that passes the session events of this process on to open panels. Clones share the
+/// same panels.
 #[derive(Clone, Debug)]
 pub(crate) struct Live {
     events: broadcast::Sender<Event>,

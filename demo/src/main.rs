@@ -97,8 +97,8 @@ async fn serve(config: Config) -> Result<(), Box<dyn Error + Send + Sync>> {
         app = App::open(config) => app?,
         () = &mut stop => return Ok(()),
     };
-    // The URL is printed only once the store is open and the server is ready: scripts wait for this line, and
-    // read the port from it, because port 0 picks any free port.
+    // The URL is printed only once the store is open and the server is ready: scripts wait for this
+    // line, and read the port from it, because port 0 picks any free port.
     writeln!(
         io::stdout(),
         "http://{} — alice / wonderland, bob / builder — Ctrl-C stops it",

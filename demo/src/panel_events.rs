@@ -1,4 +1,5 @@
-//! The live part of the panel: session events, sent to the browser as they happen (Server-Sent Events).
+//! The live part of the panel: session events, sent to the browser as they happen (Server-Sent
+//! Events).
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -28,8 +29,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The duration of one stream. The browser reconnects by itself.
 const LASTS: Duration = Duration::from_secs(15 * 60);
 
-/// Opens the event stream of one panel. Without a session the answer is 204, so that the browser does not
-/// reconnect.
+/// Opens the event stream of one panel. Without a session the answer is 204, so that the browser
+/// does not reconnect.
 pub(crate) async fn live(State(app): State<App>, session: Session) -> Result<Response, Problem> {
     let (Some(id), Some(record)) = (session.id().await?, session.record().await?) else {
         return Ok(StatusCode::NO_CONTENT.into_response());
@@ -128,8 +129,8 @@ impl Listener {
             }
         };
         tokio::select! {
-            // Checked first: data written after the cookie was replaced must not reach the holder of the old
-            // cookie.
+            // Checked first: data written after the cookie was replaced must not reach the holder
+            // of the old cookie.
             biased;
             () = &mut self.refused => News::Refused,
             news = of_session => news,
@@ -158,8 +159,8 @@ impl Listener {
         }
     }
 
-    /// Ends the stream, and tells the panel if the session has ended. Otherwise the cookie was only replaced,
-    /// and the browser reconnects with the new one.
+    /// Ends the stream, and tells the panel if the session has ended. Otherwise the cookie was only
+    /// replaced, and the browser reconnects with the new one.
     async fn refuse(&mut self) {
         let store = self.app.sessions().store();
         let loaded = store.load(self.place.id, Freshness::Source).await;
@@ -171,8 +172,8 @@ impl Listener {
         self.has_ended = true;
     }
 
-    /// Updates the panel if the record has changed. Reading the record here does not count as use and moves no
-    /// timeout.
+    /// Updates the panel if the record has changed. Reading the record here does not count as use
+    /// and moves no timeout.
     async fn look(&mut self) {
         let store = self.app.sessions().store();
         // On an error, the next look will try again.

@@ -1,4 +1,5 @@
-//! An identity provider (OpenID Connect), which the page "Provider" plays: its key, and what the shop knows of it.
+//! An identity provider (OpenID Connect), which the page "Provider" plays: its key, and what the
+//! shop knows of it.
 
 use std::error::Error;
 

@@ -11,7 +11,8 @@ const BUCKETS: [f64; 10] = [
     0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1.0, 3.0,
 ];
 
-/// The time after which a gauge that is no longer set disappears, such as those of a cluster node that was forgotten.
+/// The time after which a gauge that is no longer set disappears, such as those of a cluster node
+/// that was forgotten.
 const GONE: Duration = Duration::from_secs(10);
 
 /// Returns the recorder of this process, and installs it the first time.

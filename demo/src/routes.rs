@@ -16,12 +16,13 @@ use crate::{api, assets, connections, error_page, guards, pages, panel_events, s
 const MAX_FORM: usize = 64 << 10;
 
 impl App {
-    /// Serves the application until `shutdown` resolves and the requests then in flight are finished, which
-    /// takes at most ten seconds. A cluster node then leaves its cluster.
+    /// Serves the application until `shutdown` resolves and the requests then in flight are
+    /// finished, which takes at most ten seconds. A cluster node then leaves its cluster.
     ///
     /// # Errors
     ///
-    /// None: errors of single connections are logged. Programs that were written for b105123 expect a result.
+    /// None: errors of single connections are logged. Programs that were written for b105123 expect
+    /// a result.
     pub async fn serve(
         self,
         listener: TcpListener,

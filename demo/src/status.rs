@@ -10,7 +10,8 @@ use crate::app::App;
 use crate::problem::{Kind, Problem};
 use crate::recorder;
 
-/// Answers 200 if the program can handle requests that use a session, and otherwise 503 with the reason.
+/// Answers 200 if the program can handle requests that use a session, and otherwise 503 with the
+/// reason.
 pub(crate) async fn healthz(State(app): State<App>) -> Response {
     if *app.stopping().borrow() {
         return Problem::new(Kind::NotReady, "the server is stopping").into_response();
@@ -36,8 +37,8 @@ pub(crate) async fn metrics(State(app): State<App>) -> impl IntoResponse {
     )
 }
 
-/// Counts responses by method, route and status. The route is the router's pattern, never the path, so that clients cannot create
-/// new time series.
+/// Counts responses by method, route and status. The route is the router's pattern, never the path,
+/// so that clients cannot create new time series.
 pub(crate) async fn count(request: Request, next: Next) -> Response {
     let method = match *request.method() {
         Method::GET => "GET",
@@ -59,7 +60,8 @@ pub(crate) async fn count(request: Request, next: Next) -> Response {
     response
 }
 
-/// Turns Prometheus' older format into OpenMetrics: the family of a count is named without its ending, and there is an end.
+/// Turns Prometheus' older format into OpenMetrics: the family of a count is named without its
+/// ending, and there is an end.
 fn open_metrics(text: &str) -> String {
     let lines = text.lines().filter(|line| !line.is_empty());
     let lines = lines.map(|line| match line.starts_with('#') {

@@ -76,7 +76,8 @@ impl fmt::Debug for Opened {
     }
 }
 
-/// Puts a cache in front of a store. It may miss the end of a session for at most `bound`, and keeps no copy for longer than `age`.
+/// Puts a cache in front of a store. It may miss the end of a session for at most `bound`, and
+/// keeps no copy for longer than `age`.
 fn cached(
     store: SharedStore,
     bound: Duration,
@@ -129,7 +130,8 @@ pub(crate) async fn open_all(config: &Config) -> Result<Opened, String> {
     })
 }
 
-/// Opens the store that `config` names in the background. A cache needs the store's feed, so it is started together with the store.
+/// Opens the store that `config` names in the background. A cache needs the store's feed, so it is
+/// started together with the store.
 fn open_later(config: &Config) -> Opened {
     let url = config.store.clone();
     let open = move || {
@@ -157,7 +159,8 @@ fn open_later(config: &Config) -> Opened {
 ///
 /// # Errors
 ///
-/// A message for the person who typed the URL: the mistake in it, or the problem with the server that it names.
+/// A message for the person who typed the URL: the mistake in it, or the problem with the server
+/// that it names.
 pub(crate) async fn open(url: &str, name: Option<&str>) -> Result<Opened, String> {
     let url = match url {
         "sqlite:" => format!("sqlite:{OWN_FILE}"),

@@ -1,5 +1,5 @@
-//! The example `oauth2` of axum-login, ported: signs in through GitHub, and keeps the users in SQLite.
-//! `CLIENT_ID=… CLIENT_SECRET=… cargo run --bin ported_oauth2`
+//! The example `oauth2` of axum-login, ported: signs in through GitHub, and keeps the users in
+//! SQLite. `CLIENT_ID=… CLIENT_SECRET=… cargo run --bin ported_oauth2`
 
 use std::{collections::HashMap, env, error::Error};
 

@@ -24,8 +24,9 @@ pub(crate) struct Opened {
     pub(crate) session: Rc<SessionHandle>,
     pub(crate) tokens: Option<session_token::Tokens>,
     pub(crate) credential: Option<Credential>,
-    /// Answers the request before any handler is called. actix-web turns each error of an extractor into `None` if a
-    /// handler takes an `Option`, and a store that does not answer must not look like a user who is signed out.
+    /// Answers the request before any handler is called. actix-web turns each error of an extractor
+    /// into `None` if a handler takes an `Option`, and a store that does not answer must not look
+    /// like a user who is signed out.
     pub(crate) interrupt: Cell<Option<oneshot::Sender<ServiceResponse>>>,
 }
 
@@ -33,8 +34,9 @@ pub(crate) fn opened(request: &HttpRequest) -> Option<Ref<'_, Opened>> {
     Ref::filter_map(request.extensions(), |extensions| extensions.get()).ok()
 }
 
-/// The session of the request, with all methods of a [`SessionHandle`]. Extracting it loads nothing. It is
-/// rejected, with 500, only if the route has no [`SessionMiddleware`](crate::SessionMiddleware).
+/// The session of the request, with all methods of a [`SessionHandle`]. Extracting it loads
+/// nothing. It is rejected, with 500, only if the route has no
+/// [`SessionMiddleware`](crate::SessionMiddleware).
 #[derive(Clone, Debug, Deref)]
 pub struct Session(pub SessionHandle);
 
@@ -50,8 +52,9 @@ impl FromRequest for Session {
     }
 }
 
-/// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is also for visitors
-/// takes an `Option<SignedIn>`. If the store does not answer, both are answered with 503.
+/// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is
+/// also for visitors takes an `Option<SignedIn>`. If the store does not answer, both are answered
+/// with 503.
 ///
 /// ```
 /// use session_actix::SignedIn;
@@ -107,7 +110,8 @@ impl<const SECONDS: u64> FromRequest for RecentlySignedIn<SECONDS> {
     }
 }
 
-/// As [`SignedIn`], but rejected with 403 if a member of staff [acts as](session_core::SessionHandle::act_as) the user.
+/// As [`SignedIn`], but rejected with 403 if a member of staff [acts
+/// as](session_core::SessionHandle::act_as) the user.
 ///
 /// ```
 /// use session_actix::InPerson;

@@ -1,4 +1,5 @@
-//! The heads of requests and responses: actix-web uses version 0.2 of `http`, session-http version 1.
+//! The heads of requests and responses: actix-web uses version 0.2 of `http`, session-http
+//! version 1.
 
 use actix_web::body::BoxBody;
 use actix_web::http::header as old;

@@ -25,9 +25,9 @@
 //! All names are those of `session-tower`, except for [`SessionMiddleware`], which is called
 //! `SessionLayer` there.
 //!
-//! [`session_http`] describes how a request can end, and what then happens to its session. An error is a response
-//! like any other: edits are committed if its status is below 500. Middleware further out finds it unchanged, or as
-//! an [`AnsweredError`] if its response has headers of the session.
+//! [`session_http`] describes how a request can end, and what then happens to its session. An error
+//! is a response like any other: edits are committed if its status is below 500. Middleware further
+//! out finds it unchanged, or as an [`AnsweredError`] if its response has headers of the session.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

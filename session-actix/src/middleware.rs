@@ -21,8 +21,8 @@ use crate::{AnsweredError, SessionRejection, head};
 
 /// Gives each request its session, and commits it before the head of the response.
 ///
-/// Create it once, outside the closure that `HttpServer::new` calls for each worker, and clone it there: a
-/// `MemoryStore` created inside it would have different sessions in each worker.
+/// Create it once, outside the closure that `HttpServer::new` calls for each worker, and clone it
+/// there: a `MemoryStore` created inside it would have different sessions in each worker.
 #[derive(Clone, Debug)]
 pub struct SessionMiddleware {
     sessions: Sessions,
@@ -122,8 +122,8 @@ where
         let refused = head::response(problem.response());
         return Ok(request.into_response(refused));
     }
-    // Extractors need a way to answer directly: actix-web turns their errors into `None` for a handler that takes an `Option`,
-    // and an outage would look like a sign-out.
+    // Extractors need a way to answer directly: actix-web turns their errors into `None` for a
+    // handler that takes an `Option`, and an outage would look like a sign-out.
     let (interrupt, interrupted) = oneshot::channel();
     let outer = request.extensions_mut().insert(Opened {
         transport: Arc::clone(transport),
@@ -133,7 +133,8 @@ where
         credential: exchange.credential().cloned(),
         interrupt: Cell::new(Some(interrupt)),
     });
-    // A panic drops everything the handler held but the session, whose state is whole between calls.
+    // A panic drops everything the handler held but the session, whose state is whole between
+    // calls.
     let answer = session.keep_alive_during(async { inner.call(request).await });
     let answer = AssertUnwindSafe(answer).catch_unwind();
     let answer = tokio::select! {
@@ -170,7 +171,8 @@ async fn commit(
     let parts = |it: &HttpResponse| (it.status(), it.body().size(), head::headers(it));
     let own = parts(&response);
     let response = complete(response, exchange, session).await;
-    // Middleware further out may look for its type. But some errors give their response away when first asked for it.
+    // Middleware further out may look for its type. But some errors give their response away when
+    // first asked for it.
     if parts(&response) == own && parts(&error.error_response()) == own {
         return Err(error);
     }

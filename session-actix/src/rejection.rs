@@ -7,8 +7,8 @@ use session_http::Rejection;
 
 use crate::head;
 
-/// The error type of handlers and extractors: `?` turns the errors of a session into a response with a problem
-/// document (RFC 9457).
+/// The error type of handlers and extractors: `?` turns the errors of a session into a response
+/// with a problem document (RFC 9457).
 #[derive(Clone, Debug, Deref, Display)]
 pub struct SessionRejection(Rejection);
 

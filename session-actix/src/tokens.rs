@@ -63,13 +63,14 @@ fn shared<T: Clone + 'static>(request: &HttpRequest) -> Option<T> {
 }
 
 /// The application's [`Tokens`](session_token::Tokens), from
-/// [`SessionMiddleware::with_tokens`](crate::SessionMiddleware::with_tokens) or `app_data`. Rejected with 500 if
-/// there is neither.
+/// [`SessionMiddleware::with_tokens`](crate::SessionMiddleware::with_tokens) or `app_data`.
+/// Rejected with 500 if there is neither.
 #[derive(Clone, Debug, Deref)]
 pub struct Tokens(pub session_token::Tokens);
 
 impl Tokens {
-    /// Creates a builder for tokens that `issuer`, an https address, issues for itself. All servers need the same secret.
+    /// Creates a builder for tokens that `issuer`, an https address, issues for itself. All servers
+    /// need the same secret.
     #[must_use]
     pub fn builder(sessions: Sessions, issuer: impl Into<String>, secret: Secret) -> TokensBuilder {
         session_token::Tokens::builder(sessions, issuer, secret)
@@ -92,8 +93,9 @@ impl FromRequest for Tokens {
     }
 }
 
-/// A signed-in user who presents an access token, with its claims: the live session, and everything that
-/// [`SignedIn`] can do. Others get 401. Where a cookie is accepted as well, take [`SignedIn`] itself.
+/// A signed-in user who presents an access token, with its claims: the live session, and everything
+/// that [`SignedIn`] can do. Others get 401. Where a cookie is accepted as well, take [`SignedIn`]
+/// itself.
 #[derive(Clone, Debug, Deref)]
 pub struct Bearer<C = IgnoredAny> {
     #[deref]
@@ -120,8 +122,9 @@ impl<C: DeserializeOwned> FromRequest for Bearer<C> {
     }
 }
 
-/// An access token of which only the signature and the expiry are checked. It works until it expires, even if its
-/// session has ended. In a service without sessions it needs the issuer's [`Verifier`] as `app_data`.
+/// An access token of which only the signature and the expiry are checked. It works until it
+/// expires, even if its session has ended. In a service without sessions it needs the issuer's
+/// [`Verifier`] as `app_data`.
 #[derive(Clone, Debug, Deref)]
 pub struct Stateless<C = IgnoredAny> {
     #[deref]
@@ -157,8 +160,8 @@ impl Responder for Grant {
     }
 }
 
-/// Trades a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC 6749, 6). It reads no
-/// cookie and sets none, so it needs no guard against other sites.
+/// Trades a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC
+/// 6749, 6). It reads no cookie and sets none, so it needs no guard against other sites.
 pub async fn refresh(tokens: Tokens, form: Bytes) -> HttpResponse {
     head::response(tokens::refresh(&tokens, &form).await)
 }

@@ -71,7 +71,8 @@ impl Answers {
         })
     }
 
-    /// Sets the function behind `sessions forget NODE`. It returns `false` if no node of that name has failed.
+    /// Sets the function behind `sessions forget NODE`. It returns `false` if no node of that name
+    /// has failed.
     pub fn forget<F>(mut self, forget: impl Fn(String) -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<bool, StoreError>> + Send + 'static,
@@ -82,11 +83,13 @@ impl Answers {
         self
     }
 
-    /// Listens on a socket at `path`, which only the user account that runs the application can open. The folder must exist.
+    /// Listens on a socket at `path`, which only the user account that runs the application can
+    /// open. The folder must exist.
     ///
     /// # Errors
     ///
-    /// The socket cannot be created, another process answers there, or `path` is a file of another kind.
+    /// The socket cannot be created, another process answers there, or `path` is a file of another
+    /// kind.
     pub async fn listen(self, path: impl AsRef<Path>) -> io::Result<Listening> {
         let path = path.as_ref().to_owned();
         if UnixStream::connect(&path).await.is_ok() {
@@ -121,8 +124,8 @@ impl Answers {
     }
 }
 
-/// Creates the socket in a folder that nobody else can enter, and moves it to its place once it is closed to others.
-/// It also replaces the socket of a process that was killed.
+/// Creates the socket in a folder that nobody else can enter, and moves it to its place once it is
+/// closed to others. It also replaces the socket of a process that was killed.
 fn private(path: &Path) -> io::Result<UnixListener> {
     if fs::symlink_metadata(path).is_ok_and(|there| !there.file_type().is_socket()) {
         let why = "there is a file that is not a socket";

@@ -1,4 +1,5 @@
-//! The command `sessions`, for whoever operates an application: it lists, counts, ends and exports its sessions.
+//! The command `sessions`, for whoever operates an application: it lists, counts, ends and exports
+//! its sessions.
 //!
 //! ```text
 //! $ export SESSION_STORE=redis://127.0.0.1/
@@ -6,8 +7,9 @@
 //! $ sessions end --user alice --reason 'stolen laptop'
 //! ```
 //!
-//! It can open a store on Redis, PostgreSQL, MySQL or SQLite directly. Sessions in the memory of an application, or of a
-//! cluster, are out of its reach. So an application can [answer](Answers) it, on a socket in the file system:
+//! It can open a store on Redis, PostgreSQL, MySQL or SQLite directly. Sessions in the memory of an
+//! application, or of a cluster, are out of its reach. So an application can [answer](Answers) it,
+//! on a socket in the file system:
 //!
 //! ```no_run
 //! # async fn start(sessions: session_core::Sessions) -> std::io::Result<()> {
@@ -21,7 +23,8 @@
 //! $ sessions --store app:/run/shop/sessions.sock count
 //! ```
 //!
-//! An application that only answers can use this crate with `default-features = false`, which leaves out the command.
+//! An application that only answers can use this crate with `default-features = false`, which
+//! leaves out the command.
 
 mod answer;
 #[cfg(unix)]
@@ -38,8 +41,8 @@ pub use self::answers::{Answers, Listening};
 #[doc(hidden)]
 pub use self::command::main;
 
-/// Carries out a request without a socket, for tests in simulated time, and returns the lines of the
-/// answer. With `is_outside`, it does so as the command does on a store itself.
+/// Carries out a request without a socket, for tests in simulated time, and returns the lines of
+/// the answer. With `is_outside`, it does so as the command does on a store itself.
 #[doc(hidden)]
 pub async fn carry_out(
     sessions: session_core::Sessions,

@@ -8,7 +8,8 @@ use session_core::store::SessionId;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Request {
-    /// Some or all sessions, in the order of their ids; those of one user by the time of their sign-in.
+    /// Some or all sessions, in the order of their ids; those of one user by the time of their
+    /// sign-in.
     List {
         user: Option<String>,
         /// Whether visitors are left out.

@@ -1,8 +1,8 @@
-//! The cost of batching for an operation that is alone: round trips to an echo over TCP, sent directly and through a
-//! [`Batcher`], one at a time.
+//! The cost of batching for an operation that is alone: round trips to an echo over TCP, sent
+//! directly and through a [`Batcher`], one at a time.
 //!
-//! `cargo bench -p session-core --bench one_in_flight` prints the median round trip of each, and the median of
-//! their ratios in rounds that take turns.
+//! `cargo bench -p session-core --bench one_in_flight` prints the median round trip of each, and
+//! the median of their ratios in rounds that take turns.
 
 #![allow(
     clippy::disallowed_methods,

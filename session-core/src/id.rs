@@ -10,8 +10,8 @@ use sha2::{Digest, Sha256};
 use crate::name::Subject;
 use crate::random;
 
-/// The 16 bits that decide where a session is kept. A session has the shard of its subject, so that a store can
-/// change all sessions of a subject in one step.
+/// The 16 bits that decide where a session is kept. A session has the shard of its subject, so that
+/// a store can change all sessions of a subject in one step.
 ///
 /// The shard of a subject is a hash of its name. An anonymous session has a random shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,9 +40,9 @@ impl Shard {
 
 /// The function from subjects to shards: a hash, optionally with a key.
 ///
-/// Without a key, anyone who knows a subject's name can compute its shard. All servers that share a store must
-/// use the same key: the store keeps the [`fingerprint`](Sharding::fingerprint), and refuses a server with
-/// another one with [`ErrorKind::Config`](crate::ErrorKind::Config).
+/// Without a key, anyone who knows a subject's name can compute its shard. All servers that share a
+/// store must use the same key: the store keeps the [`fingerprint`](Sharding::fingerprint), and
+/// refuses a server with another one with [`ErrorKind::Config`](crate::ErrorKind::Config).
 ///
 /// ```
 /// use session_core::store::{Sharding, Subject};
@@ -67,8 +67,8 @@ impl Sharding {
         Self { key: Some(*key) }
     }
 
-    /// An alias for `subject`, by which a store hides the name from the store behind it. Both are in the same shard.
-    /// `text` must be 32 characters long.
+    /// An alias for `subject`, by which a store hides the name from the store behind it. Both are
+    /// in the same shard. `text` must be 32 characters long.
     #[must_use]
     pub fn alias(&self, subject: &Subject, text: &str) -> Option<Subject> {
         let shard = self.shard_of(subject);
@@ -102,8 +102,8 @@ impl Sharding {
         SessionId(bytes)
     }
 
-    /// A fingerprint of the function: its version, and a hash of its key. It is the same on all servers that
-    /// can share a store.
+    /// A fingerprint of the function: its version, and a hash of its key. It is the same on all
+    /// servers that can share a store.
     #[must_use]
     pub fn fingerprint(&self) -> [u8; 8] {
         let [a, b, c, d, e, f, g, ..] = self.digest(b"fingerprint", b"");
@@ -149,8 +149,8 @@ impl fmt::Debug for Sharding {
     }
 }
 
-/// The stable, public id of a session: its shard and 112 random bits. It gives no access to the session, so it
-/// may appear in logs, device lists and the `sid` claim of a token.
+/// The stable, public id of a session: its shard and 112 random bits. It gives no access to the
+/// session, so it may appear in logs, device lists and the `sid` claim of a token.
 ///
 /// Its text is always 32 lowercase hexadecimal digits, of which the first four are the shard.
 ///

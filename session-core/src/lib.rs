@@ -6,7 +6,8 @@
 //! | a store | [`store`] |
 //! | an adapter for a web framework | [`adapter`], and the crate `session-http` |
 //!
-//! [`Sessions`] holds a store and the rules; each request gets a [`SessionHandle`]. Without a web framework:
+//! [`Sessions`] holds a store and the rules; each request gets a [`SessionHandle`]. Without a web
+//! framework:
 //!
 //! ```
 //! use session_core::{Key, Sessions, SignIn};
@@ -40,8 +41,8 @@
 //!
 //! # Randomness and time
 //!
-//! Ids, secrets and revisions come from the operating system's generator, the time from a [`Clock`]. `Debug`,
-//! errors and [events](Event) never show a secret, a hash or a token.
+//! Ids, secrets and revisions come from the operating system's generator, the time from a
+//! [`Clock`]. `Debug`, errors and [events](Event) never show a secret, a hash or a token.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

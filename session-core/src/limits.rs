@@ -8,10 +8,11 @@ use crate::value::JsonText;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The timeouts of a session: absolute, idle and renewal (OWASP Session Management Cheat Sheet, "Session
-/// Expiration").
+/// The timeouts of a session: absolute, idle and renewal (OWASP Session Management Cheat Sheet,
+/// "Session Expiration").
 ///
-/// The defaults, 30 minutes idle and 12 hours in all, are the limits of NIST SP 800-63B, revision 3, at AAL2.
+/// The defaults, 30 minutes idle and 12 hours in all, are the limits of NIST SP 800-63B, revision
+/// 3, at AAL2.
 ///
 /// ```
 /// use session_core::Timeouts;
@@ -29,12 +30,12 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    /// The longest possible life of a session: 400 days, after which browsers drop its cookie (RFC 6265bis,
-    /// 5.5).
+    /// The longest possible life of a session: 400 days, after which browsers drop its cookie (RFC
+    /// 6265bis, 5.5).
     pub const MAX_ABSOLUTE: Duration = DAY.saturating_mul(400);
 
-    /// Timeouts for sessions that live for `absolute`, at most [`Timeouts::MAX_ABSOLUTE`]. The other two have
-    /// their defaults.
+    /// Timeouts for sessions that live for `absolute`, at most [`Timeouts::MAX_ABSOLUTE`]. The
+    /// other two have their defaults.
     #[must_use]
     pub fn new(absolute: Duration) -> Self {
         Self {
@@ -110,7 +111,8 @@ impl Default for Timeouts {
 pub struct Bounds {
     /// The largest size of one value, in bytes. At least 1 MiB.
     pub value_bytes: usize,
-    /// The largest size of all names and values of a session, in bytes: at least 4 MiB, at most 1 GiB.
+    /// The largest size of all names and values of a session, in bytes: at least 4 MiB, at most 1
+    /// GiB.
     pub session_bytes: usize,
     /// The largest number of entries of a session.
     pub entries: usize,
@@ -209,8 +211,8 @@ impl Default for SignInLimit {
 
 /// The action when a sign-in would exceed the limit of its subject.
 ///
-/// Under both policies, a session whose cookie did not come back within 60 s of its sign-in makes room first:
-/// the answer that set it was probably lost.
+/// Under both policies, a session whose cookie did not come back within 60 s of its sign-in makes
+/// room first: the answer that set it was probably lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LimitPolicy {
     /// Ends the session that signed in first.

@@ -138,8 +138,8 @@ name! {
     EntryName
 }
 
-/// The prefix of entries that this crate keeps in a session: the CSRF token, the ticket between the steps of a
-/// sign-in, labels, counters.
+/// The prefix of entries that this crate keeps in a session: the CSRF token, the ticket between the
+/// steps of a sign-in, labels, counters.
 pub const RESERVED_PREFIX: &str = "session:";
 
 impl EntryName {

@@ -6,8 +6,8 @@ use std::cell::RefCell;
 ///
 /// # Panics
 ///
-/// If the operating system's generator fails. Nothing safe can be done without it, and no input, network or
-/// disk can cause it.
+/// If the operating system's generator fails. Nothing safe can be done without it, and no input,
+/// network or disk can cause it.
 pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     #[expect(
@@ -21,8 +21,9 @@ pub(crate) fn bytes<const N: usize>() -> [u8; N] {
 /// The number of numbers that a thread draws at once.
 const BLOCK: usize = 256;
 
-/// Returns 64 random bits for values that are not secret, such as revisions. Each thread draws a block of them
-/// at once, because the system call would take longer than most steps of a store in memory.
+/// Returns 64 random bits for values that are not secret, such as revisions. Each thread draws a
+/// block of them at once, because the system call would take longer than most steps of a store in
+/// memory.
 ///
 /// # Panics
 ///

@@ -1,4 +1,5 @@
-//! Tickets and fences, by which a sign-in is refused if its subject was revoked while it was under way.
+//! Tickets and fences, by which a sign-in is refused if its subject was revoked while it was under
+//! way.
 
 use std::time::Duration;
 
@@ -50,9 +51,9 @@ impl Fence {
 /// The start of a sign-in, issued before the password hash is read. A store refuses it if the
 /// subject was revoked since.
 ///
-/// A ticket can be serialised, and kept in an anonymous session between the steps of a sign-in, such as a
-/// password and a one-time code. It does not prove that the credentials were right, so it must stay on the
-/// server.
+/// A ticket can be serialised, and kept in an anonymous session between the steps of a sign-in,
+/// such as a password and a one-time code. It does not prove that the credentials were right, so it
+/// must stay on the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ticket {
     pub(crate) subject: Subject,
@@ -106,8 +107,8 @@ impl Ticket {
         self.attempt
     }
 
-    /// The ticket of the next attempt, after one whose outcome is unknown. It ends the session that the earlier
-    /// attempt may have created.
+    /// The ticket of the next attempt, after one whose outcome is unknown. It ends the session that
+    /// the earlier attempt may have created.
     #[must_use]
     pub fn next_attempt(&self) -> Self {
         Self {
@@ -126,7 +127,8 @@ impl Ticket {
         }
     }
 
-    /// The same ticket under another name of its subject, for a store that hides names from the one behind it.
+    /// The same ticket under another name of its subject, for a store that hides names from the one
+    /// behind it.
     #[must_use]
     pub fn named(&self, subject: Subject) -> Self {
         Self {

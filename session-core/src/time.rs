@@ -9,8 +9,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 /// An instant: whole milliseconds since the Unix epoch.
 ///
-/// Arithmetic saturates at [`Timestamp::MIN`] and [`Timestamp::MAX`], so a large timeout neither panics nor
-/// overflows.
+/// Arithmetic saturates at [`Timestamp::MIN`] and [`Timestamp::MAX`], so a large timeout neither
+/// panics nor overflows.
 ///
 /// ```
 /// use session_core::Timestamp;
@@ -135,7 +135,8 @@ pub(crate) fn whole_millis(duration: Duration) -> u64 {
 
 /// A source of the current time.
 ///
-/// Stores in this process read one of these. Stores on a server read the server's clock, except in tests.
+/// Stores in this process read one of these. Stores on a server read the server's clock, except in
+/// tests.
 pub trait Clock: fmt::Debug + Send + Sync + 'static {
     /// Returns the current instant.
     fn now(&self) -> Timestamp;

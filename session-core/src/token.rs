@@ -11,8 +11,8 @@ use subtle::{Choice, ConstantTimeEq};
 use crate::id::SessionId;
 use crate::random;
 
-/// The secret of a session, which only the client's cookie holds: 64 random bits that stay the same for the
-/// life of the session, and 128 that change with each renewal.
+/// The secret of a session, which only the client's cookie holds: 64 random bits that stay the same
+/// for the life of the session, and 128 that change with each renewal.
 ///
 /// Stores only keep its [hash](SessionSecret::hash). `Debug` does not show it.
 #[derive(Clone)]
@@ -38,8 +38,8 @@ impl SessionSecret {
         next
     }
 
-    /// A text that all secrets of a session share, and that does not reveal them. A client that can present it
-    /// once had a cookie of the session.
+    /// A text that all secrets of a session share, and that does not reveal them. A client that can
+    /// present it once had a cookie of the session.
     pub(crate) fn lineage(&self) -> String {
         let lineage = self.0.get(..LINEAGE).unwrap_or_default();
         let digest = Sha256::new().chain_update(b"lineage").chain_update(lineage);
@@ -60,7 +60,8 @@ impl fmt::Debug for SessionSecret {
     }
 }
 
-/// The SHA-256 of a [`SessionSecret`]. It cannot be used as a cookie, and is compared in constant time.
+/// The SHA-256 of a [`SessionSecret`]. It cannot be used as a cookie, and is compared in constant
+/// time.
 #[derive(Clone, Copy, Eq)]
 pub struct SecretHash([u8; 32]);
 
@@ -109,8 +110,8 @@ pub struct SessionToken {
 const PLAIN: usize = 16 + SECRET;
 const MAC: usize = 8;
 
-/// The text format of tokens: base64url without padding. With a key, tokens also carry eight bytes of
-/// HMAC-SHA-256, so that forged ones are refused without asking the store.
+/// The text format of tokens: base64url without padding. With a key, tokens also carry eight bytes
+/// of HMAC-SHA-256, so that forged ones are refused without asking the store.
 ///
 /// ```
 /// use session_core::TokenFormat;
@@ -141,8 +142,8 @@ impl TokenFormat {
         Self { keys: vec![*key] }
     }
 
-    /// Also accepts MACs under `key`: the previous key; or the next one, which every server must accept before
-    /// any server uses it.
+    /// Also accepts MACs under `key`: the previous key; or the next one, which every server must
+    /// accept before any server uses it.
     #[must_use]
     pub fn accept_mac(mut self, key: &[u8; 32]) -> Self {
         self.keys.push(*key);
@@ -161,7 +162,8 @@ impl TokenFormat {
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
-    /// Decodes a token. Returns `None` if the length, the alphabet, the trailing bits or the MAC are wrong.
+    /// Decodes a token. Returns `None` if the length, the alphabet, the trailing bits or the MAC
+    /// are wrong.
     ///
     /// Takes the same short time for any input, however long.
     #[must_use]

@@ -56,7 +56,8 @@ pub struct Exchange<'t> {
     may_share_cookie: bool,
     /// Set if writes are forgotten, and the application may have to be told.
     forgets: Option<Forgets>,
-    /// `true` if the browser may have a cookie that it did not send because of the request's origin.
+    /// `true` if the browser may have a cookie that it did not send because of the request's
+    /// origin.
     withholds_cookie: bool,
     /// The reason why the browser will drop a cookie, if it will.
     drops_cookie: Option<DropReason>,
@@ -86,7 +87,8 @@ impl<'t> Exchange<'t> {
             .then(|| transport.cookie.drop_reason(head))
             .flatten();
         let withholds_cookie = presented.is_empty() && transport.withholds_cookie(head);
-        // If the browser never sends the cookie of this session here, what is written is lost. The log has to say why.
+        // If the browser never sends the cookie of this session here, what is written is lost. The
+        // log has to say why.
         let forgets = if !matches!(carrier, Carrier::Cookie) || !presented.is_empty() {
             None
         } else if transport.is_outside_cookie(head) {
@@ -108,7 +110,8 @@ impl<'t> Exchange<'t> {
                 .sticky
                 .as_ref()
                 .is_some_and(|sticky| sticky.names_this_server(head.headers)),
-            // Browsers do not separate cookies by port, so this one may belong to another application on the host.
+            // Browsers do not separate cookies by port, so this one may belong to another
+            // application on the host.
             may_share_cookie: matches!(carrier, Carrier::Cookie)
                 && !presented.is_empty()
                 && !presented.is_malformed()
@@ -155,7 +158,8 @@ impl<'t> Exchange<'t> {
             return checked.map_err(|error| {
                 let is_unproven = matches!(error, SessionError::CrossOrigin { .. })
                     && self.verdict == OriginVerdict::NeedsCsrfToken;
-                // A program whose token is from before a change of keys fetches another one after a 401.
+                // A program whose token is from before a change of keys fetches another one after
+                // a 401.
                 match self.credential {
                     Some(Err(_)) if is_unproven => Problem::TOKEN_INVALID,
                     _ => Problem::from(&error),
@@ -210,8 +214,9 @@ impl<'t> Exchange<'t> {
 
     /// Returns the problem that replaces the handler's response if the commit was not successful:
     /// refused edits must not look as if they had been made. See
-    /// [`WhenEnded::problem`](crate::WhenEnded::problem). The same holds for a sign-in whose request gets
-    /// neither a cookie nor tokens and, in debug builds, for one whose browser drops the cookie.
+    /// [`WhenEnded::problem`](crate::WhenEnded::problem). The same holds for a sign-in whose
+    /// request gets neither a cookie nor tokens and, in debug builds, for one whose browser drops
+    /// the cookie.
     #[must_use]
     pub fn problem(&self, commit: &Commit) -> Option<Problem> {
         let when_ended = self.transport.when_ended;
@@ -221,8 +226,8 @@ impl<'t> Exchange<'t> {
             .or_else(|| self.dropped_sign_in(commit))
     }
 
-    /// Returns the problem of a sign-in that the browser forgets at once, because the developer opened the application
-    /// from another machine.
+    /// Returns the problem of a sign-in that the browser forgets at once, because the developer
+    /// opened the application from another machine.
     fn dropped_sign_in(&self, commit: &Commit) -> Option<Problem> {
         // A request that presented no cookie, and gets one with a user in it, has signed in.
         let is_sign_in = commit.is_signed_in && matches!(commit.cookie, CookieAction::Set { .. });
@@ -231,12 +236,13 @@ impl<'t> Exchange<'t> {
         (cfg!(debug_assertions) && is_dropped).then_some(problem)
     }
 
-    /// Returns the page that a person gets in the place of a problem document, and describes it in the headers of the
-    /// response. `problem` is the one in the response's extensions.
+    /// Returns the page that a person gets in the place of a problem document, and describes it in
+    /// the headers of the response. `problem` is the one in the response's extensions.
     #[must_use]
     pub fn page(&self, problem: Option<Problem>, headers: &mut HeaderMap) -> Option<String> {
         let problem = problem?;
-        // htmx shows no refusal, and the page needs another token. The person sees whose page it is now.
+        // htmx shows no refusal, and the page needs another token. The person sees whose page it is
+        // now.
         if self.is_by_htmx && problem == Problem::ANOTHER_USER {
             headers.insert(HX_REFRESH, HeaderValue::from_static("true"));
         }

@@ -38,15 +38,16 @@
 //! | presents an unknown token and reads | no `Set-Cookie` |
 //! | presents a superseded token | no `Set-Cookie`, unless it signs in or out |
 //! | writes to a session that ended meanwhile | 409 if its method is unsafe, and no `Set-Cookie` |
-//! | uses the session and the store is out of reach | 503, and no `Set-Cookie` but that of a completed sign-in |
+//! | uses the session and the store is unreachable | 503, and no `Set-Cookie` but that of a completed sign-in |
 //!
 //! With [`Sticky`], a second cookie names the server that has the session.
 //!
 //! # How a request can end
 //!
-//! An adapter commits the session once, when the handler has given the head of its response and before
-//! any of it is sent. What was done at once (sign-in, sign-out, [`save`](session_core::SessionHandle::save),
-//! [`update`](session_core::SessionHandle::update)) is done in every case.
+//! An adapter commits the session once, when the handler has given the head of its response and
+//! before any of it is sent. What was done at once (sign-in, sign-out,
+//! [`save`](session_core::SessionHandle::save), [`update`](session_core::SessionHandle::update)) is
+//! done in every case.
 //!
 //! | the handler | edits | cookie | response |
 //! |---|---|---|---|
@@ -64,8 +65,8 @@
 //! | finds that the session ended meanwhile | 409 for unsafe methods, else the handler's; see [`WhenEnded`] |
 //! | fails in the store | 503; 413 if the session would have become too large |
 //!
-//! Every response that replaces the handler's has a [`Problem`] in its extensions. Its body is the problem's document
-//! or, if a person looks at it in a browser, an [`ErrorPage`].
+//! Every response that replaces the handler's has a [`Problem`] in its extensions. Its body is the
+//! problem's document or, if a person looks at it in a browser, an [`ErrorPage`].
 
 pub mod application;
 mod cookie;

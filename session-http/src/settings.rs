@@ -3,14 +3,15 @@
 use std::fmt;
 use std::sync::Arc;
 
-/// Gives a framework's middleware its constructors and settings, so that they are the same for every
-/// framework. The middleware is a struct with the fields `sessions: Sessions` and
+/// Gives a framework's middleware its constructors and settings, so that they are the same for
+/// every framework. The middleware is a struct with the fields `sessions: Sessions` and
 /// `transport: Arc<Transport>`, in a crate that depends on `session-core` and `session-token`.
 #[macro_export]
 macro_rules! middleware_settings {
     ($middleware:ident) => {
         impl $middleware {
-            /// Creates the middleware with the default cookie, `__Host-id=…; Path=/; Secure; HttpOnly;
+            /// Creates the middleware with the default cookie,
+            /// `__Host-id=…; Path=/; Secure; HttpOnly;
             /// SameSite=Lax`, which browsers keep for HTTPS and, but for Safari, for `localhost`.
             #[must_use]
             pub fn new(sessions: ::session_core::Sessions) -> Self {
@@ -55,9 +56,10 @@ macro_rules! middleware_settings {
                 self.with(|transport| transport.with_header(header))
             }
 
-            /// Accepts access tokens beside the cookie, in `Authorization: Bearer …`: a handler that
-            /// takes the session works with either. A token of this application that is refused opens
-            /// nothing, whatever cookie comes with it; one of another issuer is left alone.
+            /// Accepts access tokens beside the cookie, in `Authorization: Bearer …`: a handler
+            /// that takes the session works with either. A token of this application that is
+            /// refused opens nothing, whatever cookie comes with it; one of another issuer is left
+            /// alone.
             #[must_use]
             pub fn with_tokens(self, tokens: ::session_token::Tokens) -> Self {
                 self.with(|transport| transport.with_tokens(tokens))
@@ -77,7 +79,8 @@ macro_rules! middleware_settings {
                 self.with(|transport| transport.with_when_ended(when_ended))
             }
 
-            /// Asks the browser to forget what it cached and stored, whenever somebody signs out; see
+            /// Asks the browser to forget what it cached and stored, whenever somebody signs out;
+            /// see
             /// [`Transport::with_clear_site_data`](session_http::Transport::with_clear_site_data).
             #[must_use]
             pub fn with_clear_site_data(self, clear_site_data: bool) -> Self {
@@ -91,15 +94,16 @@ macro_rules! middleware_settings {
                 self.with(|transport| transport.with_base_path(path))
             }
 
-            /// Sets the number of proxies between the application and its clients, so that the log has the
-            /// clients' addresses; see [`Transport::with_proxies`](session_http::Transport::with_proxies).
+            /// Sets the number of proxies between the application and its clients, so that the log
+            /// has the clients' addresses; see
+            /// [`Transport::with_proxies`](session_http::Transport::with_proxies).
             #[must_use]
             pub fn with_proxies(self, proxies: usize) -> Self {
                 self.with(|transport| transport.with_proxies(proxies))
             }
 
-            /// Shows people the application's own page where a request is refused, or the store is down; see
-            /// [`Transport::with_error_page`](session_http::Transport::with_error_page).
+            /// Shows people the application's own page where a request is refused, or the store is
+            /// down; see [`Transport::with_error_page`](session_http::Transport::with_error_page).
             #[must_use]
             pub fn with_error_page<P: Into<Option<String>>>(
                 self,
@@ -108,8 +112,8 @@ macro_rules! middleware_settings {
                 self.with(|transport| transport.with_error_page(page))
             }
 
-            /// Adds a cookie by which a load balancer sends each client back to the server that has its
-            /// session; see [`Sticky`](session_http::Sticky).
+            /// Adds a cookie by which a load balancer sends each client back to the server that has
+            /// its session; see [`Sticky`](session_http::Sticky).
             #[must_use]
             pub fn with_sticky(self, sticky: $crate::Sticky) -> Self {
                 self.with(|transport| transport.with_sticky(sticky))

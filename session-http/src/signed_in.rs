@@ -32,7 +32,8 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         &self.identity.subject
     }
 
-    /// The member of staff who [acts as](SessionHandle::act_as) the user: a reason for a mark on every page.
+    /// The member of staff who [acts as](SessionHandle::act_as) the user: a reason for a mark on
+    /// every page.
     pub const fn actor(&self) -> Option<&Subject> {
         self.identity.actor.as_ref()
     }
@@ -47,7 +48,8 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         &self.session
     }
 
-    /// Requires that nobody acts as the user, before something that only the user may do, such as to pay.
+    /// Requires that nobody acts as the user, before something that only the user may do, such as
+    /// to pay.
     ///
     /// # Errors
     ///

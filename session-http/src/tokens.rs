@@ -17,16 +17,17 @@ use crate::response::problem::Problem;
 pub(crate) const MISSING: &str = "Bearer";
 /// The challenge to a request whose token is refused: the client refreshes it, and tries again.
 pub(crate) const INVALID: &str = r#"Bearer error="invalid_token""#;
-/// The challenge to a request whose user has to sign in again (RFC 9470). Another token would not help.
+/// The challenge to a request whose user has to sign in again (RFC 9470). Another token would not
+/// help.
 const SIGN_IN_AGAIN: &str = r#"Bearer error="insufficient_user_authentication""#;
 
-/// The access token of a request, which is signed, meant for this application and not expired, though
-/// its session may have ended; or the reason why it is refused. Adapters put it into the request's
-/// extensions.
+/// The access token of a request, which is signed, meant for this application and not expired,
+/// though its session may have ended; or the reason why it is refused. Adapters put it into the
+/// request's extensions.
 pub type Credential = Result<AccessToken, InvalidToken>;
 
-/// Returns the text of the token. It is empty if it is not a text, or one of several. Returns `None` if
-/// the request carries no token.
+/// Returns the text of the token. It is empty if it is not a text, or one of several. Returns
+/// `None` if the request carries no token.
 fn text(headers: &HeaderMap) -> Option<&str> {
     let mut values = headers.get_all(AUTHORIZATION).into_iter();
     let first = values.next()?.as_bytes();
@@ -39,8 +40,9 @@ fn text(headers: &HeaderMap) -> Option<&str> {
     Some(token.map(str::trim_ascii).unwrap_or_default())
 }
 
-/// Reads the token of a request, and what it presents to the sessions. One of ours that is refused opens
-/// no session, whatever cookie comes with it. A token of somebody else presents nothing: the cookie counts.
+/// Reads the token of a request, and what it presents to the sessions. One of ours that is refused
+/// opens no session, whatever cookie comes with it. A token of somebody else presents nothing: the
+/// cookie counts.
 pub(crate) fn read(
     tokens: &Tokens,
     headers: &HeaderMap,
@@ -68,8 +70,9 @@ pub fn required(credential: Option<&Credential>) -> Result<&AccessToken, Problem
     }
 }
 
-/// Returns the access token of a request that needs one, whatever became of its session. In a service
-/// without sessions, which has no `credential`, the token is checked by the issuer's `verifier`.
+/// Returns the access token of a request that needs one, whatever became of its session. In a
+/// service without sessions, which has no `credential`, the token is checked by the issuer's
+/// `verifier`.
 ///
 /// # Errors
 ///
@@ -91,8 +94,8 @@ pub fn stateless(
     token.map_err(|_| Problem::TOKEN_INVALID)
 }
 
-/// Reads the claims of a token as a `C`. A token from before the application needed a claim is refused, so
-/// that the client fetches a newer one.
+/// Reads the claims of a token as a `C`. A token from before the application needed a claim is
+/// refused, so that the client fetches a newer one.
 ///
 /// # Errors
 ///
@@ -102,8 +105,8 @@ pub fn claims<C: DeserializeOwned>(token: &AccessToken) -> Result<C, Problem> {
 }
 
 impl Exchange<'_> {
-    /// Adds the challenge of an application with access tokens to a 401: a client with a token learns
-    /// what is wrong with it, and one without learns that a token would do.
+    /// Adds the challenge of an application with access tokens to a 401: a client with a token
+    /// learns what is wrong with it, and one without learns that a token would do.
     pub fn challenge(&self, commit: &Commit, status: StatusCode, headers: &mut HeaderMap) {
         if self.tokens().is_none() || status != StatusCode::UNAUTHORIZED {
             return;
@@ -124,8 +127,8 @@ impl Exchange<'_> {
         headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
     }
 
-    /// Returns the problem of a sign-in that would be forgotten at once: a request with an access token
-    /// gets no cookie, and the response has no tokens either.
+    /// Returns the problem of a sign-in that would be forgotten at once: a request with an access
+    /// token gets no cookie, and the response has no tokens either.
     pub(crate) fn lost_sign_in(&self, commit: &Commit) -> Option<Problem> {
         let gets_cookie = !matches!(self.carrier, Carrier::AccessToken);
         if gets_cookie || commit.has_token || !matches!(commit.cookie, CookieAction::Set { .. }) {

@@ -19,7 +19,8 @@ use crate::settings::Function;
 use crate::sticky::Sticky;
 use crate::tokens;
 
-/// The header of a request that is no use of its session, whatever its value: a script that polls sends it.
+/// The header of a request that is no use of its session, whatever its value: a script that polls
+/// sends it.
 static X_SESSION_IDLE: KnownHeader = KnownHeader::new("x-session-idle");
 
 /// The response to a client whose session ended while its request was in progress, so that the
@@ -141,9 +142,9 @@ impl Transport {
         }
     }
 
-    /// Accepts access tokens beside the cookie, in `Authorization: Bearer …`. The cookies of a request
-    /// with one are not read, and none is set. A token of another issuer, which a proxy may add, is left
-    /// alone: the cookie counts.
+    /// Accepts access tokens beside the cookie, in `Authorization: Bearer …`. The cookies of a
+    /// request with one are not read, and none is set. A token of another issuer, which a proxy may
+    /// add, is left alone: the cookie counts.
     #[must_use]
     pub fn with_tokens(self, tokens: Tokens) -> Self {
         Self {
@@ -152,10 +153,11 @@ impl Transport {
         }
     }
 
-    /// Sets the path under which browsers find the application, such as `/shop`, if a proxy removes it
-    /// from the requests. All addresses for browsers then begin with it: those of the sign-in page and of
-    /// the way back. The path of the cookie stays as it is chosen. A proxy that names the path itself, in
-    /// `X-Forwarded-Prefix`, makes this needless: see [`SameOrigin::with_forwarded`].
+    /// Sets the path under which browsers find the application, such as `/shop`, if a proxy removes
+    /// it from the requests. All addresses for browsers then begin with it: those of the sign-in
+    /// page and of the way back. The path of the cookie stays as it is chosen. A proxy that names
+    /// the path itself, in `X-Forwarded-Prefix`, makes this needless: see
+    /// [`SameOrigin::with_forwarded`].
     #[must_use]
     pub fn with_base_path(self, path: &str) -> Self {
         Self {
@@ -164,8 +166,9 @@ impl Transport {
         }
     }
 
-    /// Shows people the application's own page where a request is refused, or the store is down. `page` returns HTML, or
-    /// `None` if the problem document is to stay, which programs get in any case. It must not block.
+    /// Shows people the application's own page where a request is refused, or the store is down.
+    /// `page` returns HTML, or `None` if the problem document is to stay, which programs get in any
+    /// case. It must not block.
     ///
     /// ```
     /// use session_http::Transport;
@@ -229,7 +232,8 @@ impl Transport {
         }
     }
 
-    /// Returns `true` if the browser may have a cookie that it did not send because of the request's origin.
+    /// Returns `true` if the browser may have a cookie that it did not send because of the
+    /// request's origin.
     pub(crate) fn withholds_cookie(&self, head: Head<'_>) -> bool {
         self.same_origin.is_cross_site(head) && self.cookie.is_withheld_across_sites(head)
     }
@@ -244,7 +248,8 @@ impl Transport {
     /// Reads a request: the tokens that it presents, the way to return new ones, and the origin of
     /// the request. Returns the exchange and the session, for which the store is not asked yet.
     ///
-    /// A request with the header `X-Session-Idle` [leaves the session idle](SessionHandle::leave_idle).
+    /// A request with the header `X-Session-Idle` [leaves the session
+    /// idle](SessionHandle::leave_idle).
     #[must_use]
     pub fn read(
         &self,
@@ -281,7 +286,8 @@ impl Transport {
             // browser that sends the cookie is inside its path, whatever the path looks like here.
             let may_be_withheld = presented.is_empty()
                 && (self.is_outside_cookie(head) || self.withholds_cookie(head));
-            // Clients must see their own changes, even if they made them through another server and our copy is stale.
+            // Clients must see their own changes, even if they made them through another server and
+            // our copy is stale.
             let has_copies = sessions.store().facts().copies.is_some();
             let presented = presented
                 .past_copies(has_copies && self.cookie.is_marked(Mark::Changed, head.headers))

@@ -74,8 +74,9 @@ pub(crate) fn of_forgotten_writes(cookie: &SessionCookie, reason: Forgets) {
     });
 }
 
-/// Logs, once per process, that two applications may sign out each other's users. Browsers send the cookies of a host to all
-/// its ports (RFC 6265, 8.5). One unknown cookie is usually from before a restart, so a second one is waited for.
+/// Logs, once per process, that two applications may sign out each other's users. Browsers send the
+/// cookies of a host to all its ports (RFC 6265, 8.5). One unknown cookie is usually from before a
+/// restart, so a second one is waited for.
 pub(crate) fn of_shared_cookie(cookie: &SessionCookie) {
     static REPLACED: AtomicU32 = AtomicU32::new(0);
     if REPLACED.fetch_add(1, Ordering::Relaxed) == 1 {

@@ -1,4 +1,5 @@
-//! Lines in the log that say why something cannot work. Most appear once per process, so this is a program of its own.
+//! Lines in the log that say why something cannot work. Most appear once per process, so this is a
+//! program of its own.
 
 #![allow(
     clippy::unwrap_used,

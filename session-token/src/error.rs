@@ -68,8 +68,8 @@ pub enum InvalidToken {
 }
 
 impl InvalidToken {
-    /// Returns `true` if nothing shows that this issuer made the token. It may be meant for somebody
-    /// else, such as a proxy in front of the application.
+    /// Returns `true` if nothing shows that this issuer made the token. It may be meant for
+    /// somebody else, such as a proxy in front of the application.
     #[must_use]
     pub const fn is_foreign(self) -> bool {
         matches!(

@@ -140,8 +140,8 @@ impl Header {
 
 #[cfg(feature = "public-keys")]
 impl Header {
-    /// Returns `true` if the token can be a logout token. Many providers set no type, and then the claims decide; a token of
-    /// any other type is refused (Back-Channel Logout 1.0, 4.1).
+    /// Returns `true` if the token can be a logout token. Many providers set no type, and then the
+    /// claims decide; a token of any other type is refused (Back-Channel Logout 1.0, 4.1).
     pub(crate) fn is_of_logout_token(&self) -> bool {
         let kind = self.kind.as_deref().unwrap_or("JWT");
         let kinds = ["logout+jwt", "application/logout+jwt", "JWT"];

@@ -1,4 +1,5 @@
-//! Access tokens and one-time refresh tokens for clients that keep no cookies: phones, and other services.
+//! Access tokens and one-time refresh tokens for clients that keep no cookies: phones, and other
+//! services.
 //!
 //! **The tokens of a client are a session.** The access token names the session, and so does the
 //! refresh token, together with a number that can be traded once. A phone is therefore shown in the
@@ -43,8 +44,8 @@
 //!
 //! # Features
 //!
-//! `public-keys`: EdDSA, ES256 and RS256 through `aws-lc-rs`, key sets (RFC 7517), and the logout tokens of identity
-//! providers.
+//! `public-keys`: EdDSA, ES256 and RS256 through `aws-lc-rs`, key sets (RFC 7517), and the logout
+//! tokens of identity providers.
 //!
 //! [`SigningKey`]: https://docs.rs/session-token/latest/session_token/struct.SigningKey.html
 

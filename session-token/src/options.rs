@@ -172,7 +172,8 @@ impl TokensBuilder {
         if self.life < Duration::from_secs(1) {
             return Err(InvalidTokens::Life);
         }
-        // In the window, a thief can use a refresh token a second time. So it is brief beside a token's life.
+        // In the window, a thief can use a refresh token a second time. So it is brief beside a
+        // token's life.
         let longest = self.life / 20;
         let window = self.window.unwrap_or(WINDOW.min(longest));
         if window > longest {

@@ -92,8 +92,8 @@ impl Tokens {
         &self.sessions
     }
 
-    /// Returns these tokens for a request from `client`, which the [events](session_core::Event) of their sessions then
-    /// name. Adapters call this before they pass the tokens to a handler.
+    /// Returns these tokens for a request from `client`, which the [events](session_core::Event) of
+    /// their sessions then name. Adapters call this before they pass the tokens to a handler.
     #[must_use]
     pub fn for_client(&self, client: Client) -> Self {
         Self {
@@ -102,8 +102,8 @@ impl Tokens {
         }
     }
 
-    /// Returns a session for a client that signs in to get tokens. It is independent of the request's own session, and sets
-    /// no cookie.
+    /// Returns a session for a client that signs in to get tokens. It is independent of the
+    /// request's own session, and sets no cookie.
     #[must_use]
     pub fn new_session(&self) -> SessionHandle {
         self.open(Presented::nothing())
@@ -172,13 +172,14 @@ impl Tokens {
         }
     }
 
-    /// Returns a code with which the client can open a signed-in web view, once and within a minute: see
-    /// [`SessionHandle::open_web_view`]. The refresh token stays valid. An access token is not enough, because a thief
-    /// could turn it into a session.
+    /// Returns a code with which the client can open a signed-in web view, once and within a
+    /// minute: see [`SessionHandle::open_web_view`]. The refresh token stays valid. An access token
+    /// is not enough, because a thief could turn it into a session.
     ///
     /// # Errors
     ///
-    /// [`TokenError::InvalidGrant`] if the token is not the client's newest refresh token; the store's failure.
+    /// [`TokenError::InvalidGrant`] if the token is not the client's newest refresh token; the
+    /// store's failure.
     pub async fn web_view_code(&self, refresh_token: &str) -> Result<String, TokenError> {
         let token = self.read_refresh(refresh_token);
         let token = token.ok_or(TokenError::InvalidGrant)?;
@@ -190,8 +191,8 @@ impl Tokens {
         code.map_err(refused)
     }
 
-    /// Ends the session of a token of either kind, and with it all its tokens. An access token may have
-    /// expired. A token that is not valid is not an error.
+    /// Ends the session of a token of either kind, and with it all its tokens. An access token may
+    /// have expired. A token that is not valid is not an error.
     ///
     /// # Errors
     ///
@@ -381,9 +382,9 @@ async fn refuse_access_token(session: &SessionHandle) -> Result<(), TokenError> 
     Ok(())
 }
 
-/// Returns the text of an entry as a claim, if those who get the token can decode it. An entry may hold
-/// a number, or half of a surrogate pair, that is JSON and that decoders refuse; and a claim is one
-/// level deeper than its entry.
+/// Returns the text of an entry as a claim, if those who get the token can decode it. An entry may
+/// hold a number, or half of a surrogate pair, that is JSON and that decoders refuse; and a claim
+/// is one level deeper than its entry.
 fn claim(name: &str, text: &str) -> Result<Box<RawValue>, TokenError> {
     let refused = |_| {
         tracing::error!(

@@ -47,13 +47,13 @@ impl Verifier {
         }
     }
 
-    /// Creates a verifier of the issuer's tokens for this audience, from the issuer's set of keys (RFC
-    /// 7517). Keys that are of an unknown kind, too short or for another purpose are left out.
+    /// Creates a verifier of the issuer's tokens for this audience, from the issuer's set of keys
+    /// (RFC 7517). Keys that are of an unknown kind, too short or for another purpose are left out.
     ///
     /// # Errors
     ///
-    /// If the document is not such a set, if all its keys are left out, if one is secret, or if two have
-    /// the same `kid` and algorithm.
+    /// If the document is not such a set, if all its keys are left out, if one is secret, or if two
+    /// have the same `kid` and algorithm.
     #[cfg(feature = "public-keys")]
     pub fn from_jwks(issuer: &str, audience: &str, document: &str) -> Result<Self, InvalidKey> {
         Ok(Self::new(issuer, audience, crate::key::read_set(document)?))

@@ -1,5 +1,6 @@
 //! The JWS vectors of Project Wycheproof, `json_web_signature_test.json`, from the file that
-//! `SESSION_TEST_JWS_VECTORS` names. Each is a test of its own; without the variable one shows as ignored.
+//! `SESSION_TEST_JWS_VECTORS` names. Each is a test of its own; without the variable one shows as
+//! ignored.
 
 #![allow(
     clippy::unwrap_used,

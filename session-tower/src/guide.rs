@@ -1,7 +1,7 @@
 //! Guides for applications, one page for each task. Begin with [signing in](signing_in).
 //!
-//! Their handlers are written for axum. Those for actix-web differ only in their routes, and use `session_actix`
-//! instead of `session_tower`.
+//! Their handlers are written for axum. Those for actix-web differ only in their routes, and use
+//! `session_actix` instead of `session_tower`.
 
 /// Defines the labels of links to files of the repository.
 macro_rules! files {
@@ -10,8 +10,8 @@ macro_rules! files {
     };
 }
 
-/// Makes a module of each file. In a file, the labels of its links lead to other files. Here they are defined before it, and
-/// the first definition of a label counts.
+/// Makes a module of each file. In a file, the labels of its links lead to other files. Here they
+/// are defined before it, and the first definition of a label counts.
 macro_rules! pages {
     ($($name:ident: $file:literal,)*) => {$(
         #[doc = include_str!("../guide/links.md")]

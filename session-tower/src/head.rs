@@ -14,7 +14,8 @@ pub(crate) fn target<B>(request: &Request<B>) -> &Uri {
     request.uri()
 }
 
-/// The address from which the request came, if the server put it into the extensions: as `ConnectInfo` of axum, or as it is.
+/// The address from which the request came, if the server put it into the extensions: as
+/// `ConnectInfo` of axum, or as it is.
 pub(crate) fn peer<B>(request: &Request<B>) -> Option<IpAddr> {
     let extensions = request.extensions();
     #[cfg(feature = "axum")]

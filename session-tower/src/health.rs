@@ -6,14 +6,15 @@ use axum::body::Body;
 use http::Response;
 use session_core::Sessions;
 
-/// Answers 200: the process is alive. It is for the probe that *restarts* what does not answer, and never asks the store,
-/// because a restart would not repair that.
+/// Answers 200: the process is alive. It is for the probe that *restarts* what does not answer, and
+/// never asks the store, because a restart would not repair that.
 pub async fn livez() -> &'static str {
     "alive\n"
 }
 
-/// Returns a handler that answers 200 if this server can answer requests that use a session, and otherwise 503. Both name the
-/// problems in words ([`Sessions::health`]). It is for the probe that decides who gets *requests*, and for people.
+/// Returns a handler that answers 200 if this server can answer requests that use a session, and
+/// otherwise 503. Both name the problems in words ([`Sessions::health`]). It is for the probe that
+/// decides who gets *requests*, and for people.
 ///
 /// ```
 /// use axum::{Router, routing::get};

@@ -45,8 +45,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! [`session_http`] describes how a request can end, and what then happens to its session. If the inner service fails
-//! with an error instead of a response, edits are dropped, and the error is passed on.
+//! [`session_http`] describes how a request can end, and what then happens to its session. If the
+//! inner service fails with an error instead of a response, edits are dropped, and the error is
+//! passed on.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

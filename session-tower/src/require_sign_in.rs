@@ -13,13 +13,13 @@ use tower_service::Service;
 
 use crate::{head, response};
 
-/// Admits only signed-in users. All others are sent to the sign-in page at `path`, with the way back in the parameter
-/// `return_to` (see [`return_path`](crate::return_path)). Scripts find that address as `sign_in` in their answer, and
-/// other programs get 401.
+/// Admits only signed-in users. All others are sent to the sign-in page at `path`, with the way
+/// back in the parameter `return_to` (see [`return_path`](crate::return_path)). Scripts find that
+/// address as `sign_in` in their answer, and other programs get 401.
 ///
 /// The same happens to users who have to sign in again, because a handler takes
-/// [`RecentlySignedIn`](crate::RecentlySignedIn) or calls [`within`](session_http::Member::within). The address then ends
-/// with `again=true`: show the form, although somebody is signed in.
+/// [`RecentlySignedIn`](crate::RecentlySignedIn) or calls [`within`](session_http::Member::within).
+/// The address then ends with `again=true`: show the form, although somebody is signed in.
 ///
 /// It goes inside the [`SessionLayer`](crate::SessionLayer):
 ///

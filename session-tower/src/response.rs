@@ -12,8 +12,8 @@ pub(crate) fn without_layer() -> Problem {
     Problem::INTERNAL.with_detail(REASON)
 }
 
-/// The same response with a body of the inner service's type. The text is kept if that is axum's. Of other
-/// bodies, it is only known that they can be empty.
+/// The same response with a body of the inner service's type. The text is kept if that is axum's.
+/// Of other bodies, it is only known that they can be empty.
 pub(crate) fn of<B: Default + 'static>(response: Response<String>) -> Response<B> {
     let (mut head, text) = response.into_parts();
     let body = body(text).unwrap_or_else(|| {

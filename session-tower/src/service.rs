@@ -1,5 +1,5 @@
-//! The types behind [`SessionLayer`](crate::SessionLayer) and [`require_sign_in`](crate::require_sign_in), for code
-//! that has to name them.
+//! The types behind [`SessionLayer`](crate::SessionLayer) and
+//! [`require_sign_in`](crate::require_sign_in), for code that has to name them.
 
 use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
@@ -21,8 +21,8 @@ use crate::{head, response};
 
 /// A service with sessions, as [`SessionLayer`](crate::SessionLayer) makes it.
 ///
-/// The inner service finds a [`SessionHandle`] in the request's extensions. It fails only if the inner service
-/// does; a panic of that is answered with 500.
+/// The inner service finds a [`SessionHandle`] in the request's extensions. It fails only if the
+/// inner service does; a panic of that is answered with 500.
 #[derive(Clone, Debug)]
 pub struct SessionService<S> {
     inner: S,
@@ -39,8 +39,8 @@ impl<S> SessionService<S> {
         }
     }
 
-    /// The part of this layer if there is another one around it, and the session of that one. A session that the
-    /// application itself put into the extensions is left alone, too.
+    /// The part of this layer if there is another one around it, and the session of that one. A
+    /// session that the application itself put into the extensions is left alone, too.
     fn inside(&self, extensions: &Extensions) -> Option<(Inside, SessionHandle)> {
         let session = extensions.get::<SessionHandle>()?;
         let outer = extensions.get::<Arc<Transport>>();
@@ -93,8 +93,8 @@ where
             let answer = match exchange.guard(&session).await {
                 Ok(()) => {
                     open(request.extensions_mut(), &transport, &exchange, &session);
-                    // Called on its first poll, where a panic is caught. What is passed on to another function would take room
-                    // in this future twice.
+                    // Called on its first poll, where a panic is caught. What is passed on to
+                    // another function would take room in this future twice.
                     let answer = lazy(|_| inner.call(request)).flatten();
                     handle(pin!(answer), &session).await?
                 }
@@ -113,7 +113,8 @@ async fn handle<ResBody, E>(
 where
     ResBody: Default + 'static,
 {
-    // A panic drops everything the handler held but the session, whose state is whole between calls.
+    // A panic drops everything the handler held but the session, whose state is whole between
+    // calls.
     let answer = AssertUnwindSafe(session.keep_alive_during(answer)).catch_unwind();
     match answer.await {
         Ok(Ok(answer)) => Ok(answer),
@@ -133,7 +134,8 @@ fn open(
     session: &SessionHandle,
 ) {
     if let Some(outer) = extensions.insert(Arc::clone(transport)) {
-        // Those of the layer around this one are for its own routes. Others come from the application.
+        // Those of the layer around this one are for its own routes. Others come from the
+        // application.
         extensions.remove::<Credential>();
         if extensions.get() == outer.tokens() {
             extensions.remove::<Tokens>();

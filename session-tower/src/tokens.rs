@@ -70,13 +70,14 @@ pub use session_token::*;
 pub use session_token::{IdentityProvider, LogoutToken, SigningKey};
 
 /// The application's [`Tokens`](session_token::Tokens), from
-/// [`SessionLayer::with_tokens`](crate::SessionLayer::with_tokens) or an `Extension`. Rejected with 500 if
-/// there is neither.
+/// [`SessionLayer::with_tokens`](crate::SessionLayer::with_tokens) or an `Extension`. Rejected with
+/// 500 if there is neither.
 #[derive(Clone, Debug)]
 pub struct Tokens(pub session_token::Tokens);
 
 impl Tokens {
-    /// Creates a builder for tokens that `issuer`, an https address, issues for itself. All servers need the same secret.
+    /// Creates a builder for tokens that `issuer`, an https address, issues for itself. All servers
+    /// need the same secret.
     #[must_use]
     pub fn builder(sessions: Sessions, issuer: impl Into<String>, secret: Secret) -> TokensBuilder {
         session_token::Tokens::builder(sessions, issuer, secret)
@@ -105,8 +106,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Tokens {
     }
 }
 
-/// Why a request that needs an access token is refused: 401 with the challenge of RFC 6750, or what went wrong with
-/// its session.
+/// Why a request that needs an access token is refused: 401 with the challenge of RFC 6750, or what
+/// went wrong with its session.
 #[derive(Clone, Debug)]
 pub enum TokenRejection {
     /// It has no token.
@@ -138,8 +139,8 @@ impl IntoResponse for TokenRejection {
     }
 }
 
-/// A signed-in user who presents an access token, with its claims: the live session, and everything that [`SignedIn`]
-/// can do. Where a cookie is accepted as well, take [`SignedIn`] itself.
+/// A signed-in user who presents an access token, with its claims: the live session, and everything
+/// that [`SignedIn`] can do. Where a cookie is accepted as well, take [`SignedIn`] itself.
 #[derive(Clone, Debug)]
 pub struct Bearer<C = IgnoredAny> {
     user: SignedIn,
@@ -169,8 +170,9 @@ impl<S: Send + Sync, C: DeserializeOwned + Send> FromRequestParts<S> for Bearer<
     }
 }
 
-/// An access token of which only the signature and the expiry are checked. It works until it expires, even if its
-/// session has ended. In a service without sessions it needs an `Extension` with the issuer's [`Verifier`].
+/// An access token of which only the signature and the expiry are checked. It works until it
+/// expires, even if its session has ended. In a service without sessions it needs an `Extension`
+/// with the issuer's [`Verifier`].
 #[derive(Clone, Debug)]
 pub struct Stateless<C = IgnoredAny> {
     token: AccessToken,
@@ -208,8 +210,8 @@ impl IntoResponse for Grant {
     }
 }
 
-/// Trades a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC 6749, 6). It reads no
-/// cookie and sets none, so it needs no guard against other sites.
+/// Trades a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC
+/// 6749, 6). It reads no cookie and sets none, so it needs no guard against other sites.
 pub async fn refresh(tokens: Tokens, form: Bytes) -> Response {
     response::of(tokens::refresh(&tokens, &form).await)
 }

@@ -9,10 +9,11 @@ use crate::error::unavailable;
 use crate::store::ClusterStore;
 
 /// The feed reports ended, renewed and changed sessions once the change has reached this node,
-/// whichever node made it. A reader that lags behind by more than 1,024 items receives a gap instead.
+/// whichever node made it. A reader that lags behind by more than 1,024 items receives a gap
+/// instead.
 ///
-/// `echo` returns once everything that other nodes did before the call has arrived here. It fails with
-/// `Unavailable` while one of them cannot be asked.
+/// `echo` returns once everything that other nodes did before the call has arrived here. It fails
+/// with `Unavailable` while one of them cannot be asked.
 #[async_trait]
 impl Watch for ClusterStore {
     fn watch(&self) -> Feed {

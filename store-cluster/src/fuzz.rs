@@ -1,5 +1,5 @@
-//! The parsers of this crate, and a replica, as functions of any bytes. A test runs them on the inputs
-//! in `fuzz/kept`.
+//! The parsers of this crate, and a replica, as functions of any bytes. A test runs them on the
+//! inputs in `fuzz/kept`.
 
 #![allow(
     clippy::expect_used,
@@ -27,7 +27,8 @@ pub type Target = fn(&[u8]);
 /// The functions, each with the name of the folder of its kept inputs.
 pub const TARGETS: [(&str, Target); 2] = [("messages", messages), ("replica", replica)];
 
-/// What nodes send each other: a stream of frames, a handshake, and the body of a message whose kind is the first byte.
+/// What nodes send each other: a stream of frames, a handshake, and the body of a message whose
+/// kind is the first byte.
 ///
 /// # Panics
 ///
@@ -69,8 +70,8 @@ fn frames(buffer: &mut BytesMut) -> Result<Vec<Frame>, ()> {
     Ok(frames)
 }
 
-/// A replica that uses its own session between the frames of a peer. Each frame is its length in one byte, its kind, and
-/// its body.
+/// A replica that uses its own session between the frames of a peer. Each frame is its length in
+/// one byte, its kind, and its body.
 ///
 /// # Panics
 ///
@@ -107,7 +108,8 @@ pub fn replica(input: &[u8]) {
         node.next_frames(now, peer, &mut Vec::new(), usize::MAX);
         effects.clear();
 
-        // The peer may have ended the session, or changed it as well. If not, the node's own change is there.
+        // The peer may have ended the session, or changed it as well. If not, the node's own change
+        // is there.
         value = (value + 1) % 3;
         let text = JsonText::parse(value.to_string()).unwrap();
         let change = Change::new().set(EntryName::new("own").unwrap(), text);

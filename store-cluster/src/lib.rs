@@ -1,8 +1,8 @@
-//! A session store that needs no database: the servers of an application replicate all sessions among
-//! themselves and keep them in memory.
+//! A session store that needs no database: the servers of an application replicate all sessions
+//! among themselves and keep them in memory.
 //!
-//! Each server starts a [`ClusterStore`], which is a node of the cluster. The nodes find each other through a few
-//! seed addresses, and exchange sessions over TLS with certificates on both sides.
+//! Each server starts a [`ClusterStore`], which is a node of the cluster. The nodes find each other
+//! through a few seed addresses, and exchange sessions over TLS with certificates on both sides.
 //!
 //! ```
 //! use session_core::store::{Freshness, LoadOutcome, NewRecord, SessionId, SessionStore, Shard};
@@ -36,47 +36,50 @@
 //!
 //! # When to use it
 //!
-//! For up to about ten servers whose memory can hold all sessions, where losing every server at once may sign
-//! everybody out. Every node stores every session and applies every change, so more nodes do not make writes
-//! faster. A cluster can have at most 64 nodes.
+//! For up to about ten servers whose memory can hold all sessions, where losing every server at
+//! once may sign everybody out. Every node stores every session and applies every change, so more
+//! nodes do not make writes faster. A cluster can have at most 64 nodes.
 //!
 //! # Guarantees
 //!
-//! The store is [eventually consistent](session_core::store::Consistency::Eventual), and stays available when the
-//! network fails:
+//! The store is [eventually consistent](session_core::store::Consistency::Eventual), and stays
+//! available when the network fails:
 //!
 //! - Calls to the same node see each other's effects, as with any other store.
-//! - A new session or a change is on at least one other node before the call returns ([`WriteAck::ONE`]), so the
-//!   failure of one server loses nothing.
-//! - A sign-out or a revoke is on every node that is alive before the call returns ([`WriteAck::AllAlive`]).
+//! - A new session or a change is on at least one other node before the call returns
+//!   ([`WriteAck::ONE`]), so the failure of one server loses nothing.
+//! - A sign-out or a revoke is on every node that is alive before the call returns
+//!   ([`WriteAck::AllAlive`]).
 //! - An ended session never comes back, whatever another node does with it at the same time.
 //! - A node that has heard of a renewal that the application asked for accepts no earlier secret,
 //!   nor one that another node has issued automatically in exchange for it.
-//! - Changes of different entries on different nodes are all kept. Of two changes of the same entry, all nodes keep
-//!   the same one, the later.
+//! - Changes of different entries on different nodes are all kept. Of two changes of the same
+//!   entry, all nodes keep the same one, the later.
 //! - A node that does not know a session asks the others before it answers "no such session".
 //!
 //! # Limits
 //!
-//! - Two nodes do not exclude each other. If they make a guarded change, or sign in the same user under a limit,
-//!   at the same moment, both may succeed. The limit is then enforced by ending the surplus sessions.
+//! - Two nodes do not exclude each other. If they make a guarded change, or sign in the same user
+//!   under a limit, at the same moment, both may succeed. The limit is then enforced by ending the
+//!   surplus sessions.
 //! - If the application asks two nodes to renew one session at the same moment, both succeed, and
 //!   only the cookie of the later renewal stays valid.
 //! - A counter that is incremented on two nodes at the same moment can lose an increment.
-//! - While the network is split, a sign-out reaches only the nodes on the same side. The others serve the session
-//!   until the network recovers.
-//! - The last use of a session is replicated every second. If a node fails, sessions on it may expire by as much
-//!   too early.
-//! - The clocks of all nodes must agree within [`max_skew`](ClusterStoreBuilder::max_skew), 10 s by default.
-//!   A difference of 2 s or more is a warning in the log and in the store's status.
+//! - While the network is split, a sign-out reaches only the nodes on the same side. The others
+//!   serve the session until the network recovers.
+//! - The last use of a session is replicated every second. If a node fails, sessions on it may
+//!   expire by as much too early.
+//! - The clocks of all nodes must agree within [`max_skew`](ClusterStoreBuilder::max_skew), 10 s by
+//!   default. A difference of 2 s or more is a warning in the log and in the store's status.
 //! - Everybody who has a certificate of the cluster and its key can read every session.
 //!
 //! # When a node fails
 //!
 //! Visitors do not notice: every other node has their sessions. Restart the node, or call
-//! [`forget`](ClusterStore::forget) on the others if it will not return. Until then they cannot be sure that an
-//! unknown session does not exist, and answer [`Uncertain`](session_core::ErrorKind::Uncertain). The request then
-//! continues without a session. `docs/on-call.md` in the repository has the details for operators.
+//! [`forget`](ClusterStore::forget) on the others if it will not return. Until then they cannot be
+//! sure that an unknown session does not exist, and answer
+//! [`Uncertain`](session_core::ErrorKind::Uncertain). The request then continues without a session.
+//! `docs/on-call.md` in the repository has the details for operators.
 //!
 //! Call [`leave`](ClusterStore::leave) before you stop a node on purpose.
 //!
@@ -84,14 +87,16 @@
 //!
 //! A call whose acknowledgements do not arrive in time fails with
 //! [`Unavailable`](session_core::ErrorKind::Unavailable) and the outcome
-//! [`Unknown`](session_core::store::Applied::Unknown). Its change is applied on this node and continues to spread. A
-//! full store refuses new sessions with [`Full`](session_core::ErrorKind::Full), and never ends one to make room.
+//! [`Unknown`](session_core::store::Applied::Unknown). Its change is applied on this node and
+//! continues to spread. A full store refuses new sessions with
+//! [`Full`](session_core::ErrorKind::Full), and never ends one to make room.
 //!
 //! # Source code
 //!
-//! `docs/cluster.md` in the repository explains how replication works. `state/` defines the data that nodes
-//! replicate, `wire/` encodes it, `replica/` stores and merges it without any I/O. `net/` connects the nodes,
-//! `member/` keeps the list of them, and `node/` puts everything together.
+//! `docs/cluster.md` in the repository explains how replication works. `state/` defines the data
+//! that nodes replicate, `wire/` encodes it, `replica/` stores and merges it without any I/O.
+//! `net/` connects the nodes, `member/` keeps the list of them, and `node/` puts everything
+//! together.
 
 #![allow(
     unexpected_cfgs,

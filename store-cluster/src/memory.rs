@@ -24,8 +24,8 @@ fn limit_below(root: &Path) -> Option<usize> {
         } else {
             return None;
         };
-        // The groups above a group limit it, too. In a container, the path can be the one on the host, of which only the
-        // top exists here.
+        // The groups above a group limit it, too. In a container, the path can be the one on the
+        // host, of which only the top exists here.
         let groups = Path::new(path.trim_start_matches('/')).ancestors();
         let read = |group: &Path| {
             let limit = fs::read_to_string(root.join(mount).join(group).join(file)).ok()?;

@@ -30,14 +30,16 @@ const MAX_SESSION: usize = 6 << 20;
 impl ClusterStore {
     /// Configures a node of the cluster `name`.
     ///
-    /// Nodes of clusters with different names refuse each other. Since certificates are issued for the name, it
-    /// must be a valid host name of at most 64 characters: letters, digits, dots and hyphens.
+    /// Nodes of clusters with different names refuse each other. Since certificates are issued for
+    /// the name, it must be a valid host name of at most 64 characters: letters, digits, dots and
+    /// hyphens.
     pub fn builder(name: &str) -> ClusterStoreBuilder {
         ClusterStoreBuilder::new(name)
     }
 }
 
-/// The options of a node. The bounds of a session, of at most 6 MiB, and the sharding must be the same on every node.
+/// The options of a node. The bounds of a session, of at most 6 MiB, and the sharding must be the
+/// same on every node.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), session_core::StoreError> {
@@ -99,42 +101,44 @@ impl ClusterStoreBuilder {
         }
     }
 
-    /// Sets the address and port to listen on. By default port 7001 on all interfaces. Port 0 selects a free
-    /// port.
+    /// Sets the address and port to listen on. By default port 7001 on all interfaces. Port 0
+    /// selects a free port.
     pub fn listen(mut self, address: &str) -> Self {
         self.listen = address.into();
         self
     }
 
-    /// Sets the address and port at which other nodes reach this one, if they differ from the address it
-    /// listens on. Required if the node listens on all interfaces or behind address translation.
+    /// Sets the address and port at which other nodes reach this one, if they differ from the
+    /// address it listens on. Required if the node listens on all interfaces or behind address
+    /// translation.
     pub fn advertise(mut self, address: &str) -> Self {
         self.advertise = Some(address.into());
         self
     }
 
-    /// Sets the node's name, which must stay the same across restarts. By default it is the advertised
-    /// address. At most 64 printable ASCII characters.
+    /// Sets the node's name, which must stay the same across restarts. By default it is the
+    /// advertised address. At most 64 printable ASCII characters.
     ///
-    /// When a node with a known name returns, the others know that it has lost its memory, and stop waiting for
-    /// what it held.
+    /// When a node with a known name returns, the others know that it has lost its memory, and stop
+    /// waiting for what it held.
     pub fn node(mut self, name: &str) -> Self {
         self.node = Some(name.into());
         self
     }
 
-    /// Sets the addresses at which to look for other nodes: IP addresses or DNS names, each with a port.
-    /// Without seeds the node waits until others contact it.
+    /// Sets the addresses at which to look for other nodes: IP addresses or DNS names, each with a
+    /// port. Without seeds the node waits until others contact it.
     ///
-    /// All nodes can have the same list, which may include the node itself. DNS names are resolved again every
-    /// ten seconds, and every second while the node starts. They may have several addresses.
+    /// All nodes can have the same list, which may include the node itself. DNS names are resolved
+    /// again every ten seconds, and every second while the node starts. They may have several
+    /// addresses.
     pub fn seeds<'a>(mut self, seeds: impl IntoIterator<Item = &'a str>) -> Self {
         self.seeds = seeds.into_iter().map(Into::into).collect();
         self
     }
 
-    /// Sets this node's certificates. Peers must present a certificate of the same authority, issued for the
-    /// cluster's name.
+    /// Sets this node's certificates. Peers must present a certificate of the same authority,
+    /// issued for the cluster's name.
     pub fn credentials(mut self, credentials: Credentials) -> Self {
         self.security = Some(Some(credentials));
         self
@@ -146,22 +150,23 @@ impl ClusterStoreBuilder {
         self
     }
 
-    /// Disables encryption and authentication. Everybody who can reach the port can then read and create
-    /// sessions. For tests on one machine, and for networks that secure every connection themselves.
+    /// Disables encryption and authentication. Everybody who can reach the port can then read and
+    /// create sessions. For tests on one machine, and for networks that secure every connection
+    /// themselves.
     pub fn insecure_plaintext(mut self) -> Self {
         self.security = Some(None);
         self
     }
 
-    /// Sets the number of other nodes that must have a new session or a change before a call returns. By
-    /// default [`WriteAck::ONE`].
+    /// Sets the number of other nodes that must have a new session or a change before a call
+    /// returns. By default [`WriteAck::ONE`].
     pub const fn acknowledge(mut self, ack: WriteAck) -> Self {
         self.acknowledgements.writes = ack;
         self
     }
 
-    /// Sets the number of other nodes that must know of a sign-out or a revoke before a call returns. By default
-    /// [`WriteAck::AllAlive`], so that an ended session is refused everywhere.
+    /// Sets the number of other nodes that must know of a sign-out or a revoke before a call
+    /// returns. By default [`WriteAck::AllAlive`], so that an ended session is refused everywhere.
     pub const fn acknowledge_ends(mut self, ack: WriteAck) -> Self {
         self.acknowledgements.ends = ack;
         self
@@ -175,59 +180,66 @@ impl ClusterStoreBuilder {
         self
     }
 
-    /// Sets the time limit of every call, by default 1 s. Half of it is available for asking other nodes about
-    /// an unknown session.
+    /// Sets the time limit of every call, by default 1 s. Half of it is available for asking other
+    /// nodes about an unknown session.
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
         self
     }
 
-    /// Sets the time after which a node that has found no other node with sessions starts an empty cluster. By
-    /// default 5 s. It should exceed the time that a node needs to start and to be found.
+    /// Sets the time after which a node that has found no other node with sessions starts an empty
+    /// cluster. By default 5 s. It should exceed the time that a node needs to start and to be
+    /// found.
     ///
-    /// A seed that accepts connections but does not answer, that refuses this node, or whose name cannot be resolved may
-    /// hold sessions, and is waited for without a limit. A host that is silent cannot be told from one that is off.
-    /// [`obstacles`](ClusterStore::obstacles) names the seed that is waited for. To start without it, remove it from the
-    /// seeds, or say how many nodes are [enough](Self::expected_nodes).
+    /// A seed that accepts connections but does not answer, that refuses this node, or whose name
+    /// cannot be resolved may hold sessions, and is waited for without a limit. A host that is
+    /// silent cannot be told from one that is off. [`obstacles`](ClusterStore::obstacles) names the
+    /// seed that is waited for. To start without it, remove it from the seeds, or say how many
+    /// nodes are [enough](Self::expected_nodes).
     ///
-    /// If there are names among the seeds, the DNS may not list every node yet. So a node that has started alone fails
-    /// with `Unavailable` for 15 s when it is asked for a session that it does not know: its client keeps the cookie.
+    /// If there are names among the seeds, the DNS may not list every node yet. So a node that has
+    /// started alone fails with `Unavailable` for 15 s when it is asked for a session that it does
+    /// not know: its client keeps the cookie.
     pub const fn bootstrap_wait(mut self, wait: Duration) -> Self {
         self.start.wait = wait;
         self
     }
 
-    /// Sets the number of nodes, this one included, that start an empty cluster together. A node that finds fewer, and
-    /// none with sessions, waits for more. By default there is no such number, and all seeds have to answer.
+    /// Sets the number of nodes, this one included, that start an empty cluster together. A node
+    /// that finds fewer, and none with sessions, waits for more. By default there is no such
+    /// number, and all seeds have to answer.
     ///
-    /// With a number, silent seeds are waited for no longer than [`bootstrap_wait`](Self::bootstrap_wait). More than half
-    /// of the nodes is a good choice: then a part of the cluster that is cut off never starts another one.
+    /// With a number, silent seeds are waited for no longer than
+    /// [`bootstrap_wait`](Self::bootstrap_wait). More than half of the nodes is a good choice: then
+    /// a part of the cluster that is cut off never starts another one.
     pub const fn expected_nodes(mut self, nodes: usize) -> Self {
         self.start.expected = Some(nodes);
         self
     }
 
-    /// Sets the maximum difference between the clocks of two nodes, by default 10 s. Nodes whose clocks differ
-    /// by more refuse each other. Must be the same on every node.
+    /// Sets the maximum difference between the clocks of two nodes, by default 10 s. Nodes whose
+    /// clocks differ by more refuse each other. Must be the same on every node.
     pub const fn max_skew(mut self, skew: Duration) -> Self {
         self.max_skew = skew;
         self
     }
 
-    /// Sets the maximum number of sessions. Beyond it sign-ins fail with [`ErrorKind::Full`]; anonymous sessions
-    /// already do so beyond four fifths. Sessions from other nodes are always accepted.
+    /// Sets the maximum number of sessions. Beyond it sign-ins fail with [`ErrorKind::Full`];
+    /// anonymous sessions already do so beyond four fifths. Sessions from other nodes are always
+    /// accepted.
     pub const fn max_sessions(mut self, max: usize) -> Self {
         self.max_sessions = max;
         self
     }
 
-    /// Sets the maximum memory for sessions in bytes, as reported by [`Usage::bytes`](crate::Usage::bytes). It
-    /// limits new sessions in the same way as [`max_sessions`](Self::max_sessions). From three quarters on, the node logs a
-    /// warning every minute.
+    /// Sets the maximum memory for sessions in bytes, as reported by
+    /// [`Usage::bytes`](crate::Usage::bytes). It limits new sessions in the same way as
+    /// [`max_sessions`](Self::max_sessions). From three quarters on, the node logs a warning every
+    /// minute.
     ///
-    /// By default it is half of the memory limit of the container, or of the control group, in which the process has
-    /// started, and otherwise unlimited. Every node holds all sessions, so without a limit all would run out of memory at
-    /// the same time.
+    /// By default it is half of the memory limit of the container, or of the control group, in
+    /// which the process has started, and otherwise unlimited. Every node holds all sessions, so
+    /// without a limit all would run out of memory at the same time.
     pub const fn max_bytes(mut self, max: usize) -> Self {
         self.max_bytes = Some(max);
         self
@@ -241,18 +253,20 @@ impl ClusterStoreBuilder {
     /// # Errors
     ///
     /// `Config` if a name, an address or a certificate is invalid, or if neither
-    /// [`credentials`](Self::credentials) nor [`insecure_plaintext`](Self::insecure_plaintext) was called.
-    /// `Unavailable` if the node cannot listen on its address.
+    /// [`credentials`](Self::credentials) nor [`insecure_plaintext`](Self::insecure_plaintext) was
+    /// called. `Unavailable` if the node cannot listen on its address.
     pub async fn start(self) -> Result<ClusterStore, StoreError> {
         let cannot_listen =
             |error: std::io::Error| StoreError::new(NAME, ErrorKind::Unavailable).because(error);
-        // The port is needed first: the node tells it to the others, and is named after it by default.
+        // The port is needed first: the node tells it to the others, and is named after it by
+        // default.
         let listener = listen(parse("listen", &self.listen)?).map_err(cannot_listen)?;
         let bound = listener.local_addr().map_err(cannot_listen)?;
         let local = self.local_node(bound).await?;
         let seeds = Seeds::parse(self.seeds.iter().map(|seed| &**seed))
             .ok_or_else(|| config("seeds: each must be an address or a DNS name, with a port"))?;
-        // All nodes hold the same, so without a limit all would run out of memory in the same minute.
+        // All nodes hold the same, so without a limit all would run out of memory in the same
+        // minute.
         let of_container = || memory::limit().map_or(usize::MAX, |limit| limit / 2);
         let max_bytes = self.max_bytes.unwrap_or_else(of_container);
         let defaults = ReplicaOptions::new(Incarnation(local.peer.incarnation));
@@ -269,8 +283,8 @@ impl ClusterStoreBuilder {
             log_len: defaults.log_len.min((max_bytes / 512).max(1 << 14)),
             ..defaults
         });
-        // The node hears from the mesh and from the membership, and both use the node: the events between them wait in a
-        // queue, so that none holds a lock of another.
+        // The node hears from the mesh and from the membership, and both use the node: the events
+        // between them wait in a queue, so that none holds a lock of another.
         let mesh = Mesh::new(local);
         let (events, queue) = mpsc::channel(EVENTS);
         let node = Arc::new(Node::new(

@@ -27,9 +27,9 @@ use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaError, Usage, Writt
 
 /// A store that keeps all sessions in the memory of every node of a cluster.
 ///
-/// Clones share one node. The node stops when the last clone is dropped, and the others treat it as failed:
-/// call [`leave`](Self::leave) before a planned shutdown. The [crate documentation](crate) says what the store
-/// guarantees.
+/// Clones share one node. The node stops when the last clone is dropped, and the others treat it as
+/// failed: call [`leave`](Self::leave) before a planned shutdown. The [crate documentation](crate)
+/// says what the store guarantees.
 #[derive(Clone)]
 pub struct ClusterStore(Arc<Shared>);
 
@@ -60,18 +60,20 @@ impl ClusterStore {
         self.0.node.mesh.local.peer.addr
     }
 
-    /// Waits until this node has fetched all sessions from the others and is linked with all that are up. Route
-    /// no requests to it before: it answers only for the sessions that have already arrived, of which some may
-    /// have ended on the others meanwhile, and fails with `Unavailable` otherwise.
+    /// Waits until this node has fetched all sessions from the others and is linked with all that
+    /// are up. Route no requests to it before: it answers only for the sessions that have already
+    /// arrived, of which some may have ended on the others meanwhile, and fails with `Unavailable`
+    /// otherwise.
     ///
     /// There is no time limit for the sessions, and one of 5 s for the links.
     pub async fn ready(&self) {
         self.0.node.ready().await;
     }
 
-    /// Returns true once this node is [ready](Self::ready). It stays so, whatever happens to the others, until they
-    /// [forget](Self::forget) it, or replace it by a later start of a node with the same name. Then it does not hear which
-    /// sessions have ended, all calls fail with `Unavailable`, and it must be restarted.
+    /// Returns true once this node is [ready](Self::ready). It stays so, whatever happens to the
+    /// others, until they [forget](Self::forget) it, or replace it by a later start of a node with
+    /// the same name. Then it does not hear which sessions have ended, all calls fail with
+    /// `Unavailable`, and it must be restarted.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.0.node.is_ready()
@@ -85,23 +87,26 @@ impl ClusterStore {
         self.0.node.obstacles()
     }
 
-    /// Returns true if this node has looked for others, found none that has sessions, and started an empty cluster.
-    /// If other nodes had sessions after all, everybody who reached this node was signed out.
+    /// Returns true if this node has looked for others, found none that has sessions, and started
+    /// an empty cluster. If other nodes had sessions after all, everybody who reached this node was
+    /// signed out.
     #[must_use]
     pub fn started_alone(&self) -> bool {
         self.0.node.started_alone()
     }
 
-    /// Leaves the cluster for good, before a planned shutdown. Waits, within the time limit of calls, until the
-    /// other nodes have every change that was made here. Route no more requests to this node.
+    /// Leaves the cluster for good, before a planned shutdown. Waits, within the time limit of
+    /// calls, until the other nodes have every change that was made here. Route no more requests to
+    /// this node.
     ///
-    /// A node that stops without leaving counts as failed. Since it may return with sessions that nobody else
-    /// has, the others cannot answer "no such session" with certainty until it is restarted or
-    /// [forgotten](ClusterStore::forget).
+    /// A node that stops without leaving counts as failed. Since it may return with sessions that
+    /// nobody else has, the others cannot answer "no such session" with certainty until it is
+    /// restarted or [forgotten](ClusterStore::forget).
     ///
     /// # Errors
     ///
-    /// `Unavailable` if a node has not acknowledged all changes in time. This node has left nevertheless.
+    /// `Unavailable` if a node has not acknowledged all changes in time. This node has left
+    /// nevertheless.
     pub async fn leave(self) -> Result<(), StoreError> {
         let last = self.0.node.step(|replica, now, effects| {
             replica.replicate_touches(now, effects);
@@ -120,15 +125,16 @@ impl ClusterStore {
         replicated
     }
 
-    /// Gives up on a node that has failed and will not be restarted. Sessions that only it had are lost, and
-    /// the other nodes stop waiting for it. Call this on every node that lists it among its
-    /// [members](ClusterStore::members).
+    /// Gives up on a node that has failed and will not be restarted. Sessions that only it had are
+    /// lost, and the other nodes stop waiting for it. Call this on every node that lists it among
+    /// its [members](ClusterStore::members).
     ///
     /// Returns false, and changes nothing, if the node is up or unknown.
     ///
     /// # Errors
     ///
-    /// `Config` if the name is invalid; `Unavailable` if the time limit is reached. Trying again is safe.
+    /// `Config` if the name is invalid; `Unavailable` if the time limit is reached. Trying again is
+    /// safe.
     pub async fn forget(&self, node: &str) -> Result<bool, StoreError> {
         let node = NodeName::new(node).ok_or_else(|| config("the node's name is invalid"))?;
         let (done, is_done) = oneshot::channel();
@@ -153,8 +159,8 @@ impl ClusterStore {
         self.0.node.mesh.counters.read()
     }
 
-    /// Returns the instant at which this node's certificate chain expires. After it, no other node accepts the
-    /// certificate. `None` without TLS.
+    /// Returns the instant at which this node's certificate chain expires. After it, no other node
+    /// accepts the certificate. `None` without TLS.
     ///
     /// The instant changes when a new certificate is [loaded](crate::Credentials::files).
     #[must_use]
@@ -179,11 +185,11 @@ impl ClusterStore {
         (max < usize::MAX).then_some(max)
     }
 
-    /// Returns this node's version vector: for each run of a node, the number of its last change that has
-    /// arrived here. A run numbers its changes from 1, and they arrive without a gap.
+    /// Returns this node's version vector: for each run of a node, the number of its last change
+    /// that has arrived here. A run numbers its changes from 1, and they arrive without a gap.
     ///
-    /// Two nodes with equal version vectors have the same changes. Touches are counted when they are
-    /// replicated, within about a second.
+    /// Two nodes with equal version vectors have the same changes. Touches are counted when they
+    /// are replicated, within about a second.
     #[must_use]
     pub fn known(&self) -> BTreeMap<u64, u64> {
         self.0.node.step(|replica, _, _| {
@@ -192,11 +198,11 @@ impl ClusterStore {
         })
     }
 
-    /// Returns a digest of all sessions on this node that expire after `after`. Nodes at rest with equal
-    /// [version vectors](ClusterStore::known) have equal digests.
+    /// Returns a digest of all sessions on this node that expire after `after`. Nodes at rest with
+    /// equal [version vectors](ClusterStore::known) have equal digests.
     ///
-    /// Use the same `after` for all nodes, and add at least twice the maximum difference of their clocks to the
-    /// present: a session that expires earlier may already be removed on one of them.
+    /// Use the same `after` for all nodes, and add at least twice the maximum difference of their
+    /// clocks to the present: a session that expires earlier may already be removed on one of them.
     ///
     /// This blocks the node for some microseconds per session. The nodes themselves compare digests
     /// every ten minutes, and log an error if they differ.
@@ -228,7 +234,8 @@ impl ClusterStore {
         Ok(written.answer)
     }
 
-    /// Runs a step. If this node does not have the session, asks the others for it and runs the step again.
+    /// Runs a step. If this node does not have the session, asks the others for it and runs the
+    /// step again.
     async fn with_lookup<T>(
         &self,
         id: SessionId,
@@ -262,9 +269,9 @@ impl fmt::Debug for ClusterStore {
     }
 }
 
-/// A change is applied in one step when the call is first polled. After that the call only waits for other
-/// nodes to acknowledge it, so a call that is dropped has either not started, or its change is applied and
-/// spreads.
+/// A change is applied in one step when the call is first polled. After that the call only waits
+/// for other nodes to acknowledge it, so a call that is dropped has either not started, or its
+/// change is applied and spreads.
 #[async_trait]
 impl SessionStore for ClusterStore {
     fn facts(&self) -> &StoreFacts {

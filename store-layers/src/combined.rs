@@ -12,8 +12,8 @@ use session_core::store::{
 /// The stores, each possibly of another type.
 pub(crate) type Stores<'a> = [&'a dyn SessionStore];
 
-/// Joins properties: the weakest consistency, the smallest bounds, and a server's clock if a store reads one. The
-/// name of the first store stays. Errors have `name`.
+/// Joins properties: the weakest consistency, the smallest bounds, and a server's clock if a store
+/// reads one. The name of the first store stays. Errors have `name`.
 pub(crate) fn facts<'a>(
     name: &'static str,
     stores: impl IntoIterator<Item = &'a StoreFacts>,
@@ -41,7 +41,8 @@ pub(crate) fn facts<'a>(
     Ok(combined)
 }
 
-/// The abilities of `combined`: purging if any store needs it; the feed and scans if all stores have them.
+/// The abilities of `combined`: purging if any store needs it; the feed and scans if all stores
+/// have them.
 pub(crate) fn abilities<'a, T>(combined: &'a T, stores: &Stores<'_>) -> Abilities<'a>
 where
     T: PurgeExpired + Watch + Scan + Status,
@@ -61,8 +62,8 @@ where
     all
 }
 
-/// Purges the stores in turn. One that fails does not stop the others: its error is returned once they have
-/// nothing left to purge.
+/// Purges the stores in turn. One that fails does not stop the others: its error is returned once
+/// they have nothing left to purge.
 pub(crate) async fn purge_expired(
     stores: &Stores<'_>,
     batch: usize,
@@ -127,7 +128,8 @@ pub(crate) async fn count(stores: &Stores<'_>) -> Result<u64, StoreError> {
     Ok(counts.into_iter().sum())
 }
 
-/// Estimates the number of sessions in all stores, if each of them can. `shards` are those of the store with an index.
+/// Estimates the number of sessions in all stores, if each of them can. `shards` are those of the
+/// store with an index.
 pub(crate) async fn estimate(
     stores: &Stores<'_>,
     shards: impl Fn(usize) -> RangeInclusive<u16>,

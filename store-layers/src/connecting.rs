@@ -20,9 +20,9 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// The time limit of an attempt, longer than any store's own.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Opens another store in the background, and keeps trying until it succeeds. So an application can start while its store is
-/// down, and serve what needs no session. Until then, all calls fail with the reason of the last failure. Clones share the
-/// store.
+/// Opens another store in the background, and keeps trying until it succeeds. So an application can
+/// start while its store is down, and serve what needs no session. Until then, all calls fail with
+/// the reason of the last failure. Clones share the store.
 ///
 /// ```
 /// use session_core::Sessions;
@@ -39,11 +39,13 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// It also keeps trying while the store refuses the password or the configuration, because somebody may correct
-/// that. The reason is in the log and in [`Sessions::health`](session_core::Sessions::health). If a mistake should
-/// end the program instead, open the store first.
+/// It also keeps trying while the store refuses the password or the configuration, because somebody
+/// may correct that. The reason is in the log and in
+/// [`Sessions::health`](session_core::Sessions::health). If a mistake should end the program
+/// instead, open the store first.
 ///
-/// A [`Cached`](crate::Cached) needs the feed of an open store, so start it in `open`, not in front of this.
+/// A [`Cached`](crate::Cached) needs the feed of an open store, so start it in `open`, not in front
+/// of this.
 pub struct Connecting<S>(Arc<Shared<S>>);
 
 struct Shared<S> {
@@ -54,8 +56,8 @@ struct Shared<S> {
 }
 
 impl<S: SessionStore> Connecting<S> {
-    /// Starts opening a store with `open`. Until it is open, errors name the store `name`: `redis`, for
-    /// example.
+    /// Starts opening a store with `open`. Until it is open, errors name the store `name`: `redis`,
+    /// for example.
     ///
     /// # Panics
     ///
@@ -104,7 +106,8 @@ where
                 let _ = shared.store.set(store);
                 return;
             }
-            // The call was for the store's own use: no call of the application has changed anything.
+            // The call was for the store's own use: no call of the application has changed
+            // anything.
             Ok(Err(error)) => *shared.problem.lock() = error.unchanged(),
             Err(late) => {
                 let error = StoreError::new(shared.facts.name, ErrorKind::Unavailable);

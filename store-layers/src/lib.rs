@@ -1,10 +1,11 @@
 //! Stores in front of stores.
 //!
-//! - [`Cached`] answers reads from copies in this process, and drops a copy when the session ends on any
-//!   server.
+//! - [`Cached`] answers reads from copies in this process, and drops a copy when the session ends
+//!   on any server.
 //! - [`Sharded`] spreads users over several stores, when one server is not enough.
 //! - [`Connecting`] opens a store while the application is already running.
-//! - `Encrypted`, with the feature `encryption`, hides values and users' names from the store behind it.
+//! - `Encrypted`, with the feature `encryption`, hides values and users' names from the store
+//!   behind it.
 //! - [`Draining`] moves a running application to another store, without signing anybody out.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]

@@ -16,9 +16,10 @@ use crate::combined;
 
 /// Several stores as one, each with an equal part of the users. Clones share everything.
 ///
-/// The id of a session says in which [`Shard`] it is, and a user's sessions are all in the same one. Each store
-/// keeps a range of shards, so **every call is one call on one store**, with all guarantees of that store. If a
-/// store is out of reach, only its own users notice. The same share of new visitors is refused.
+/// The id of a session says in which [`Shard`] it is, and a user's sessions are all in the same
+/// one. Each store keeps a range of shards, so **every call is one call on one store**, with all
+/// guarantees of that store. If a store is unreachable, only its own users notice. The same share
+/// of new visitors is refused.
 ///
 /// To combine stores of different types, make each a
 /// [`SharedStore`](session_core::store::SharedStore).
@@ -39,10 +40,10 @@ use crate::combined;
 ///
 /// # Changing the number of stores
 ///
-/// The stores, and their order, must be the same on every server of the application, and stay the same: another
-/// list would look for sessions in the wrong store. To change it, move from one list to the other with
-/// [`Draining`](crate::Draining), also from a single store. The new list may use the same servers, with other
-/// prefixes or schemas:
+/// The stores, and their order, must be the same on every server of the application, and stay the
+/// same: another list would look for sessions in the wrong store. To change it, move from one list
+/// to the other with [`Draining`](crate::Draining), also from a single store. The new list may use
+/// the same servers, with other prefixes or schemas:
 ///
 /// ```
 /// use store_layers::{Draining, Sharded};
@@ -57,11 +58,13 @@ use crate::combined;
 ///
 /// # Facts and abilities
 ///
-/// The weakest consistency, the smallest bounds and the shortest lifetime of tickets apply to all. Expired sessions
-/// are purged if any store needs it; the feed and scans work if all stores have them.
+/// The weakest consistency, the smallest bounds and the shortest lifetime of tickets apply to all.
+/// Expired sessions are purged if any store needs it; the feed and scans work if all stores have
+/// them.
 ///
-/// The feed is cut as soon as one store's feed is. So put a [`Cached`](crate::Cached) in front of each store, not
-/// in front of all of them together: then an outage of one store costs no copies of the others.
+/// The feed is cut as soon as one store's feed is. So put a [`Cached`](crate::Cached) in front of
+/// each store, not in front of all of them together: then an outage of one store costs no copies of
+/// the others.
 pub struct Sharded<S>(Arc<Shared<S>>);
 
 struct Shared<S> {
@@ -81,7 +84,8 @@ impl<S: SessionStore> Sharded<S> {
         Ok(Self(Arc::new(Shared { stores, facts })))
     }
 
-    /// The index of the store that keeps a shard. Each store has a range of shards, in the order of the stores.
+    /// The index of the store that keeps a shard. Each store has a range of shards, in the order of
+    /// the stores.
     fn index_of(&self, shard: Shard) -> usize {
         (usize::from(shard.number()) * self.0.stores.len()) >> 16
     }
@@ -192,7 +196,8 @@ impl<S: SessionStore> Watch for Sharded<S> {
 
 #[async_trait]
 impl<S: SessionStore> Scan for Sharded<S> {
-    /// The stores keep ascending ranges of shards, so the sessions of one follow those of the one before.
+    /// The stores keep ascending ranges of shards, so the sessions of one follow those of the one
+    /// before.
     async fn scan(
         &self,
         after: Option<SessionId>,

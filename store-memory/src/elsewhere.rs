@@ -1,4 +1,5 @@
-//! A mistake that users see as random sign-outs: an application has several stores where it should have one.
+//! A mistake that users see as random sign-outs: an application has several stores where it should
+//! have one.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -30,8 +31,8 @@ pub(crate) fn note(store: &Arc<Stripes>) {
     }
 }
 
-/// Logs, once for a set of stores, that a session which is not in `store` is in another one. Ids are random, so a client
-/// must have brought the cookie of one store to the other.
+/// Logs, once for a set of stores, that a session which is not in `store` is in another one. Ids
+/// are random, so a client must have brought the cookie of one store to the other.
 pub(crate) fn look_for(id: SessionId, store: &Arc<Stripes>) {
     if !IS_SUSPICIOUS.load(Ordering::Relaxed) {
         return;

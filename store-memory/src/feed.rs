@@ -9,10 +9,11 @@ use crate::store::MemoryStore;
 /// The number of items by which a reader may lag behind before it receives a gap.
 pub(crate) const CAPACITY: usize = 1024;
 
-/// The feed also reports changed entries, shortened deadlines and settled predecessors, but neither touches nor new
-/// sessions.
+/// The feed also reports changed entries, shortened deadlines and settled predecessors, but neither
+/// touches nor new sessions.
 ///
-/// Items are sent under the lock of the session's stripe, so they arrive in the order in which the session changed.
+/// Items are sent under the lock of the session's stripe, so they arrive in the order in which the
+/// session changed.
 #[async_trait]
 impl Watch for MemoryStore {
     fn watch(&self) -> Feed {

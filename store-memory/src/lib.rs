@@ -1,7 +1,8 @@
 //! A session store in memory, for a single server, for tests and for trying things out.
 //!
-//! [`MemoryStore`] fulfils the whole contract of [`SessionStore`](session_core::store::SessionStore) and is
-//! linearizable. Sessions are lost when the process ends.
+//! [`MemoryStore`] fulfils the whole contract of
+//! [`SessionStore`](session_core::store::SessionStore) and is linearizable. Sessions are lost when
+//! the process ends.
 //!
 //! ```
 //! use session_core::store::{Freshness, LoadOutcome, NewRecord, Remember, SessionId, SessionStore, Shard};
@@ -29,23 +30,23 @@
 //! # When the store is full
 //!
 //! The store has two limits: [`max_bytes`](MemoryStoreBuilder::max_bytes), 256 MiB by default, and
-//! [`max_sessions`](MemoryStoreBuilder::max_sessions). Beyond them it refuses new sessions and larger entries
-//! with [`ErrorKind::Full`](session_core::ErrorKind::Full); those of visitors from four fifths of a limit. Live
-//! sessions are never removed to make room, and expired ones are removed before anything is refused.
-//! [`MemoryStore::usage`] returns the current numbers.
+//! [`max_sessions`](MemoryStoreBuilder::max_sessions). Beyond them it refuses new sessions and
+//! larger entries with [`ErrorKind::Full`](session_core::ErrorKind::Full); those of visitors from
+//! four fifths of a limit. Live sessions are never removed to make room, and expired ones are
+//! removed before anything is refused. [`MemoryStore::usage`] returns the current numbers.
 //!
 //! # Expired sessions
 //!
-//! A session expires to the millisecond: this is checked whenever it is read. Its memory is freed when
-//! [`purge_expired`](session_core::store::PurgeExpired::purge_expired) is called, as
+//! A session expires to the millisecond: this is checked whenever it is read. Its memory is freed
+//! when [`purge_expired`](session_core::store::PurgeExpired::purge_expired) is called, as
 //! [`Sessions`](session_core::Sessions) do every minute, or when the store is full.
 //!
 //! # Design
 //!
-//! The sessions are spread over 512 stripes, by shard. A session is in the shard of its subject, so one lock
-//! protects everything that a step needs: the session, the other sessions of its subject, the fence and the
-//! expiry queue. The step reads the clock under that lock, decides, takes the room that it needs, and only then
-//! changes anything. No call waits for anything else.
+//! The sessions are spread over 512 stripes, by shard. A session is in the shard of its subject, so
+//! one lock protects everything that a step needs: the session, the other sessions of its subject,
+//! the fence and the expiry queue. The step reads the clock under that lock, decides, takes the
+//! room that it needs, and only then changes anything. No call waits for anything else.
 
 mod abilities;
 mod elsewhere;

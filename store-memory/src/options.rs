@@ -46,9 +46,10 @@ const DEFAULT_MAX_BYTES: usize = 256 << 20;
 impl MemoryStoreBuilder {
     /// Limits the number of sessions. By default, only [`max_bytes`](Self::max_bytes) limits them.
     ///
-    /// Beyond the limit, sign-ins are refused with [`ErrorKind::Full`](session_core::ErrorKind::Full); new
-    /// sessions of visitors are refused from four fifths of it. The limit protects against floods: choose
-    /// several times the number of sessions that you expect within the longest idle timeout.
+    /// Beyond the limit, sign-ins are refused with
+    /// [`ErrorKind::Full`](session_core::ErrorKind::Full); new sessions of visitors are refused
+    /// from four fifths of it. The limit protects against floods: choose several times the number
+    /// of sessions that you expect within the longest idle timeout.
     pub fn max_sessions(self, max: usize) -> Self {
         Self {
             max_sessions: Some(max),
@@ -56,15 +57,16 @@ impl MemoryStoreBuilder {
         }
     }
 
-    /// Limits the memory that sessions take, as [`Usage::bytes`](crate::Usage::bytes) counts it. The default is
-    /// 256 MiB, enough for about half a million small sessions. Choose what the process can spare.
+    /// Limits the memory that sessions take, as [`Usage::bytes`](crate::Usage::bytes) counts it.
+    /// The default is 256 MiB, enough for about half a million small sessions. Choose what the
+    /// process can spare.
     ///
     /// Beyond the limit, new sessions and edits that make a session larger are refused with
-    /// [`ErrorKind::Full`](session_core::ErrorKind::Full); those of visitors from four fifths of it. Touches,
-    /// renewals and ends are never refused.
+    /// [`ErrorKind::Full`](session_core::ErrorKind::Full); those of visitors from four fifths of
+    /// it. Touches, renewals and ends are never refused.
     ///
-    /// Once half of either limit is used, one subject may use a sixteenth of it, but always ten sessions and 64
-    /// KiB. So a single account cannot fill the store.
+    /// Once half of either limit is used, one subject may use a sixteenth of it, but always ten
+    /// sessions and 64 KiB. So a single account cannot fill the store.
     pub fn max_bytes(self, max: usize) -> Self {
         Self {
             max_bytes: max,

@@ -17,8 +17,8 @@ use crate::table::stripes::Stripes;
 
 /// A store that keeps sessions in this process, until it ends. Clones share the sessions.
 ///
-/// It can purge, watch and scan. The [crate's documentation](crate) describes what happens when the store is full, and
-/// when expired sessions are removed.
+/// It can purge, watch and scan. The [crate's documentation](crate) describes what happens when the
+/// store is full, and when expired sessions are removed.
 ///
 /// ```
 /// use session_core::store::SessionStore;
@@ -38,8 +38,8 @@ impl MemoryStore {
         Self::builder().build()
     }
 
-    /// The number of sessions and bytes that the store holds. Sessions that begin or end meanwhile may be counted or
-    /// not.
+    /// The number of sessions and bytes that the store holds. Sessions that begin or end meanwhile
+    /// may be counted or not.
     #[must_use]
     pub fn usage(&self) -> Usage {
         self.0.used()
@@ -74,8 +74,8 @@ impl fmt::Debug for MemoryStore {
     }
 }
 
-/// Each call is one step under the lock of one stripe, and never waits for anything else. A future that is dropped was
-/// either never polled or is complete.
+/// Each call is one step under the lock of one stripe, and never waits for anything else. A future
+/// that is dropped was either never polled or is complete.
 #[async_trait]
 impl SessionStore for MemoryStore {
     fn facts(&self) -> &StoreFacts {

@@ -10,7 +10,8 @@ use sqlx::mysql::MySqlDatabaseError;
 /// The store's name in errors, logs and metrics.
 pub(crate) const NAME: &str = "mysql";
 
-/// The errors of a server that has not begun a write: it is read-only, or a node of Galera without a quorum.
+/// The errors of a server that has not begun a write: it is read-only, or a node of Galera without
+/// a quorum.
 pub(crate) const TAKES_NO_WRITES: [u16; 4] = [1290, 1792, 1836, 1047];
 
 /// The reason to refuse a server that cannot log transactions at `READ COMMITTED`.
@@ -27,8 +28,8 @@ pub(crate) fn number(error: &sqlx::Error) -> Option<u16> {
 /// Translates an error of the driver.
 pub(crate) fn failure(error: sqlx::Error) -> Failure {
     match number(&error) {
-        // A deadlock, which the server has ended by rolling this transaction back; a lock that others held for too long; a
-        // column or an index that another migration has just added.
+        // A deadlock, which the server has ended by rolling this transaction back; a lock that
+        // others held for too long; a column or an index that another migration has just added.
         Some(1213 | 1205 | 1060 | 1061) => Overtaken.into(),
         Some(1665) => refused(STATEMENT_BINLOG).into(),
         _ => StoreError::new(NAME, kind(&error)).because(error).into(),
@@ -70,8 +71,8 @@ fn kind(error: &sqlx::Error) -> ErrorKind {
     }
 }
 
-/// Returns whether the cause of an error may be an old connection: the server closes some, perhaps with a message, and
-/// grants new rights only to new ones.
+/// Returns whether the cause of an error may be an old connection: the server closes some, perhaps
+/// with a message, and grants new rights only to new ones.
 pub(crate) fn is_stale(error: &sqlx::Error) -> bool {
     matches!(error, sqlx::Error::Io(_))
         || matches!(

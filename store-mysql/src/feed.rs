@@ -1,8 +1,9 @@
 //! The feed: each server asks regularly which sessions have ended or were renewed.
 //!
-//! A transaction commits later than the time that it wrote, so each question goes back a little further than the last
-//! answer, and what has already been reported is left out. A commit can also be much later, as when it waits for a replica.
-//! So the server counts the older news as well, and all is read again if it has more than was reported.
+//! A transaction commits later than the time that it wrote, so each question goes back a little
+//! further than the last answer, and what has already been reported is left out. A commit can also
+//! be much later, as when it waits for a replica. So the server counts the older news as well, and
+//! all is read again if it has more than was reported.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -63,8 +64,8 @@ impl Tables {
     }
 }
 
-/// Ends and renewals on any server are reported within a quarter of a second. If the server cannot be asked for longer than it
-/// remembers them, readers receive a gap.
+/// Ends and renewals on any server are reported within a quarter of a second. If the server cannot
+/// be asked for longer than it remembers them, readers receive a gap.
 #[async_trait]
 impl Watch for Poller {
     fn watch(&self) -> Feed {
@@ -100,7 +101,8 @@ struct Answer {
 impl Questions {
     async fn go_on(mut self, publisher: FeedPublisher, mut echoes: mpsc::Receiver<u64>) {
         while !echoes.is_closed() {
-            // An echo does not wait for the next turn. Whatever was acknowledged before it was sent is in the next answer.
+            // An echo does not wait for the next turn. Whatever was acknowledged before it was sent
+            // is in the next answer.
             let mut nonces = Vec::new();
             let _ = tokio::time::timeout(PAUSE, echoes.recv_many(&mut nonces, CAPACITY)).await;
             match self.ask().await {

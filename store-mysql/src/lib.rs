@@ -13,50 +13,56 @@
 //!
 //! # Guarantees
 //!
-//! The store is [`Linearizable`](session_core::store::Consistency::Linearizable), by the **server's clock**. An acknowledged
-//! change is as durable as the server's commits: with `innodb_flush_log_at_trx_commit = 1`, the default, it survives a power
-//! cut.
+//! The store is [`Linearizable`](session_core::store::Consistency::Linearizable), by the **server's
+//! clock**. An acknowledged change is as durable as the server's commits: with
+//! `innodb_flush_log_at_trx_commit = 1`, the default, it survives a power cut.
 //!
-//! Every call ends within the [time limit](MySqlStoreBuilder::time_limit). If the answer to a change is lost, its outcome is
-//! [`Unknown`](session_core::store::Applied::Unknown), and it is never sent again.
+//! Every call ends within the [time limit](MySqlStoreBuilder::time_limit). If the answer to a
+//! change is lost, its outcome is [`Unknown`](session_core::store::Applied::Unknown), and it is
+//! never sent again.
 //!
 //! # Speed
 //!
-//! A load is one round trip. So is an edit: one `UPDATE`, on the condition that the session is as the request loaded it. After a
-//! conflict, and for all other changes, the rows are locked and read first. Calls that arrive while others are under way share the
-//! next statement or transaction, so the more users there are, the less each costs.
+//! A load is one round trip. So is an edit: one `UPDATE`, on the condition that the session is as
+//! the request loaded it. After a conflict, and for all other changes, the rows are locked and read
+//! first. Calls that arrive while others are under way share the next statement or transaction, so
+//! the more users there are, the less each costs.
 //!
 //! # Other servers
 //!
-//! MySQL has no notifications, so the servers of the application ask four times a second which sessions have ended. A
-//! cache therefore hears of a sign-out on another server up to a quarter of a second late. Servers without a cache notice it
-//! at once. A sign-out that failed, and still commits more than 45 seconds later, does not reach the caches.
+//! MySQL has no notifications, so the servers of the application ask four times a second which
+//! sessions have ended. A cache therefore hears of a sign-out on another server up to a quarter of
+//! a second late. Servers without a cache notice it at once. A sign-out that failed, and still
+//! commits more than 45 seconds later, does not reach the caches.
 //!
 //! # Galera and replicas
 //!
-//! All servers of the application must use the same node of a Galera cluster, or the primary of a replicated setup: the
-//! locks that keep sign-ins in order hold on one server only. On Galera, also set `wsrep_sync_wait = 1`. Otherwise a node that
-//! takes over may answer before it has applied the last sign-outs.
+//! All servers of the application must use the same node of a Galera cluster, or the primary of a
+//! replicated setup: the locks that keep sign-ins in order hold on one server only. On Galera, also
+//! set `wsrep_sync_wait = 1`. Otherwise a node that takes over may answer before it has applied the
+//! last sign-outs.
 //!
-//! If the server becomes read-only, as in a planned switchover, pages can still be read, and changes fail, even with an
-//! administrator's login. Connections are then replaced twice a second, so that they follow the address to the next primary.
+//! If the server becomes read-only, as in a planned switchover, pages can still be read, and
+//! changes fail, even with an administrator's login. Connections are then replaced twice a second,
+//! so that they follow the address to the next primary.
 //!
 //! # Rights
 //!
-//! The store needs `SELECT`, `INSERT`, `UPDATE` and `DELETE` on the database. If the tables are missing or out of date,
-//! `MySqlStore::open` also needs `CREATE`, `ALTER` and `INDEX`. Or run `tables.sql` of this crate, or
-//! [`MySqlStoreBuilder::migration`], as another user.
+//! The store needs `SELECT`, `INSERT`, `UPDATE` and `DELETE` on the database. If the tables are
+//! missing or out of date, `MySqlStore::open` also needs `CREATE`, `ALTER` and `INDEX`. Or run
+//! `tables.sql` of this crate, or [`MySqlStoreBuilder::migration`], as another user.
 //!
 //! # Logins
 //!
-//! After a restart, MySQL's default login, `caching_sha2_password`, needs TLS or RSA. The default feature `rsa` is for
-//! connections without TLS. If you always use TLS, turn it off to build without that crate. Over a socket, sqlx cannot make
-//! that login without TLS, and gets "Access denied": add `ssl-mode=REQUIRED`. sqlx does not have MariaDB's `ed25519` login.
+//! After a restart, MySQL's default login, `caching_sha2_password`, needs TLS or RSA. The default
+//! feature `rsa` is for connections without TLS. If you always use TLS, turn it off to build
+//! without that crate. Over a socket, sqlx cannot make that login without TLS, and gets "Access
+//! denied": add `ssl-mode=REQUIRED`. sqlx does not have MariaDB's `ed25519` login.
 //!
 //! # Settings of the server
 //!
-//! `max_allowed_packet` must be at least 5 MiB, and `binlog_format` must not be `STATEMENT`. A certificate must have X.509
-//! version 3. Otherwise connecting fails with `Config`.
+//! `max_allowed_packet` must be at least 5 MiB, and `binlog_format` must not be `STATEMENT`. A
+//! certificate must have X.509 version 3. Otherwise connecting fails with `Config`.
 
 mod error;
 mod feed;

@@ -77,31 +77,36 @@ impl MySqlStore {
 }
 
 impl MySqlStoreBuilder {
-    /// Begins the names of the tables with `prefix` instead of `session_`. It has at most 40 lowercase letters, digits and
-    /// underscores. Stores with different prefixes never see each other's sessions.
+    /// Begins the names of the tables with `prefix` instead of `session_`. It has at most 40
+    /// lowercase letters, digits and underscores. Stores with different prefixes never see each
+    /// other's sessions.
     pub fn table_prefix(mut self, prefix: impl Into<String>) -> Self {
         self.table_prefix = prefix.into();
         self
     }
 
-    /// Limits the number of connections, 10 by default; the feed takes one more. Further calls wait, within their time limit.
+    /// Limits the number of connections, 10 by default; the feed takes one more. Further calls
+    /// wait, within their time limit.
     ///
-    /// A commit that the server has not answered in time keeps its connection until it is over on the server, as when it waits
-    /// for a semi-synchronous replica. About a fifth of the connections is left to calls that only read.
+    /// A commit that the server has not answered in time keeps its connection until it is over on
+    /// the server, as when it waits for a semi-synchronous replica. About a fifth of the
+    /// connections is left to calls that only read.
     pub const fn connections(mut self, max: usize) -> Self {
         self.connections = max;
         self
     }
 
-    /// Limits the time of every call, 5 seconds by default. Calls that take longer return `Unavailable`. If an
-    /// application server vanishes in a transaction, the database releases its locks after the same time. Keep it
-    /// at 2 seconds or more: a change may wait one second for a lock that another change of its batch needs.
+    /// Limits the time of every call, 5 seconds by default. Calls that take longer return
+    /// `Unavailable`. If an application server vanishes in a transaction, the database releases its
+    /// locks after the same time. Keep it at 2 seconds or more: a change may wait one second for a
+    /// lock that another change of its batch needs.
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
         self
     }
 
-    /// Turns off the feed, which asks the server which sessions have ended. A cache in front of the store needs it.
+    /// Turns off the feed, which asks the server which sessions have ended. A cache in front of the
+    /// store needs it.
     pub const fn without_feed(mut self) -> Self {
         self.has_feed = false;
         self
@@ -109,8 +114,9 @@ impl MySqlStoreBuilder {
 
     session_core::store::shared_options!();
 
-    /// The SQL that [`migrate`](Self::migrate) runs, for the `mysql` program or a tool for migrations. It creates the tables or
-    /// adds what they lack, so run it again with each new release, before the application.
+    /// The SQL that [`migrate`](Self::migrate) runs, for the `mysql` program or a tool for
+    /// migrations. It creates the tables or adds what they lack, so run it again with each new
+    /// release, before the application.
     ///
     /// For a store with default options, it is in the file `tables.sql` of this crate.
     ///
@@ -122,8 +128,9 @@ impl MySqlStoreBuilder {
         Ok(migrate::script(&names, &self.facts.sharding, ADDITIONS))
     }
 
-    /// Creates the tables, or updates them to this version of the store. Several servers may call this at the same time. It
-    /// takes at most five minutes. If the tables are complete, it only reads.
+    /// Creates the tables, or updates them to this version of the store. Several servers may call
+    /// this at the same time. It takes at most five minutes. If the tables are complete, it only
+    /// reads.
     ///
     /// # Errors
     ///
@@ -154,8 +161,9 @@ impl MySqlStoreBuilder {
     ///
     /// # Errors
     ///
-    /// `Config` if the tables are missing, lack something, are of another version, or belong to servers with another sharding,
-    /// if the server is read-only, or if one of its [settings](crate#settings-of-the-server) does not fit; `Unavailable`.
+    /// `Config` if the tables are missing, lack something, are of another version, or belong to
+    /// servers with another sharding, if the server is read-only, or if one of its
+    /// [settings](crate#settings-of-the-server) does not fit; `Unavailable`.
     pub async fn connect(self) -> Result<MySqlStore, StoreError> {
         let limit = self.facts.time_limit;
         let tables = self.tables(self.connections, limit, LOCK_WAIT)?;

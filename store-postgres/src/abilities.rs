@@ -15,21 +15,23 @@ use crate::sql::call::Statement;
 use crate::sql::row::{self, State};
 use crate::store::PostgresStore;
 
-/// The number of rows that one statement of a purge checks, so that it is quick and holds no lock for long.
+/// The number of rows that one statement of a purge checks, so that it is quick and holds no lock
+/// for long.
 const STEP: usize = 256;
 /// The bytes of entries after which one statement of a purge removes no more.
 const STEP_BYTES: i64 = 4 << 20;
 /// The largest number of such statements that one call sends to find an expired session.
 const MAX_STEPS: usize = 64;
-/// The time for which fences are kept beyond the life of a ticket, so that no ticket becomes valid again if the
-/// clock is set back by less.
+/// The time for which fences are kept beyond the life of a ticket, so that no ticket becomes valid
+/// again if the clock is set back by less.
 const MARGIN: Duration = Duration::from_secs(60 * 60);
-/// The number of pages that are counted at a time: 128 MiB, unless the server was built with others.
+/// The number of pages that are counted at a time: 128 MiB, unless the server was built with
+/// others.
 const PART: i64 = 16 << 10;
 
-/// Only one of several concurrent calls works, on whatever server; the others return at once. Rows that other
-/// calls have locked are skipped. Remains of ended sessions, and fences that are older than every valid ticket,
-/// are removed as well.
+/// Only one of several concurrent calls works, on whatever server; the others return at once. Rows
+/// that other calls have locked are skipped. Remains of ended sessions, and fences that are older
+/// than every valid ticket, are removed as well.
 #[async_trait]
 impl PurgeExpired for PostgresStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
@@ -45,7 +47,8 @@ impl PurgeExpired for PostgresStore {
 }
 
 impl PostgresStore {
-    /// Returns the number of rows that may have expired, and the expired sessions among them, which were removed.
+    /// Returns the number of rows that may have expired, and the expired sessions among them, which
+    /// were removed.
     async fn purge_step(
         &self,
         step: usize,
@@ -80,8 +83,8 @@ fn begun(row: &PgRow) -> Result<Option<(SessionId, Record)>, StoreError> {
     skip_corrupt(id, read)
 }
 
-/// Sessions are counted in parts of the table, each within the time limit. One that is changed meanwhile may move to another
-/// part, and be counted twice or not at all.
+/// Sessions are counted in parts of the table, each within the time limit. One that is changed
+/// meanwhile may move to another part, and be counted twice or not at all.
 #[async_trait]
 impl Scan for PostgresStore {
     async fn scan(
@@ -102,7 +105,8 @@ impl Scan for PostgresStore {
             for row in &rows {
                 sessions.extend(begun(row)?);
             }
-            // If some rows cannot be read, there are fewer sessions than rows, but more rows may follow.
+            // If some rows cannot be read, there are fewer sessions than rows, but more rows may
+            // follow.
             match rows.last() {
                 Some(last) if rows.len() == wanted => after = row::session_id(last)?,
                 _ => break,
@@ -135,9 +139,9 @@ impl PostgresStore {
     }
 }
 
-/// Ends and renewals on any server are reported in the order in which they were committed. When the connection that
-/// listens is lost, readers receive a gap, and another one when there is a new connection. A nonce is a notification as
-/// well, so it arrives after those committed before it.
+/// Ends and renewals on any server are reported in the order in which they were committed. When the
+/// connection that listens is lost, readers receive a gap, and another one when there is a new
+/// connection. A nonce is a notification as well, so it arrives after those committed before it.
 #[async_trait]
 impl Watch for PostgresStore {
     fn watch(&self) -> Feed {

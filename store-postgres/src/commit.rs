@@ -107,8 +107,8 @@ impl PostgresStore {
         let Some(ticket) = decision.ticket.take() else {
             return shared.creating.call(Insert(decision), by).await;
         };
-        // So that no statement takes too long, the first of very many end in advance. That changes the mark, so the rules
-        // will decide again.
+        // So that no statement takes too long, the first of very many end in advance. That changes
+        // the mark, so the rules will decide again.
         if let Some(first) = decision.leaving.get(..ENDED_AT_ONCE) {
             self.end(first, Remember::Id, by).await?;
         }

@@ -8,7 +8,8 @@ use sqlx::error::DatabaseError;
 /// The store's name in errors, logs and metrics.
 pub(crate) const NAME: &str = "postgres";
 
-/// The advice for whoever has a pooler that loses prepared statements, or gives one client those of another.
+/// The advice for whoever has a pooler that loses prepared statements, or gives one client those of
+/// another.
 pub(crate) const MIXES_UP: &str = "a pooler mixes up prepared statements: use PgBouncer 1.21 or newer with \
      `max_prepared_statements` above 0, or the session mode of the pooler (Supabase: port 5432)";
 
@@ -18,14 +19,14 @@ pub(crate) struct Failure {
     pub(crate) error: StoreError,
     /// Whether the connection can be used again.
     pub(crate) connection_lives: bool,
-    /// Whether the server refused the content of the statement, so that a batch without the part that it
-    /// refuses may succeed.
+    /// Whether the server refused the content of the statement, so that a batch without the part
+    /// that it refuses may succeed.
     pub(crate) is_refusal: bool,
 }
 
 impl Failure {
-    /// Translates the error of a statement that was sent. `in_doubt` is its outcome if the server did not
-    /// answer.
+    /// Translates the error of a statement that was sent. `in_doubt` is its outcome if the server
+    /// did not answer.
     pub(crate) fn of(error: sqlx::Error, in_doubt: Applied) -> Self {
         let judged = judge(&error, in_doubt);
         let reason: Box<dyn Error + Send + Sync> = match error.as_database_error() {
@@ -108,8 +109,8 @@ fn with(error: StoreError, applied: Applied) -> StoreError {
 
 /// Judges an error of the driver.
 ///
-/// After an error that the server reports, the transaction has been rolled back. The exceptions are errors that
-/// end the connection: the server may have committed before it sent them.
+/// After an error that the server reports, the transaction has been rolled back. The exceptions are
+/// errors that end the connection: the server may have committed before it sent them.
 fn judge(error: &sqlx::Error, in_doubt: Applied) -> Failure {
     let of = |kind, applied, connection_lives| Failure {
         error: with(StoreError::new(NAME, kind), applied),
@@ -142,9 +143,9 @@ fn judge(error: &sqlx::Error, in_doubt: Applied) -> Failure {
         "53100" => of(ErrorKind::Full, Applied::No, true),
         // Data or an index is corrupted.
         "XX001" | "XX002" => refusal(ErrorKind::Corrupt, true),
-        // A missing database, schema, table, column or function; a missing right or log-in; a session
-        // that is set to another isolation level.
-        // Last, a statement of that name that another client of a pooler has prepared.
+        // A missing database, schema, table, column or function; a missing right or log-in; a
+        // session that is set to another isolation level. Last, a statement of that name that
+        // another client of a pooler has prepared.
         "3D000" | "3F000" | "42P01" | "42703" | "42883" | "42501" | "55000" | "42P05" => {
             of(ErrorKind::Config, Applied::No, false)
         }

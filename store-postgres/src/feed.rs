@@ -79,8 +79,8 @@ struct Channel {
 impl Channel {
     async fn listen(&self) -> Result<PgListener, StoreError> {
         let opening = async {
-            // sqlx only listens on connections of a pool. Each attempt makes a new pool, because a connection that
-            // hangs returns to its pool late or never.
+            // sqlx only listens on connections of a pool. Each attempt makes a new pool, because a
+            // connection that hangs returns to its pool late or never.
             let pool = PgPoolOptions::new()
                 .max_connections(1)
                 .idle_timeout(None)
@@ -107,8 +107,8 @@ impl Channel {
         loop {
             self.receive(&mut listener, &publisher).await;
             drop(listener);
-            // The first gap makes caches drop their copies while nothing is received. The second one stands for the
-            // notifications that were missed.
+            // The first gap makes caches drop their copies while nothing is received. The second
+            // one stands for the notifications that were missed.
             publisher.send(FeedItem::Gap);
             let mut is_logged = false;
             listener = loop {

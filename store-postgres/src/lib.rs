@@ -9,32 +9,37 @@
 //! # }
 //! ```
 //!
-//! It creates its tables if they do not exist. If your application may not do that, run the file `tables.sql` of this
-//! crate as another role, and run it again with each new release. It names the rights that the application needs. For
-//! another schema, [`migration`](PostgresStoreBuilder::migration) returns this SQL.
+//! It creates its tables if they do not exist. If your application may not do that, run the file
+//! `tables.sql` of this crate as another role, and run it again with each new release. It names the
+//! rights that the application needs. For another schema,
+//! [`migration`](PostgresStoreBuilder::migration) returns this SQL.
 //!
 //! [`PostgresServer`] lists the options of the URL, such as those for TLS.
 //!
 //! # Guarantees
 //!
-//! The store is [`Linearizable`](session_core::store::Consistency::Linearizable). It goes by the **server's clock**,
-//! which is read in each step once the row is locked.
+//! The store is [`Linearizable`](session_core::store::Consistency::Linearizable). It goes by the
+//! **server's clock**, which is read in each step once the row is locked.
 //!
-//! Acknowledged changes are as durable as other commits of the server. The last moments may be lost if
-//! `synchronous_commit` is off, or after a fail-over to an asynchronous replica. With
-//! [`unlogged`](PostgresStoreBuilder::unlogged) tables, a crash loses all sessions, and so does every fail-over.
+//! Acknowledged changes are as durable as other commits of the server. The last moments may be lost
+//! if `synchronous_commit` is off, or after a fail-over to an asynchronous replica. With
+//! [`unlogged`](PostgresStoreBuilder::unlogged) tables, a crash loses all sessions, and so does
+//! every fail-over.
 //!
-//! If the server becomes read-only, as in a planned switchover, pages can still be read, and changes fail. Connections are
-//! then replaced twice a second, so that they follow the address to the next primary. A standby is never used.
+//! If the server becomes read-only, as in a planned switchover, pages can still be read, and
+//! changes fail. Connections are then replaced twice a second, so that they follow the address to
+//! the next primary. A standby is never used.
 //!
-//! A connection that was closed while it was idle is replaced before a call uses it. If the server grants fewer
-//! connections than the store may make, calls wait for one that is free.
+//! A connection that was closed while it was idle is replaced before a call uses it. If the server
+//! grants fewer connections than the store may make, calls wait for one that is free.
 //!
-//! Most calls are one statement, and so one round trip. A sign-in under a limit reads the user's sessions first. A change
-//! takes more if the caller's copy is out of date, or if another call has locked the row.
+//! Most calls are one statement, and so one round trip. A sign-in under a limit reads the user's
+//! sessions first. A change takes more if the caller's copy is out of date, or if another call has
+//! locked the row.
 //!
-//! Concurrent loads, changes and new sessions are sent in [batches](session_core::store::batch::Batcher): one statement
-//! over arrays, and so one commit. An idle store sends at once, and an operation that the server refuses fails alone.
+//! Concurrent loads, changes and new sessions are sent in
+//! [batches](session_core::store::batch::Batcher): one statement over arrays, and so one commit. An
+//! idle store sends at once, and an operation that the server refuses fails alone.
 //!
 //! # Looking at sessions
 //!
@@ -49,14 +54,15 @@
 //! | `session_fences` | the time at which a subject was last revoked, while older tickets may exist |
 //! | `session_meta` | the version of the tables, and the fingerprint of the sharding |
 //!
-//! The tables only hold the SHA-256 of secrets. Entries are kept in a `bytea` column, not as JSON, so that they
-//! are returned byte for byte.
+//! The tables only hold the SHA-256 of secrets. Entries are kept in a `bytea` column, not as JSON,
+//! so that they are returned byte for byte.
 //!
 //! # Upkeep
 //!
-//! [`Sessions`](session_core::Sessions) remove the rows of expired sessions every minute. A program that uses the
-//! store without them calls [`purge_expired`](session_core::store::PurgeExpired::purge_expired): nothing else
-//! removes these rows.
+//! [`Sessions`](session_core::Sessions) remove the rows of expired sessions every minute. A program
+//! that uses the store without them calls
+//! [`purge_expired`](session_core::store::PurgeExpired::purge_expired): nothing else removes these
+//! rows.
 
 mod abilities;
 mod commit;

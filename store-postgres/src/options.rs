@@ -104,10 +104,11 @@ impl PostgresStoreBuilder {
         }
     }
 
-    /// Keeps the tables in `schema` instead of `public`. The name has at most 40 lowercase letters, digits and
-    /// underscores.
+    /// Keeps the tables in `schema` instead of `public`. The name has at most 40 lowercase letters,
+    /// digits and underscores.
     ///
-    /// Services such as Supabase may give everybody access to tables in `public`: choose another schema there.
+    /// Services such as Supabase may give everybody access to tables in `public`: choose another
+    /// schema there.
     pub fn schema(self, schema: impl Into<String>) -> Self {
         Self {
             schema: schema.into(),
@@ -115,8 +116,8 @@ impl PostgresStoreBuilder {
         }
     }
 
-    /// Begins the names of the tables with `prefix` instead of `session_`. It has at most 20 lowercase letters,
-    /// digits and underscores.
+    /// Begins the names of the tables with `prefix` instead of `session_`. It has at most 20
+    /// lowercase letters, digits and underscores.
     ///
     /// Stores with different schemas or prefixes never see each other's sessions.
     pub fn table_prefix(self, prefix: impl Into<String>) -> Self {
@@ -126,33 +127,34 @@ impl PostgresStoreBuilder {
         }
     }
 
-    /// Limits the number of connections, 10 by default; the feed takes one more. Further calls wait, within
-    /// their time limit.
+    /// Limits the number of connections, 10 by default; the feed takes one more. Further calls
+    /// wait, within their time limit.
     ///
-    /// A statement that the server has not answered in time keeps its connection until it is over on the server, such
-    /// as a commit that waits for a synchronous standby. About a fifth of the connections is left to calls that only read,
-    /// so that these continue in the meantime.
+    /// A statement that the server has not answered in time keeps its connection until it is over
+    /// on the server, such as a commit that waits for a synchronous standby. About a fifth of the
+    /// connections is left to calls that only read, so that these continue in the meantime.
     ///
-    /// Choose about twice the number of the server's cores. All your servers together must stay below its
-    /// `max_connections`.
+    /// Choose about twice the number of the server's cores. All your servers together must stay
+    /// below its `max_connections`.
     pub const fn connections(mut self, max: usize) -> Self {
         self.connections = max;
         self
     }
 
-    /// Limits the time of every call, 5 seconds by default. Calls that take longer return `Unavailable`.
+    /// Limits the time of every call, 5 seconds by default. Calls that take longer return
+    /// `Unavailable`.
     ///
-    /// The server gives up waiting for a lock after half of the limit, and on a statement after three quarters.
-    /// So a call that failed is usually known to have had no effect.
+    /// The server gives up waiting for a lock after half of the limit, and on a statement after
+    /// three quarters. So a call that failed is usually known to have had no effect.
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
         self
     }
 
-    /// Sets the limits of batches, which apply to loads, changes and new sessions separately. By default up to
-    /// four batches are [in flight](Batching::in_flight), because several concurrent commits are faster than one on
-    /// a slow disk; more than two only while a dozen calls are waiting, or one has waited for 50 ms. Each takes one of the
-    /// connections.
+    /// Sets the limits of batches, which apply to loads, changes and new sessions separately. By
+    /// default up to four batches are [in flight](Batching::in_flight), because several concurrent
+    /// commits are faster than one on a slow disk; more than two only while a dozen calls are
+    /// waiting, or one has waited for 50 ms. Each takes one of the connections.
     pub const fn batching(mut self, limits: Batching) -> Self {
         self.batching = limits;
         self
@@ -160,9 +162,9 @@ impl PostgresStoreBuilder {
 
     session_core::store::shared_options!();
 
-    /// Makes the table of sessions `UNLOGGED`. It takes about twice as many writes per second, but **all
-    /// sessions are lost when the server crashes, and whenever a standby takes over, even for maintenance**.
-    /// Subjects that were revoked stay revoked.
+    /// Makes the table of sessions `UNLOGGED`. It takes about twice as many writes per second, but
+    /// **all sessions are lost when the server crashes, and whenever a standby takes over, even for
+    /// maintenance**. Subjects that were revoked stay revoked.
     ///
     /// This only has an effect when [`migrate`](Self::migrate) creates the table.
     pub const fn unlogged(mut self) -> Self {
@@ -170,8 +172,8 @@ impl PostgresStoreBuilder {
         self
     }
 
-    /// Receives the feed on a connection to `server`. It must be a direct connection, which matters if the
-    /// store's other connections go through a pooler.
+    /// Receives the feed on a connection to `server`. It must be a direct connection, which matters
+    /// if the store's other connections go through a pooler.
     pub fn listen_on(self, server: impl Into<PostgresServer>) -> Self {
         Self {
             listen_server: Some(server.into()),
@@ -179,44 +181,46 @@ impl PostgresStoreBuilder {
         }
     }
 
-    /// Neither sends nor receives the feed of ended and renewed sessions. This saves a lock on the whole
-    /// server, which PostgreSQL takes for each commit that notifies.
+    /// Neither sends nor receives the feed of ended and renewed sessions. This saves a lock on the
+    /// whole server, which PostgreSQL takes for each commit that notifies.
     ///
-    /// All servers must use the same setting: a server without the feed would leave the caches of the others
-    /// stale.
+    /// All servers must use the same setting: a server without the feed would leave the caches of
+    /// the others stale.
     pub const fn without_feed(mut self) -> Self {
         self.has_feed = false;
         self
     }
 
-    /// Supports a pooler that may use another connection for each transaction, such as `PgBouncer` 1.21 or
-    /// newer with `pool_mode = transaction` and `max_prepared_statements` above 0.
+    /// Supports a pooler that may use another connection for each transaction, such as `PgBouncer`
+    /// 1.21 or newer with `pool_mode = transaction` and `max_prepared_statements` above 0.
     ///
     /// The store then changes no settings of its connections. Instead, set `lock_timeout` and
     /// `statement_timeout` of its role below the time limit, with `ALTER ROLE … SET`. Also call
-    /// [`listen_on`](Self::listen_on) with a direct connection, or [`without_feed`](Self::without_feed).
+    /// [`listen_on`](Self::listen_on) with a direct connection, or
+    /// [`without_feed`](Self::without_feed).
     ///
-    /// `PgBouncer` with `pool_mode = session` needs none of this. Connecting fails with `Config` if the pooler
-    /// does not support the store.
+    /// `PgBouncer` with `pool_mode = session` needs none of this. Connecting fails with `Config` if
+    /// the pooler does not support the store.
     pub const fn through_transaction_pooler(mut self) -> Self {
         self.prepares_sessions = false;
         self
     }
 
-    /// Creates the tables, or updates them to this version of the store, in one transaction. Several servers
-    /// may call this at the same time. It takes at most five minutes.
+    /// Creates the tables, or updates them to this version of the store, in one transaction.
+    /// Several servers may call this at the same time. It takes at most five minutes.
     ///
-    /// The role needs the right to create tables in the schema, and the schema itself if it does not exist. In the
-    /// schema `public`, only the owner of the database has it: `CREATE DATABASE app OWNER app`, or
-    /// `GRANT CREATE ON SCHEMA public TO app`.
+    /// The role needs the right to create tables in the schema, and the schema itself if it does
+    /// not exist. In the schema `public`, only the owner of the database has it:
+    /// `CREATE DATABASE app OWNER app`, or `GRANT CREATE ON SCHEMA public TO app`.
     ///
-    /// If the application's role may not change tables, run the SQL of [`migration`](Self::migration) as another one. It
-    /// names the rights that the application needs. This function then finds nothing to do, and needs no other right.
+    /// If the application's role may not change tables, run the SQL of
+    /// [`migration`](Self::migration) as another one. It names the rights that the application
+    /// needs. This function then finds nothing to do, and needs no other right.
     ///
     /// # Errors
     ///
-    /// `Config` if a name is invalid, a right is missing, or the tables belong to servers with another
-    /// sharding; `Unavailable`.
+    /// `Config` if a name is invalid, a right is missing, or the tables belong to servers with
+    /// another sharding; `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let script = self.migration()?;
         let migration = async {
@@ -228,8 +232,9 @@ impl PostgresStoreBuilder {
             .unwrap_or_else(|_| Err(Failure::overdue(Applied::Unknown)))
     }
 
-    /// The SQL that [`migrate`](Self::migrate) runs, for `psql` or a tool for migrations. It creates the tables or adds
-    /// what they lack, so run it again with each new release, before the application.
+    /// The SQL that [`migrate`](Self::migrate) runs, for `psql` or a tool for migrations. It
+    /// creates the tables or adds what they lack, so run it again with each new release, before the
+    /// application.
     ///
     /// For a store with default options, it is in the file `tables.sql` of this crate.
     ///
@@ -259,9 +264,10 @@ impl PostgresStoreBuilder {
     ///
     /// # Errors
     ///
-    /// `Config` if a name is invalid; if the tables are missing, of another version, or belong to servers with
-    /// another sharding; if a right is missing; if the database is not encoded as UTF-8; if the server is a standby; or if
-    /// there is a transaction pooler and [`through_transaction_pooler`](Self::through_transaction_pooler) was not called.
+    /// `Config` if a name is invalid; if the tables are missing, of another version, or belong to
+    /// servers with another sharding; if a right is missing; if the database is not encoded as
+    /// UTF-8; if the server is a standby; or if there is a transaction pooler and
+    /// [`through_transaction_pooler`](Self::through_transaction_pooler) was not called.
     /// `Unavailable`.
     pub async fn connect(self) -> Result<PostgresStore, StoreError> {
         let names = self.names()?;
@@ -289,7 +295,8 @@ impl PostgresStoreBuilder {
             tag: names.tag(),
         };
         let connections = Connections(Pool::new(driver, self.connections, time_limit));
-        // The feed has a connection of its own: a pooler, or a busy server, must not delay the news of a sign-out.
+        // The feed has a connection of its own: a pooler, or a busy server, must not delay the news
+        // of a sign-out.
         let (feed, channel) = if self.has_feed {
             let server = self.listen_server.as_ref().unwrap_or(&self.server);
             let channel = names.channel();
@@ -340,8 +347,9 @@ fn batcher<P: Operation>(
     Batcher::new(sender, limits)
 }
 
-/// Refuses a standby, a role that may not call the store's functions, and one that would see no sessions. Warns if nothing limits the waits of connections
-/// whose settings the store does not change.
+/// Refuses a standby, a role that may not call the store's functions, and one that would see no
+/// sessions. Warns if nothing limits the waits of connections whose settings the store does not
+/// change.
 async fn check_server(
     connection: &mut PgConnection,
     names: &Names,

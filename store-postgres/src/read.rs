@@ -37,7 +37,8 @@ impl PostgresStore {
         let rows = shared.connections.rows(query, Purpose::Read, by).await?;
         let mut found = Snapshot::new(Timestamp::MIN);
         for row in rows {
-            // Each row has the time, the mark and the fence as well. If there are no sessions, one has only these.
+            // Each row has the time, the mark and the fence as well. If there are no sessions, one
+            // has only these.
             found.now = row::now(&row)?;
             found.mark = row::get(&row, row::MORE)?;
             found.fence = Some(row::fence(&row, row::MORE + 1)?);

@@ -41,7 +41,8 @@ pub(crate) struct Shared {
     pub(crate) feed: FeedListener,
     /// Makes callers that change the same sessions wait for each other.
     pub(crate) turns: Turns<SessionId>,
-    /// Limits concurrent lists of sessions to half of the connections, which leaves the others for sign-ins.
+    /// Limits concurrent lists of sessions to half of the connections, which leaves the others for
+    /// sign-ins.
     pub(crate) lists: Semaphore,
     /// The channel of the feed, if there is one.
     pub(crate) channel: Option<String>,
@@ -52,7 +53,8 @@ impl PostgresStore {
         &self.0
     }
 
-    /// The time of the test clock, if there is one. Statements use it instead of the server's clock.
+    /// The time of the test clock, if there is one. Statements use it instead of the server's
+    /// clock.
     pub(crate) fn test_now(&self) -> Option<i64> {
         self.0.clock.test().map(millis)
     }
@@ -67,8 +69,8 @@ impl fmt::Debug for PostgresStore {
     }
 }
 
-/// Every statement reads the clock after it has taken its locks. Locks are always taken in the same order:
-/// first the subject's, then those of its sessions.
+/// Every statement reads the clock after it has taken its locks. Locks are always taken in the same
+/// order: first the subject's, then those of its sessions.
 #[async_trait]
 impl SessionStore for PostgresStore {
     fn facts(&self) -> &StoreFacts {

@@ -15,11 +15,12 @@ use crate::store::RedisStore;
 /// The number of sessions that are in memory while some are looked for.
 const LOADED_AT_ONCE: usize = 100;
 
-/// A scan first lists all keys, some hundred at a time, so that other calls do not have to wait. Sessions that
-/// begin after the first page may be missing. Only one scan at a time is fast: if several take turns, each page
-/// lists all keys again.
+/// A scan first lists all keys, some hundred at a time, so that other calls do not have to wait.
+/// Sessions that begin after the first page may be missing. Only one scan at a time is fast: if
+/// several take turns, each page lists all keys again.
 ///
-/// The first page takes as long as the list of keys. The store's time limit applies to each step of it.
+/// The first page takes as long as the list of keys. The store's time limit applies to each step of
+/// it.
 #[async_trait]
 impl Scan for RedisStore {
     async fn scan(
@@ -90,8 +91,8 @@ impl Scan for RedisStore {
         Ok(try_join_all(estimated).await?.into_iter().sum())
     }
 
-    /// The servers count, some hundred keys at a time, so that other calls do not have to wait. A server that shrinks its table
-    /// of keys meanwhile may count a few sessions twice.
+    /// The servers count, some hundred keys at a time, so that other calls do not have to wait. A
+    /// server that shrinks its table of keys meanwhile may count a few sessions twice.
     async fn count(&self) -> Result<u64, StoreError> {
         let masters = self.0.client.masters().await?;
         let counted = masters.iter().map(|master| self.0.count_on(master));
@@ -99,16 +100,17 @@ impl Scan for RedisStore {
     }
 }
 
-/// Ends and renewals are published by the script that writes them, on the master that has the session. Other
-/// changes are not reported.
+/// Ends and renewals are published by the script that writes them, on the master that has the
+/// session. Other changes are not reported.
 ///
 /// Redis keeps no messages for a client that is disconnected. So readers receive a
-/// [`Gap`](session_core::store::feed::FeedItem::Gap) when a connection is lost, and another one when the feed is connected
-/// again.
+/// [`Gap`](session_core::store::feed::FeedItem::Gap) when a connection is lost, and another one
+/// when the feed is connected again.
 ///
-/// On a cluster, there is one connection to each master. A nonce is sent to every master, and returned once
-/// each of them has sent it back on its own connection. So it cannot overtake other messages. If a master has
-/// lost some of its slots, the nonce is refused, and the feed connects again, with a gap.
+/// On a cluster, there is one connection to each master. A nonce is sent to every master, and
+/// returned once each of them has sent it back on its own connection. So it cannot overtake other
+/// messages. If a master has lost some of its slots, the nonce is refused, and the feed connects
+/// again, with a gap.
 #[async_trait]
 impl Watch for RedisStore {
     fn watch(&self) -> Feed {

@@ -1,5 +1,6 @@
-//! The one way in which sessions are inserted and changed: by a command that does nothing if they are no longer as they were
-//! read. Ending one needs no decision, so `store.rs` has scripts for that.
+//! The one way in which sessions are inserted and changed: by a command that does nothing if they
+//! are no longer as they were read. Ending one needs no decision, so `store.rs` has scripts for
+//! that.
 //!
 //! [`session_core::store::commit`] decides what is written, and tries again if nothing was.
 
@@ -20,12 +21,13 @@ use crate::redis::script::{COMMIT, READ, SIGN_IN};
 use crate::redis::slot::slot_of_shard;
 use crate::shared::Shared;
 
-/// The number of bytes of each session that a list reads first. Sessions with many entries need more.
+/// The number of bytes of each session that a list reads first. Sessions with many entries need
+/// more.
 const FIRST: usize = 1 << 10;
 /// The number of bytes that a list needs of a session within the default bounds.
 const ENOUGH: usize = 16 << 10;
-/// The number of bytes at the beginning of a record that contain its revision and the time of its last use. Every change
-/// alters one of them.
+/// The number of bytes at the beginning of a record that contain its revision and the time of its
+/// last use. Every change alters one of them.
 const BEGINNING: usize = 64;
 /// The size of a record, in bytes, from which it is faster to send only the part that changes.
 const WORTH_SAVING: usize = 1 << 10;
@@ -89,7 +91,8 @@ impl Server for Shared {
                 Ok(Value::Okay) => return Ok(Committed::Done),
                 Ok(Value::Nil) => return Ok(Committed::Missed(None)),
                 Ok(_) => return Err(unexpected(true)),
-                // A full server refuses before it compares. The script compares first: "the id is taken" is still the answer.
+                // A full server refuses before it compares. The script compares first: "the id is
+                // taken" is still the answer.
                 Err(error) if error.kind() == ErrorKind::Full => {}
                 Err(error) => return Err(error),
             }
@@ -163,8 +166,8 @@ impl Shared {
         Ok((found, answer.sessions()?))
     }
 
-    /// The command of Redis that does the same as the script, if there is one: `SET` with a condition. It cannot tell the
-    /// time, so it is only used if that need not be checked.
+    /// The command of Redis that does the same as the script, if there is one: `SET` with a
+    /// condition. It cannot tell the time, so it is only used if that need not be checked.
     fn plain_set(&self, it: &Decision, slot: u16) -> Option<Command> {
         if it.ticket.is_some() || it.is_news || self.clock.test().is_some() {
             return None;
@@ -208,7 +211,8 @@ impl Shared {
         }
     }
 
-    /// The next expiry of a session's key, and the conditions of the write, as its script takes them.
+    /// The next expiry of a session's key, and the conditions of the write, as its script takes
+    /// them.
     fn terms(&self, it: &Decision, tolerance: Option<Duration>) -> String {
         let keeps_entries = keeps_entries(it);
         let stays = !keeps_entries && keeps_expiry(it);
@@ -244,8 +248,8 @@ impl Shared {
             .arg(leaving)
     }
 
-    /// The time by which the server's clock may differ from the time in the record; `None` if that is known to be right.
-    /// What differs then is the time that the command takes.
+    /// The time by which the server's clock may differ from the time in the record; `None` if that
+    /// is known to be right. What differs then is the time that the command takes.
     fn tolerance(&self, it: &Decision) -> Option<Duration> {
         it.tolerance().filter(|_| !self.knows_time(it))
     }
@@ -278,13 +282,15 @@ struct Patch<'a> {
     after: &'a [u8],
 }
 
-/// The part that changes, beside the beginning, in a large record which keeps its length; `None` if it is most of it.
+/// The part that changes, beside the beginning, in a large record which keeps its length; `None` if
+/// it is most of it.
 fn patch(it: &Decision) -> Option<Patch<'_>> {
     let (before, after) = (it.before.as_ref()?.as_bytes(), it.after.as_bytes());
     if before.len() != after.len() || after.len() < WORTH_SAVING {
         return None;
     }
-    // Compared in chunks, because that is fast. Without a difference, the second one stands for all.
+    // Compared in chunks, because that is fast. Without a difference, the second one stands for
+    // all.
     let mut chunks = before
         .chunks(BEGINNING)
         .zip(after.chunks(BEGINNING))

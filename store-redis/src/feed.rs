@@ -82,8 +82,8 @@ impl FeedListener {
         self.publisher.subscribe()
     }
 
-    /// Sends a nonce to each master. Fails if the feed is not subscribed to every master, or a master reports
-    /// another slot map.
+    /// Sends a nonce to each master. Fails if the feed is not subscribed to every master, or a
+    /// master reports another slot map.
     pub(crate) async fn echo(
         &self,
         client: &Client,
@@ -189,8 +189,8 @@ impl Listener {
         subscriptions: &Subscriptions,
         publisher: &FeedPublisher,
     ) {
-        // The messages of all connections arrive in one stream, each with the number of its connection. `None` is the end of
-        // one, and so of the whole.
+        // The messages of all connections arrive in one stream, each with the number of its
+        // connection. `None` is the end of one, and so of the whole.
         let (mut sinks, mut messages) = (Vec::new(), SelectAll::new());
         let mut masters = Vec::new();
         for (line, Subscription { master, pubsub }) in self.lines.into_iter().enumerate() {

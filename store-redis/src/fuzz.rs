@@ -1,4 +1,5 @@
-//! The parsers of this crate as functions of any bytes. A test runs them on the inputs in `fuzz/kept`.
+//! The parsers of this crate as functions of any bytes. A test runs them on the inputs in
+//! `fuzz/kept`.
 
 #![allow(
     clippy::expect_used,

@@ -11,28 +11,32 @@
 //!
 //! # Guarantees
 //!
-//! The store is [`Linearizable`](session_core::store::Consistency::Linearizable). Expiry follows the **server's
-//! clock**: sessions expire to the millisecond, and Redis removes them automatically.
+//! The store is [`Linearizable`](session_core::store::Consistency::Linearizable). Expiry follows
+//! the **server's clock**: sessions expire to the millisecond, and Redis removes them
+//! automatically.
 //!
-//! Most calls take one round trip. A load is one `GETRANGE`; a session of more than 32 KiB takes a second or third, which
-//! concurrent loads share. A change is applied to the caller's copy, and written if the session has not changed since; if it
-//! has, the change is applied to what the server has. Where one command of Redis can do that, it is used: `SET … NX` for a
-//! visitor's new session, and `SET … IFEQ` for edits, if the server is Valkey 8.1, Redis 8.4 or newer, and neither has replicas
-//! nor was one, since older ones would skip it. The store notices a new replica within a second: keep
-//! `repl-diskless-sync-delay` above that if the replica is older than its master.
+//! Most calls take one round trip. A load is one `GETRANGE`; a session of more than 32 KiB takes a
+//! second or third, which concurrent loads share. A change is applied to the caller's copy, and
+//! written if the session has not changed since; if it has, the change is applied to what the
+//! server has. Where one command of Redis can do that, it is used: `SET … NX` for a visitor's new
+//! session, and `SET … IFEQ` for edits, if the server is Valkey 8.1, Redis 8.4 or newer, and
+//! neither has replicas nor was one, since older ones would skip it. The store notices a new
+//! replica within a second: keep `repl-diskless-sync-delay` above that if the replica is older than
+//! its master.
 //!
-//! Everything else is a script on one slot of a cluster, which works because a session's id contains the shard of its subject.
-//! No command has keys of several slots. If a session of 1 KB or more keeps its length, as it does when a counter or a time
-//! changes, the script is sent only what differs.
+//! Everything else is a script on one slot of a cluster, which works because a session's id
+//! contains the shard of its subject. No command has keys of several slots. If a session of 1 KB or
+//! more keeps its length, as it does when a counter or a time changes, the script is sent only what
+//! differs.
 //!
-//! Every call ends within the [time limit](RedisStoreBuilder::time_limit). A command that may have been
-//! executed is never sent again: if its answer is lost, the call fails with `Unavailable`, and its outcome is
-//! [`Unknown`](session_core::store::Applied::Unknown).
+//! Every call ends within the [time limit](RedisStoreBuilder::time_limit). A command that may have
+//! been executed is never sent again: if its answer is lost, the call fails with `Unavailable`, and
+//! its outcome is [`Unknown`](session_core::store::Applied::Unknown).
 //!
 //! # Durability
 //!
-//! Redis acknowledges writes before they are durable. What survives depends on its configuration. The end of a
-//! session can be lost like any other write.
+//! Redis acknowledges writes before they are durable. What survives depends on its configuration.
+//! The end of a session can be lost like any other write.
 //!
 //! | event | possible loss |
 //! |---|---|
@@ -46,10 +50,11 @@
 //! | the memory is full | none: new sessions are refused with `Full`, anonymous ones from four fifths of the memory; ends, renewals and touches still work |
 //!
 //! A server that evicts keys when its memory is full is refused, unless its policy is
-//! [allowed](RedisStoreBuilder::allow_eviction). One that is set to evict while it is in use stays in use, and the log and
-//! the application's health say what to do. A server older than 6.2, such as Azure Cache for Redis, is refused, too. While a
-//! slot of a cluster moves to another node, calls that need several of its keys, such as sign-ins and signing out
-//! everywhere, wait for it. After three quarters of the time limit they fail with `Unavailable`, and without effect.
+//! [allowed](RedisStoreBuilder::allow_eviction). One that is set to evict while it is in use stays
+//! in use, and the log and the application's health say what to do. A server older than 6.2, such
+//! as Azure Cache for Redis, is refused, too. While a slot of a cluster moves to another node,
+//! calls that need several of its keys, such as sign-ins and signing out everywhere, wait for it.
+//! After three quarters of the time limit they fail with `Unavailable`, and without effect.
 //!
 //! # Looking at sessions
 //!
@@ -59,14 +64,14 @@
 //! redis-cli pexpiretime 'session:{beef}:s:beef0123…'              the expiry of a session (6.2: pttl)
 //! ```
 //!
-//! The list of a subject's sessions may contain expired ones, until the subject signs in again. A value is a
-//! packed record, with the application's entries in plain text and the hashes of secrets.
-//! `session:{meta}:sharding` is the fingerprint of the sharding; never remove it alone.
+//! The list of a subject's sessions may contain expired ones, until the subject signs in again. A
+//! value is a packed record, with the application's entries in plain text and the hashes of
+//! secrets. `session:{meta}:sharding` is the fingerprint of the sharding; never remove it alone.
 //!
 //! # Permissions
 //!
-//! If you use access control lists, the user needs these permissions, shown for the prefix `session:`. Another prefix
-//! needs its own keys and its own channel.
+//! If you use access control lists, the user needs these permissions, shown for the prefix
+//! `session:`. Another prefix needs its own keys and its own channel.
 //!
 //! ```text
 //! ACL SETUSER app on >… resetkeys ~session:* resetchannels &session:feed -@all
@@ -74,9 +79,10 @@
 //!     +zadd +zrange +zrandmember +zrem +publish +subscribe +ping +info +scan +select
 //! ```
 //!
-//! A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot +asking`, `replicas_ack` needs `+wait`,
-//! and a test clock `+pexpire`. The store checks most of them when it connects. From Redis 7.2 on, each new connection
-//! is noted in `ACL LOG` unless the user also has `+client|setinfo`.
+//! A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot
+//! +asking`, `replicas_ack` needs `+wait`, and a test clock `+pexpire`. The store checks most of
+//! them when it connects. From Redis 7.2 on, each new connection is noted in `ACL LOG` unless the
+//! user also has `+client|setinfo`.
 
 #![allow(
     unexpected_cfgs,

@@ -144,7 +144,8 @@ impl Shared {
     fn outcome(&self, value: Vec<u8>) -> Result<LoadOutcome, StoreError> {
         match value.is_empty() {
             true => Ok(LoadOutcome::Absent),
-            // Without a test clock, it cannot have expired, because the server removes expired keys.
+            // Without a test clock, it cannot have expired, because the server removes expired
+            // keys.
             false => loaded(Value::BulkString(value), self.clock.test()),
         }
     }

@@ -33,9 +33,9 @@ use crate::store::RedisStore;
 /// | `redis-cluster://one,two:7001` | the cluster of these nodes |
 /// | `unix:///run/redis/redis.sock` | a server on this machine, by its socket |
 ///
-/// `rediss`, `rediss-sentinel` and `rediss-cluster` are the same with TLS. User names and passwords are
-/// percent-encoded. A URL with options (`?`) or a fragment (`#`) is refused. So is one without TLS,
-/// if the builder was given certificates or a name to expect in them.
+/// `rediss`, `rediss-sentinel` and `rediss-cluster` are the same with TLS. User names and passwords
+/// are percent-encoded. A URL with options (`?`) or a fragment (`#`) is refused. So is one without
+/// TLS, if the builder was given certificates or a name to expect in them.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), session_core::StoreError> {
@@ -116,9 +116,9 @@ impl RedisStoreBuilder {
         }
     }
 
-    /// Begins all keys, and the channel of the feed, with `prefix` instead of `session:`. It has at most 64
-    /// letters, digits or characters of `._:-/`. Stores with different prefixes never see each other's
-    /// sessions.
+    /// Begins all keys, and the channel of the feed, with `prefix` instead of `session:`. It has at
+    /// most 64 letters, digits or characters of `._:-/`. Stores with different prefixes never see
+    /// each other's sessions.
     pub fn prefix(self, prefix: &str) -> Self {
         Self {
             prefix: prefix.into(),
@@ -126,8 +126,8 @@ impl RedisStoreBuilder {
         }
     }
 
-    /// Logs in as this user, instead of the one in the URL. The [crate's documentation](crate#permissions)
-    /// lists the permissions that the user needs.
+    /// Logs in as this user, instead of the one in the URL. The [crate's
+    /// documentation](crate#permissions) lists the permissions that the user needs.
     pub fn username(self, username: &str) -> Self {
         Self {
             username: Some(username.into()),
@@ -135,8 +135,8 @@ impl RedisStoreBuilder {
         }
     }
 
-    /// Logs in with this password, instead of the one in the URL. Without a user name, it is the password of
-    /// `default`.
+    /// Logs in with this password, instead of the one in the URL. Without a user name, it is the
+    /// password of `default`.
     pub fn password(self, password: &str) -> Self {
         Self {
             password: Some(password.into()),
@@ -144,9 +144,10 @@ impl RedisStoreBuilder {
         }
     }
 
-    /// Calls this function for the password of each new connection, instead of taking the one in the URL: for passwords
-    /// that are replaced while the application runs, such as the tokens of AWS IAM and Microsoft Entra. If there is an
-    /// error, connecting fails with `Unavailable`, and open connections stay in use.
+    /// Calls this function for the password of each new connection, instead of taking the one in
+    /// the URL: for passwords that are replaced while the application runs, such as the tokens of
+    /// AWS IAM and Microsoft Entra. If there is an error, connecting fails with `Unavailable`, and
+    /// open connections stay in use.
     ///
     /// ```
     /// # use store_redis::RedisStore;
@@ -166,8 +167,8 @@ impl RedisStoreBuilder {
         }
     }
 
-    /// Uses the database with this number, instead of the one in the URL. A cluster only has database
-    /// 0, unless it is Valkey 9 with more `cluster-databases`.
+    /// Uses the database with this number, instead of the one in the URL. A cluster only has
+    /// database 0, unless it is Valkey 9 with more `cluster-databases`.
     pub fn database(self, number: u32) -> Self {
         Self {
             database: Some(number),
@@ -175,7 +176,8 @@ impl RedisStoreBuilder {
         }
     }
 
-    /// Logs in to the sentinels, which have their own users. By default, the store does not log in to them.
+    /// Logs in to the sentinels, which have their own users. By default, the store does not log in
+    /// to them.
     pub fn sentinel_login(self, username: Option<&str>, password: &str) -> Self {
         Self {
             sentinel_login: Some((username.map(Into::into), password.into())),
@@ -197,44 +199,44 @@ impl RedisStoreBuilder {
         self
     }
 
-    /// Expects this name in the certificates of all servers, whatever their addresses are. The nodes of a cluster name
-    /// each other by IP address unless `cluster-preferred-endpoint-type` says otherwise, and certificates seldom have
-    /// these addresses.
+    /// Expects this name in the certificates of all servers, whatever their addresses are. The
+    /// nodes of a cluster name each other by IP address unless `cluster-preferred-endpoint-type`
+    /// says otherwise, and certificates seldom have these addresses.
     #[cfg(feature = "tls")]
     pub fn tls_server_name(mut self, name: &str) -> Self {
         self.certificates.server_name = Some(name.into());
         self
     }
 
-    /// Accepts every certificate, such as the self-signed ones of Heroku. Nobody who only listens can read the traffic,
-    /// but whoever controls the network can pretend to be the server, and then has the password and all sessions. Use
-    /// [`tls_roots`](Self::tls_roots) if you can.
+    /// Accepts every certificate, such as the self-signed ones of Heroku. Nobody who only listens
+    /// can read the traffic, but whoever controls the network can pretend to be the server, and
+    /// then has the password and all sessions. Use [`tls_roots`](Self::tls_roots) if you can.
     #[cfg(feature = "tls")]
     pub fn tls_unverified(mut self) -> Self {
         self.certificates.is_unverified = true;
         self
     }
 
-    /// Limits the time of every call, and of connecting, 3 seconds by default. Choose a time that users are
-    /// willing to wait, and that is longer than usual pauses of the server.
+    /// Limits the time of every call, and of connecting, 3 seconds by default. Choose a time that
+    /// users are willing to wait, and that is longer than usual pauses of the server.
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
         self
     }
 
-    /// Waits until this many replicas have received a change (`WAIT`), 0 by default. If too few of them are in
-    /// reach, calls fail with `Unavailable` and an unknown outcome.
+    /// Waits until this many replicas have received a change (`WAIT`), 0 by default. If too few of
+    /// them are in reach, calls fail with `Unavailable` and an unknown outcome.
     ///
-    /// This makes it less likely that a fail-over loses a change, but not impossible: Redis may promote a
-    /// replica that has not received it.
+    /// This makes it less likely that a fail-over loses a change, but not impossible: Redis may
+    /// promote a replica that has not received it.
     pub const fn replicas_ack(mut self, replicas: u32) -> Self {
         self.replicas = replicas;
         self
     }
 
-    /// Allows a server with this `maxmemory-policy`. All policies except `noeviction` silently drop keys when
-    /// the memory is full: users are signed out, and sign-ins may succeed after they were revoked. Call this
-    /// once for each policy to allow.
+    /// Allows a server with this `maxmemory-policy`. All policies except `noeviction` silently drop
+    /// keys when the memory is full: users are signed out, and sign-ins may succeed after they were
+    /// revoked. Call this once for each policy to allow.
     pub fn allow_eviction(mut self, policy: &str) -> Self {
         self.evictions.push(policy.into());
         self
@@ -253,11 +255,12 @@ impl RedisStoreBuilder {
     ///
     /// # Errors
     ///
-    /// `Config` if the URL or the prefix is invalid; if the login is refused or lacks permissions; if a server
-    /// is older than 6.2, evicts keys, or is of another kind than the URL says; or if other users of these
-    /// sessions have another sharding. `Unavailable` if there is no answer within the time limit. On a cluster, one master that
-    /// answers is enough. If the master that knows the sharding does not answer, it is asked again before the first call
-    /// about a user, and sign-ins fail until it answers.
+    /// `Config` if the URL or the prefix is invalid; if the login is refused or lacks permissions;
+    /// if a server is older than 6.2, evicts keys, or is of another kind than the URL says; or if
+    /// other users of these sessions have another sharding. `Unavailable` if there is no answer
+    /// within the time limit. On a cluster, one master that answers is enough. If the master that
+    /// knows the sharding does not answer, it is asked again before the first call about a user,
+    /// and sign-ins fail until it answers.
     pub async fn connect(self) -> Result<RedisStore, StoreError> {
         let location = Location::parse(&self.url)
             .map_err(|why| config().because(format!("the URL cannot be used: {why}")))?;
@@ -277,7 +280,8 @@ impl RedisStoreBuilder {
             feed: None,
             rest_of_scan: parking_lot::Mutex::default(),
         };
-        // The feed comes first: calls can do with one connection if the server grants no second one.
+        // The feed comes first: calls can do with one connection if the server grants no second
+        // one.
         if self.feed {
             let client = Arc::clone(&store.client);
             store.feed = Some(FeedListener::start(client, store.channel.clone()).await?);
@@ -349,8 +353,8 @@ impl RedisStoreBuilder {
         })
     }
 
-    /// The number of replicas that a change waits for, and the longest wait in milliseconds. It is shorter than
-    /// the time limit, so that the error can name the reason.
+    /// The number of replicas that a change waits for, and the longest wait in milliseconds. It is
+    /// shorter than the time limit, so that the error can name the reason.
     fn acknowledged(&self) -> Option<(u32, u64)> {
         let millis = self.facts.time_limit.as_millis() / 2;
         (self.replicas > 0).then(|| (self.replicas, u64::try_from(millis).unwrap_or(u64::MAX)))

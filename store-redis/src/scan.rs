@@ -14,8 +14,8 @@ use crate::redis::node::Node;
 
 /// Some ids of sessions, in order.
 ///
-/// Redis lists keys in no particular order, so a scan begins by listing all of them, and keeps their ids for
-/// the pages that follow.
+/// Redis lists keys in no particular order, so a scan begins by listing all of them, and keeps
+/// their ids for the pages that follow.
 #[derive(Debug)]
 pub(crate) struct Listed {
     /// The last id before them.
@@ -56,7 +56,8 @@ impl Listed {
     }
 }
 
-/// Finds the ids of all sessions, on one master after the other, in no particular order. It may find one twice.
+/// Finds the ids of all sessions, on one master after the other, in no particular order. It may
+/// find one twice.
 pub(crate) struct Finder<'a> {
     client: &'a Client,
     keys: &'a Keys,

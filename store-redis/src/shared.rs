@@ -44,8 +44,8 @@ impl Shared {
         self.script_at(script, slot_of_shard(shard), keys, true)
     }
 
-    /// A command that runs a script on keys of a slot. Reading the server's clock takes as long as a write, so a script can be
-    /// told to do without.
+    /// A command that runs a script on keys of a slot. Reading the server's clock takes as long as
+    /// a write, so a script can be told to do without.
     pub(crate) fn script_at(
         &self,
         script: &'static Script,
@@ -67,8 +67,9 @@ impl Shared {
         Answer::read(self.client.run(command, by).await?, writes)
     }
 
-    /// The shard of a subject. With another sharding than other servers have, this one would miss the subject's sessions and
-    /// its fence. So that is checked first, if the master that knows it was down when the store connected.
+    /// The shard of a subject. With another sharding than other servers have, this one would miss
+    /// the subject's sessions and its fence. So that is checked first, if the master that knows it
+    /// was down when the store connected.
     pub(crate) async fn shard_of(
         &self,
         subject: &Subject,
@@ -80,7 +81,8 @@ impl Shared {
         Ok(self.facts.sharding.shard_of(subject))
     }
 
-    /// Checks that all users of these sessions have the same sharding, and that the login has all permissions.
+    /// Checks that all users of these sessions have the same sharding, and that the login has all
+    /// permissions.
     pub(crate) async fn agree(&self, by: Deadline) -> Result<(), StoreError> {
         let fingerprint = self.facts.sharding.fingerprint();
         let fingerprint: String = fingerprint

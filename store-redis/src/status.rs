@@ -19,7 +19,8 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// The number of random slots that are tried while a master is down.
 const SAMPLES: usize = 32;
 
-/// A cluster is as full as the fullest of its masters. Redis does not count sessions, only all keys.
+/// A cluster is as full as the fullest of its masters. Redis does not count sessions, only all
+/// keys.
 ///
 /// A cluster that serves some slots is ready: another application server would reach no more.
 #[async_trait]

@@ -16,8 +16,8 @@
 //! The store creates its tables when it opens the file. They can share a database with an
 //! application's own tables: their names begin with `session_`. Several processes on one machine
 //! may use one file. A network file system does not work: SQLite's [write-ahead
-//! log](https://www.sqlite.org/wal.html) needs memory that all processes share. A folder of the host
-//! that Docker Desktop mounts into a container is one; use a named volume.
+//! log](https://www.sqlite.org/wal.html) needs memory that all processes share. A folder of the
+//! host that Docker Desktop mounts into a container is one; use a named volume.
 //!
 //! # The application's own database
 //!
@@ -25,12 +25,12 @@
 //!
 //! - The application begins each transaction that reads and then writes with `BEGIN IMMEDIATE`.
 //!   SQLite refuses others with "database is locked" if a session was written in between.
-//! - The newest changes are in a second file, whose name ends with `-wal`. The store copies them into
-//!   the database every ten seconds. Back up with `VACUUM INTO` or `.backup` of the `sqlite3` program,
-//!   not by copying the file; and mount or move the whole folder.
+//! - The newest changes are in a second file, whose name ends with `-wal`. The store copies them
+//!   into the database every ten seconds. Back up with `VACUUM INTO` or `.backup` of the `sqlite3`
+//!   program, not by copying the file; and mount or move the whole folder.
 //!
-//! If the file is deleted or replaced while the program runs, calls return `Unavailable`, because all
-//! that SQLite would write from then on is lost.
+//! If the file is deleted or replaced while the program runs, calls return `Unavailable`, because
+//! all that SQLite would write from then on is lost.
 //!
 //! # Durability
 //!

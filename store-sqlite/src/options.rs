@@ -62,8 +62,8 @@ impl SqliteStoreBuilder {
         self
     }
 
-    /// Refuses a file that does not hold the tables of a store, and leaves it as it is: for tools that look at the sessions of an
-    /// application.
+    /// Refuses a file that does not hold the tables of a store, and leaves it as it is: for tools
+    /// that look at the sessions of an application.
     pub const fn existing(mut self) -> Self {
         self.creates = false;
         self
@@ -85,11 +85,11 @@ impl SqliteStoreBuilder {
 
     session_core::store::shared_options!();
 
-    /// Opens the file, and creates the file and the tables if they do not exist. Only its owner may read a file that is
-    /// created here.
+    /// Opens the file, and creates the file and the tables if they do not exist. Only its owner may
+    /// read a file that is created here.
     ///
-    /// The path may be a `DATABASE_URL` of the application, such as `sqlite://app.db`, a file in the current folder.
-    /// An option that neither SQLite nor a common client knows is refused.
+    /// The path may be a `DATABASE_URL` of the application, such as `sqlite://app.db`, a file in
+    /// the current folder. An option that neither SQLite nor a common client knows is refused.
     ///
     /// # Errors
     ///

@@ -47,7 +47,8 @@ pub enum AnyStore {
 }
 
 impl AnyStore {
-    /// Returns whether a URL begins like that of a store, for programs that take other addresses as well.
+    /// Returns whether a URL begins like that of a store, for programs that take other addresses as
+    /// well.
     ///
     /// ```
     /// assert!(store_url::AnyStore::knows("sqlite:app.db"));
@@ -58,8 +59,8 @@ impl AnyStore {
         Target::parse(url).is_ok()
     }
 
-    /// Opens the store that `url` names, and creates its tables or its file if they do not exist. A node of a cluster
-    /// starts, and may not be ready yet.
+    /// Opens the store that `url` names, and creates its tables or its file if they do not exist. A
+    /// node of a cluster starts, and may not be ready yet.
     ///
     /// # Errors
     ///
@@ -95,7 +96,8 @@ impl AnyStore {
         }
     }
 
-    /// Opens a store for a tool that looks at the sessions of an application: it creates no tables and no file.
+    /// Opens a store for a tool that looks at the sessions of an application: it creates no tables
+    /// and no file.
     ///
     /// # Errors
     ///
@@ -119,8 +121,8 @@ impl AnyStore {
         }
     }
 
-    /// Returns the SQL that [`open`](Self::open) runs to create the tables in PostgreSQL or MySQL, for applications
-    /// that may not create tables.
+    /// Returns the SQL that [`open`](Self::open) runs to create the tables in PostgreSQL or MySQL,
+    /// for applications that may not create tables.
     ///
     /// # Errors
     ///

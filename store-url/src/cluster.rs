@@ -18,8 +18,8 @@ use crate::target::refused;
 const FORM: &str = "cluster://NAME@127.0.0.1:7001?seeds=127.0.0.1:7002,127.0.0.1:7003";
 /// The longest time to look up the node's own name.
 const LOOKUP: Duration = Duration::from_secs(5);
-/// The files with the authority, the certificate chain and its key: as our documentation names them, and as cert-manager
-/// does.
+/// The files with the authority, the certificate chain and its key: as our documentation names
+/// them, and as cert-manager does.
 const FILES: [[&str; 3]; 2] = [
     ["ca.pem", "node.pem", "node.key"],
     ["ca.crt", "tls.crt", "tls.key"],
@@ -183,7 +183,8 @@ impl Address {
         self.checked(first.ip(), true)
     }
 
-    /// Refuses an address at which the other nodes cannot reach this one, or at which strangers can.
+    /// Refuses an address at which the other nodes cannot reach this one, or at which strangers
+    /// can.
     fn checked(&self, ip: IpAddr, is_named: bool) -> Result<SocketAddr, String> {
         let address = SocketAddr::new(ip, self.port);
         let is_plaintext = self.security == Security::Plaintext;

@@ -11,8 +11,8 @@ const OWN: &str = "SESSION_STORE";
 /// Variables that hosting services and tools set for the whole application.
 const COMMON: [&str; 2] = ["DATABASE_URL", "REDIS_URL"];
 
-/// Returns the URL that the environment names: that of `SESSION_STORE`, else that of `DATABASE_URL` or `REDIS_URL` if
-/// only one of them is set.
+/// Returns the URL that the environment names: that of `SESSION_STORE`, else that of `DATABASE_URL`
+/// or `REDIS_URL` if only one of them is set.
 ///
 /// ```no_run
 /// # async fn start() -> Result<(), session_core::StoreError> {

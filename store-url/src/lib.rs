@@ -25,8 +25,8 @@
 //! | `cluster://shop@10.0.0.1:7001?seeds=shop:7001&certs=/certs` | on all servers of the application |
 //! | `memory:`, `memory:?max=50000` | in this process |
 //!
-//! In a user name or a password, `/`, `?`, `#`, `@` and `%` are written as `%2F`, `%3F`, `%23`, `%40` and `%25`.
-//! An error names the part of the URL that is wrong, and never shows a password.
+//! In a user name or a password, `/`, `?`, `#`, `@` and `%` are written as `%2F`, `%3F`, `%23`,
+//! `%40` and `%25`. An error names the part of the URL that is wrong, and never shows a password.
 //!
 //! # Options
 //!

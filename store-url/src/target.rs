@@ -28,7 +28,8 @@ impl Target {
     ///
     /// `Config` if the URL has no scheme, or one that no store has.
     pub(crate) fn parse(text: &str) -> Result<Self, StoreError> {
-        // Docker passes the quotes of an `--env-file` on, and files of secrets end with a line break.
+        // Docker passes the quotes of an `--env-file` on, and files of secrets end with a line
+        // break.
         let text = text.trim_matches(|c: char| c.is_whitespace() || "\u{feff}\"'".contains(c));
         let text = text.strip_prefix("jdbc:").unwrap_or(text);
         let Some((scheme, rest)) = text.split_once(':') else {

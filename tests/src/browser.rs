@@ -28,7 +28,8 @@ impl Browser {
         Ok(browser)
     }
 
-    /// Sends a form, and takes the cookie of the answer. It wants to see what other servers did a moment ago.
+    /// Sends a form, and takes the cookie of the answer. It wants to see what other servers did a
+    /// moment ago.
     pub(crate) async fn ask<T, R: Future<Output = Result<T, SessionError>>>(
         &mut self,
         server: &Sessions,

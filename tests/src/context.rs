@@ -33,7 +33,8 @@ impl Context {
         &self.handles[0]
     }
 
-    /// One of the handles to the store under test: another for another `index`, if there are several.
+    /// One of the handles to the store under test: another for another `index`, if there are
+    /// several.
     pub(crate) fn handle(&self, index: usize) -> SharedStore {
         Arc::clone(&self.handles[index % self.handles.len()])
     }

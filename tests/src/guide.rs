@@ -1,7 +1,7 @@
 //! From nothing to a store that passes this suite.
 
-/// Defines the labels of links to files of the repository. In the file of the guide they lead to other files, and the first
-/// definition of a label counts.
+/// Defines the labels of links to files of the repository. In the file of the guide they lead to
+/// other files, and the first definition of a label counts.
 macro_rules! files {
     ($($label:literal: $path:literal,)*) => {
         concat!($("[", $label, "]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/", $path, "\n",)*)

@@ -1,6 +1,8 @@
-//! The conformance suite for session stores: every clause of the contract as named, filterable tests.
+//! The conformance suite for session stores: every clause of the contract as named, filterable
+//! tests.
 //!
-//! The [guide](guide::write_a_store) leads from nothing to a store that passes. A store is proven by a test target without the standard harness:
+//! The [guide](guide::write_a_store) leads from nothing to a store that passes. A store is proven
+//! by a test target without the standard harness:
 //!
 //! ```toml
 //! [[test]]
@@ -20,12 +22,12 @@
 //! }
 //! ```
 //!
-//! The program takes the arguments of `cargo test`: a filter, `--exact`, `--list`, `--test-threads`. Every
-//! case uses ids and subjects of its own, so the suite may run against a server that others use. A case
-//! that does not apply to a store is *ignored*, with the reason.
+//! The program takes the arguments of `cargo test`: a filter, `--exact`, `--list`,
+//! `--test-threads`. Every case uses ids and subjects of its own, so the suite may run against a
+//! server that others use. A case that does not apply to a store is *ignored*, with the reason.
 //!
-//! Cases whose names begin with `people_` try sessions above the store that end with other ones: of staff who act as a user,
-//! of web views, and of users whom an identity provider signs out.
+//! Cases whose names begin with `people_` try sessions above the store that end with other ones: of
+//! staff who act as a user, of web views, and of users whom an identity provider signs out.
 //!
 //! More cases apply if the suite is given more:
 //!
@@ -40,8 +42,8 @@
 //! | something to be dropped after the last case, such as a container | [`Opened::holding`] | – |
 //! | a case of one's own | [`Suite::case`] | what the store promises besides |
 //!
-//! A failure names a seed: with `SESSION_CONFORMANCE_SEED` set to it, what is random in a case but ids
-//! and secrets is the same again.
+//! A failure names a seed: with `SESSION_CONFORMANCE_SEED` set to it, what is random in a case but
+//! ids and secrets is the same again.
 
 #![allow(
     clippy::panic,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use session_core::store::{SessionStore, SharedStore};
 
-/// A store under test, as its opener gives it: other handles to the same sessions, and whatever must
-/// live as long as the store, such as a container that ends when it is dropped.
+/// A store under test, as its opener gives it: other handles to the same sessions, and whatever
+/// must live as long as the store, such as a container that ends when it is dropped.
 ///
 /// A store by itself converts into one.
 ///
@@ -27,8 +27,8 @@ pub struct Opened {
 }
 
 impl Opened {
-    /// Adds another handle to the same sessions: a clone, a second client, another node. Cases spread
-    /// their calls over all handles, and those about shared state need two.
+    /// Adds another handle to the same sessions: a clone, a second client, another node. Cases
+    /// spread their calls over all handles, and those about shared state need two.
     pub fn with_handle(mut self, store: impl SessionStore) -> Self {
         self.handles.push(Arc::new(store));
         self

@@ -83,8 +83,8 @@ pub struct StoreUnderTest {
 }
 
 impl Suite {
-    /// The suite for the store that `open` gives. It is called once, when the first case runs; other
-    /// handles and guards are given with it as [`Opened`].
+    /// The suite for the store that `open` gives. It is called once, when the first case runs;
+    /// other handles and guards are given with it as [`Opened`].
     pub fn new<F, T>(open: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,
@@ -114,24 +114,24 @@ impl Suite {
     }
 
     /// Says that the store sends its calls to different nodes of a cluster that promises
-    /// [`Consistency::Eventual`], and returns from each once all nodes have acknowledged it. Cases about
-    /// calls that exclude each other though they are made at the same time, or that are dropped before
-    /// they return, are then ignored: they are in one order through one node alone.
+    /// [`Consistency::Eventual`], and returns from each once all nodes have acknowledged it. Cases
+    /// about calls that exclude each other though they are made at the same time, or that are
+    /// dropped before they return, are then ignored: they are in one order through one node alone.
     pub const fn across_nodes(mut self) -> Self {
         self.is_spread = true;
         self
     }
 
-    /// The clock by which the store, and all that the other openers give, were told to go. With it, the
-    /// cases about time hold to the millisecond and never wait; without it, those that need minutes
-    /// are ignored, and a few others wait for seconds of real time.
+    /// The clock by which the store, and all that the other openers give, were told to go. With it,
+    /// the cases about time hold to the millisecond and never wait; without it, those that need
+    /// minutes are ignored, and a few others wait for seconds of real time.
     pub fn clock(mut self, clock: ManualClock) -> Self {
         self.clock = Some(clock);
         self
     }
 
-    /// A store of another prefix, schema or cluster name on the same server, which must never see the
-    /// sessions of the first.
+    /// A store of another prefix, schema or cluster name on the same server, which must never see
+    /// the sessions of the first.
     pub fn neighbour<F, T>(mut self, open: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,
@@ -141,7 +141,8 @@ impl Suite {
         self
     }
 
-    /// An empty store that holds at most so many sessions. Called once for each case that needs one.
+    /// An empty store that holds at most so many sessions. Called once for each case that needs
+    /// one.
     pub fn bounded<F, T>(mut self, open: F) -> Self
     where
         F: Fn(usize) -> T + Send + Sync + 'static,
@@ -151,9 +152,9 @@ impl Suite {
         self
     }
 
-    /// The surroundings of the store: its server or its file. With them, the store goes through ordinary
-    /// [situations](Situation) of servers and files. `start` is called once for each, and these stores are apart from the
-    /// others of the suite.
+    /// The surroundings of the store: its server or its file. With them, the store goes through
+    /// ordinary [situations](Situation) of servers and files. `start` is called once for each, and
+    /// these stores are apart from the others of the suite.
     ///
     /// These cases judge outcomes alone. Each has an ignored twin, `timing::surroundings_…`, which
     /// also fails if anybody waits once the server is healthy again. Run those on an idle machine:
@@ -170,13 +171,15 @@ impl Suite {
         self
     }
 
-    /// Sets the time after which a case fails, because every call ends (clause 16). Without it, two minutes.
+    /// Sets the time after which a case fails, because every call ends (clause 16). Without it, two
+    /// minutes.
     pub fn time_limit(mut self, time_limit: Duration) -> Self {
         self.time_limit = time_limit;
         self
     }
 
-    /// Adds a case of one's own. No other case runs at the same time. It fails by panicking, or by its outcome.
+    /// Adds a case of one's own. No other case runs at the same time. It fails by panicking, or by
+    /// its outcome.
     pub fn case<F, T>(mut self, name: &'static str, run: F) -> Self
     where
         F: Fn(StoreUnderTest) -> T + Send + Sync + 'static,
@@ -197,8 +200,8 @@ impl Suite {
         libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
     }
 
-    /// As [`Suite::main`], for several stores in one program. What a store is called begins the names of its
-    /// cases.
+    /// As [`Suite::main`], for several stores in one program. What a store is called begins the
+    /// names of its cases.
     #[must_use]
     pub fn main_of(suites: impl IntoIterator<Item = (String, Self)>) -> ExitCode {
         let suites = suites.into_iter();
@@ -288,7 +291,8 @@ impl Suite {
             is_across_nodes: self.is_spread,
             seed: self.seed,
         };
-        // Cases share the store and its clock, so one that moves the clock would expire the sessions of the others.
+        // Cases share the store and its clock, so one that moves the clock would expire the
+        // sessions of the others.
         let alone = [Need::Clock, Need::InjectedClock, Need::Quiet];
         let (_alone, _among_others) = if case.needs.iter().any(|need| alone.contains(need)) {
             (Some(self.gate.write().await), None)
@@ -308,7 +312,8 @@ impl Suite {
         }
     }
 
-    /// The reason why a case with this need does not apply, as far as is known without opening the store.
+    /// The reason why a case with this need does not apply, as far as is known without opening the
+    /// store.
     fn lacks(&self, need: Need) -> Option<&'static str> {
         match need {
             Need::Clock | Need::InjectedClock if self.clock.is_none() => {
@@ -389,8 +394,8 @@ impl Once {
         }
     }
 
-    /// Opens the store, or returns the one that was opened. An opener that failed is not called again, so that the
-    /// rest of the suite does not wait for it over and over.
+    /// Opens the store, or returns the one that was opened. An opener that failed is not called
+    /// again, so that the rest of the suite does not wait for it over and over.
     async fn get(&self) -> Result<&Opened, String> {
         let open = || async {
             let opening = AssertUnwindSafe(async { (self.open)().await }).catch_unwind();

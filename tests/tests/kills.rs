@@ -1,7 +1,8 @@
-//! Two processes that write to one SQLite file, or to one MySQL, are killed again and again: everything that they acknowledged is there, and
-//! no session that they ended is back.
+//! Two processes that write to one SQLite file, or to one MySQL, are killed again and again:
+//! everything that they acknowledged is there, and no session that they ended is back.
 //!
-//! `SESSION_TEST_KILLS` sets how many processes are killed, by default 40, and 200 before a release.
+//! `SESSION_TEST_KILLS` sets how many processes are killed, by default 40, and 200 before a
+//! release.
 
 #![allow(
     clippy::unwrap_used,
@@ -33,7 +34,8 @@ use support::mysql::Tables;
 use support::sqlite::File;
 use support::time::TIME_LIMIT;
 
-/// Makes this program a process that writes to this file, or to the tables that begin with this prefix, until it is killed.
+/// Makes this program a process that writes to this file, or to the tables that begin with this
+/// prefix, until it is killed.
 const WRITES_TO: &str = "SESSION_TEST_WRITES_TO";
 const ENTRY: &str = "number";
 /// How many sessions a process writes to at the same time.
@@ -227,7 +229,8 @@ async fn kill_and_check(place: &str, kills: usize) {
             .map(|writer| journal.add(&writer.next().expect("it writes")))
             .collect();
         for writer in &mut writers {
-            // At another moment each time, and at another point of its work, however slow the machine is.
+            // At another moment each time, and at another point of its work, however slow the
+            // machine is.
             for _ in 0..round * 37 % 400 {
                 let line = writer.next().expect("it writes");
                 touched.push(journal.add(&line));

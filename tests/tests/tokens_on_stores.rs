@@ -1,5 +1,5 @@
-//! Tokens on two servers: each store is opened twice, with connections of its own. The cases are 1 to 5 of the table
-//! in `docs/tokens.md`.
+//! Tokens on two servers: each store is opened twice, with connections of its own. The cases are 1
+//! to 5 of the table in `docs/tokens.md`.
 
 #![allow(
     clippy::expect_used,
@@ -86,7 +86,8 @@ async fn trade(tokens: &Tokens, held: &TokenResponse) -> Option<TokenResponse> {
     }
 }
 
-/// SECURITY 73; case 1: fifty refreshes of one token, on both servers, while others write to the session.
+/// SECURITY 73; case 1: fifty refreshes of one token, on both servers, while others write to the
+/// session.
 async fn fifty_refreshes_give_one_successor(site: &Site) {
     let first = site.sign_in().await;
     let writes = (0..10).map(|number| {
@@ -120,7 +121,8 @@ async fn fifty_refreshes_give_one_successor(site: &Site) {
 /// Cases 2 to 5.
 async fn lost_answers_and_thieves(site: &Site) {
     let [here, there] = &site.servers;
-    // 2 and 4: the answer is lost, or the process has died after the change; the client asks the other server.
+    // 2 and 4: the answer is lost, or the process has died after the change; the client asks the
+    // other server.
     let first = site.sign_in().await;
     let lost = trade(here, &first).await.unwrap();
     site.pass(29);

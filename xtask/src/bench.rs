@@ -12,13 +12,14 @@ const LIMIT: Duration = Duration::from_secs(60 * 60);
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The measurements to make: memory, redis/load, postgres/write/2KB/64, sqlite, http, cluster, cluster/heal, tokens,
-    /// bytes, growth; without it everything but growth
+    /// The measurements to make: memory, redis/load, postgres/write/2KB/64, sqlite, http, cluster,
+    /// cluster/heal, tokens, bytes, growth; without it everything but growth
     filter: Option<String>,
     /// A short form, for a look
     #[arg(long)]
     quick: bool,
-    /// Counts processor time instead of the time on the clock, for a machine that is busy with something else
+    /// Counts processor time instead of the time on the clock, for a machine that is busy with
+    /// something else
     #[arg(long)]
     processor_time: bool,
     /// The seed of the order in which sessions and subjects have their turns
@@ -26,7 +27,8 @@ pub(crate) struct Options {
     seed: Option<u64>,
 }
 
-/// Runs it, prints the tables, and keeps them in `target/bench`; those of a whole run also in the bench's README.
+/// Runs it, prints the tables, and keeps them in `target/bench`; those of a whole run also in the
+/// bench's README.
 ///
 /// # Errors
 ///

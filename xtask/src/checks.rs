@@ -38,7 +38,8 @@ pub(crate) fn lints(context: &Context) -> Report {
     }
 }
 
-/// Packs all public crates, and compiles each from its package, in the order in which a release uploads them.
+/// Packs all public crates, and compiles each from its package, in the order in which a release
+/// uploads them.
 pub(crate) fn packages(context: &Context) -> Report {
     let mut command = context.workspace.cargo(&["publish", "--dry-run"]);
     command.args(["--workspace", "--allow-dirty"]);

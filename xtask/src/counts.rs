@@ -60,7 +60,8 @@ impl Counts {
             return Line::Routine;
         }
         if let Some(result) = line.strip_prefix("test result: ") {
-            // A test may run other tests and print their summary, which must not be added to the totals.
+            // A test may run other tests and print their summary, which must not be added to the
+            // totals.
             if self.depth <= 1 {
                 self.passed += number_before(result, "passed");
                 self.failed += number_before(result, "failed");

@@ -8,7 +8,8 @@ use crate::process;
 use crate::steps::{Context, Report};
 use crate::workspace::Workspace;
 
-/// The most crates that a store in memory may add to an application with axum, tokio and serde: ours and theirs.
+/// The most crates that a store in memory may add to an application with axum, tokio and serde:
+/// ours and theirs.
 const MOST: usize = 22;
 
 /// The time limit for resolving the dependencies of an application.
@@ -39,7 +40,8 @@ fn judge(added: &[String]) -> Result<(), String> {
 fn added(workspace: &Workspace) -> Result<Vec<String>, String> {
     let ours = |name: &str| format!("{name} = {{ path = {:?} }}\n", workspace.root.join(name));
     let with = [WITHOUT, &ours("session-tower"), &ours("store-memory")].concat();
-    // The two differ in nothing else: `axum` is a default feature of session-tower's, or named here.
+    // The two differ in nothing else: `axum` is a default feature of session-tower's, or named
+    // here.
     let (without, with) = (crates(workspace, WITHOUT)?, crates(workspace, &with)?);
     Ok(with.difference(&without).cloned().collect())
 }
@@ -67,7 +69,8 @@ fn crates(workspace: &Workspace, dependencies: &str) -> Result<BTreeSet<String>,
     }
 }
 
-/// The names in what `cargo tree` prints: `tokio v1.54.1`, and `(*)` after one that it has printed before.
+/// The names in what `cargo tree` prints: `tokio v1.54.1`, and `(*)` after one that it has printed
+/// before.
 fn names(tree: &str) -> BTreeSet<String> {
     let lines = tree.lines().filter(|line| line.contains(" v"));
     lines

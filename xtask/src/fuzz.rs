@@ -1,4 +1,5 @@
-//! `cargo xtask fuzz`: the project's parsers, and a node of a cluster, on inputs that libFuzzer makes up.
+//! `cargo xtask fuzz`: the project's parsers, and a node of a cluster, on inputs that libFuzzer
+//! makes up.
 
 use std::num::NonZeroUsize;
 use std::process::Command;
@@ -24,7 +25,8 @@ pub(crate) struct Options {
 /// The time for each function in `cargo xtask test --all`.
 const SHORT: Duration = Duration::from_secs(10);
 
-/// The time limit of a call beyond what it was asked for: to read the inputs that are there, and for the last one.
+/// The time limit of a call beyond what it was asked for: to read the inputs that are there, and
+/// for the last one.
 const AROUND: Duration = Duration::from_secs(5 * 60);
 
 /// Runs it; `true` when no input broke anything.

@@ -1,8 +1,8 @@
 //! `cargo xtask images`: images of Redis and Postgres, made of the programs on this machine.
 //!
-//! They behave as the official ones do in what tests need, and are there where no image can be fetched.
-//! An image is what Debian's package installed, the libraries it needs, a shell, and an entry point from
-//! `tests/servers/images`. It is made anew when one of these has changed.
+//! They behave as the official ones do in what tests need, and are there where no image can be
+//! fetched. An image is what Debian's package installed, the libraries it needs, a shell, and an
+//! entry point from `tests/servers/images`. It is made anew when one of these has changed.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -86,7 +86,8 @@ pub(crate) fn engine() -> Result<(), String> {
 ///
 /// # Errors
 ///
-/// When no engine answers, a program is missing and cannot be installed, or the engine refuses an image.
+/// When no engine answers, a program is missing and cannot be installed, or the engine refuses an
+/// image.
 pub(crate) fn make(workspace: &Workspace) -> Result<(), String> {
     engine().map_err(|why| format!("no Docker engine answers: {why}"))?;
     for image in &IMAGES {

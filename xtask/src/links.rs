@@ -46,7 +46,8 @@ pub(crate) fn in_guides(target: &Path) -> Result<(), String> {
     }
 }
 
-/// The links in the text of a built page. Those before it are rustdoc's own, some of them put together by a script.
+/// The links in the text of a built page. Those before it are rustdoc's own, some of them put
+/// together by a script.
 fn links_of(page: &str) -> impl Iterator<Item = &str> {
     let text = page.split_once("<main>").map_or(page, |(_, text)| text);
     let links = text.split("href=\"").skip(1);
@@ -125,7 +126,8 @@ fn is_relative(link: &str) -> bool {
     !link.is_empty() && !link.starts_with('/') && !link.contains(':')
 }
 
-/// Finds the files with this ending. Links to files are left out: each page is read once, where it is.
+/// Finds the files with this ending. Links to files are left out: each page is read once, where it
+/// is.
 fn find(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     for entry in entries {

@@ -46,13 +46,15 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run the tests that every change needs; with --ci what CI runs, with --all what a release needs
+    /// Run the tests that every change needs; with --ci what CI runs, with --all what a release
+    /// needs
     Test(runner::Options),
     /// Format the code
     Fmt,
     /// Build the API documentation and say where it is
     Docs,
-    /// Break session-core's apply path and the cluster's replica, line by line: their tests must catch each
+    /// Break session-core's apply path and the cluster's replica, line by line: their tests must
+    /// catch each
     Mutants(mutants::Options),
     /// Make Docker images of the Redis and Postgres on this machine, for tests
     Images,
@@ -60,7 +62,8 @@ enum Command {
     Soak(soak::Options),
     /// Make up inputs for the parsers, for ten minutes each: none may break a law
     Fuzz(fuzz::Options),
-    /// Record what a release offers and stores, for the tests of all later states: after a release, once
+    /// Record what a release offers and stores, for the tests of all later states: after a release,
+    /// once
     Freeze(releases::Options),
     /// Measure our stores beside what they stand on and what users would pick instead
     Bench(bench::Options),

@@ -1,10 +1,10 @@
 //! Mutants: crates in which one line is broken, which their tests must catch.
 //!
-//! Every store uses session-core's apply path, so nothing that compares a store with it can see a fault in it.
-//! In the cluster's replica a fault may show only after rare combinations of failures.
+//! Every store uses session-core's apply path, so nothing that compares a store with it can see a
+//! fault in it. In the cluster's replica a fault may show only after rare combinations of failures.
 //!
-//! All mutants of a crate are one program, built once in a copy of the workspace. A variable tells it which line
-//! is broken in this run.
+//! All mutants of a crate are one program, built once in a copy of the workspace. A variable tells
+//! it which line is broken in this run.
 
 mod cluster;
 mod session_core;
@@ -81,8 +81,8 @@ const LIMIT: Duration = Duration::from_secs(15 * 60);
 ///
 /// # Errors
 ///
-/// When the workspace cannot be copied, a test fails although no line is broken, or a mutation does not match its
-/// file or does not compile.
+/// When the workspace cannot be copied, a test fails although no line is broken, or a mutation does
+/// not match its file or does not compile.
 pub(crate) fn run(options: &Options) -> Result<bool, String> {
     let workspace = Workspace::load()?;
     let lab = Lab::set_up(&workspace)?;

@@ -81,7 +81,8 @@ pub(crate) fn capture(command: &mut Command, limit: Duration) -> Result<(bool, S
     Ok((status.success(), text))
 }
 
-/// A program that runs in the background. It ends when this is dropped, because its input ends then.
+/// A program that runs in the background. It ends when this is dropped, because its input ends
+/// then.
 #[derive(Debug)]
 pub(crate) struct Service {
     child: Child,

@@ -1,4 +1,5 @@
-//! `cargo xtask test`: runs the steps in order, and prints the result of each and one line of counts.
+//! `cargo xtask test`: runs the steps in order, and prints the result of each and one line of
+//! counts.
 
 use std::num::NonZeroUsize;
 use std::thread::available_parallelism;
@@ -30,8 +31,8 @@ pub(crate) struct Options {
     /// Say why tests were ignored
     #[arg(long)]
     reasons: bool,
-    /// The number of test programs that run at the same time; by default one more than there are processors, since
-    /// most tests wait
+    /// The number of test programs that run at the same time; by default one more than there are
+    /// processors, since most tests wait
     #[arg(long, value_name = "NUMBER")]
     jobs: Option<NonZeroUsize>,
 }

@@ -1,7 +1,7 @@
 //! The minimum Rust version of each public crate: no crate that it depends on may need a newer one.
 //!
-//! Whether its own code needs a newer one is checked by clippy (`incompatible_msrv`), as far as the standard library
-//! is concerned.
+//! Whether its own code needs a newer one is checked by clippy (`incompatible_msrv`), as far as the
+//! standard library is concerned.
 
 use cargo_metadata::Package;
 

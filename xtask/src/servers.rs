@@ -7,7 +7,8 @@ use std::time::Duration;
 use crate::process::Service;
 use crate::programs::{Kind, Program, Variables};
 
-/// The names that the program `test-servers` has for its servers, and the variables by which tests find them.
+/// The names that the program `test-servers` has for its servers, and the variables by which tests
+/// find them.
 const SERVERS: [(&str, &str); 5] = [
     ("redis", "SESSION_TEST_REDIS_URL"),
     ("redis-cluster", "SESSION_TEST_REDIS_CLUSTER_URL"),

@@ -7,7 +7,8 @@ use crate::process;
 use crate::tools::{IP, IPTABLES, POSTGRES, REDIS, is_root};
 use crate::workspace::Workspace;
 
-/// The time that a run may take beyond what was asked for: to build, to start and to read every session.
+/// The time that a run may take beyond what was asked for: to build, to start and to read every
+/// session.
 const AROUND: Duration = Duration::from_secs(20 * 60);
 
 /// The options of `cargo xtask soak`.
@@ -27,7 +28,8 @@ pub(crate) struct Options {
 /// The store whose nodes get networks of their own.
 const CLUSTER: &str = "cluster";
 
-/// Runs it; `true` when nothing that was acknowledged was lost, nothing ended came back and no call hung.
+/// Runs it; `true` when nothing that was acknowledged was lost, nothing ended came back and no call
+/// hung.
 ///
 /// # Errors
 ///

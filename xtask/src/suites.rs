@@ -14,8 +14,8 @@ use crate::steps::{Context, Report};
 use crate::tier::Tier;
 use crate::tools::{CHROMIUM, COMPOSE, HTMX, OTHER_MYSQL, OTHER_REDIS, Tool};
 
-/// The programs that run the conformance suite, on all our stores and on one written from the documentation alone; and
-/// those that run the HTTP suite, on each framework.
+/// The programs that run the conformance suite, on all our stores and on one written from the
+/// documentation alone; and those that run the HTTP suite, on each framework.
 const SUITES: [(&str, &str); 4] = [
     ("session-conformance", STORES),
     ("third-party-store", "conformance"),
@@ -154,7 +154,8 @@ fn of_releases(context: &Context, is_chosen: impl Fn(&str) -> bool) -> Report {
     run(context, is_chosen, &MANY_AT_ONCE, &Vec::new())
 }
 
-/// The suite on servers in containers, and the tests of containers themselves and of the files that describe some.
+/// The suite on servers in containers, and the tests of containers themselves and of the files that
+/// describe some.
 pub(crate) fn containers(context: &Context) -> Report {
     if let Err(why) = images::engine() {
         return Report::ignored(format!("no Docker engine answers: {why}"));
@@ -247,7 +248,8 @@ pub(crate) fn browser(context: &Context) -> Report {
     }
 }
 
-/// Installs what the tests in a browser need, unless a variable names it, and returns the variables.
+/// Installs what the tests in a browser need, unless a variable names it, and returns the
+/// variables.
 fn browser_variables(context: &Context) -> Result<Variables, String> {
     let tools = [(CHROMIUM_VARIABLE, CHROMIUM), (HTMX_VARIABLE, HTMX)].into_iter();
     tools

@@ -18,7 +18,8 @@ pub(crate) struct Tool {
     sources: &'static [Source],
 }
 
-/// Where a program comes from. Only Debian's packages are installed on the machine, all others in this checkout.
+/// Where a program comes from. Only Debian's packages are installed on the machine, all others in
+/// this checkout.
 #[derive(Debug)]
 enum Source {
     /// The Debian package of the tool's name.
@@ -193,7 +194,8 @@ pub(crate) const OTHER_REDIS: [Tool; 3] = [
     },
 ];
 
-/// Other servers for the MySQL store than Debian's MariaDB: the oldest and the newest that it supports.
+/// Other servers for the MySQL store than Debian's MariaDB: the oldest and the newest that it
+/// supports.
 pub(crate) const OTHER_MYSQL: [Tool; 2] = [
     Tool {
         name: "MySQL 8.0",
@@ -273,7 +275,8 @@ impl Tool {
         Err(format!("{} could not be installed", self.name))
     }
 
-    /// The folders in which it may be: a program in a certain version is looked for in that version's own.
+    /// The folders in which it may be: a program in a certain version is looked for in that
+    /// version's own.
     fn folders(&self, workspace: &Workspace) -> Vec<PathBuf> {
         let own = self.sources.iter().filter_map(|source| match source {
             Source::Conda(package) => Some(conda_folder(workspace, package).join("bin")),

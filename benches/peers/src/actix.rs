@@ -118,8 +118,8 @@ async fn count(session: Session) -> String {
     visits.to_string()
 }
 
-/// The sites on Redis and with sessions in the cookie. With the latter, a request does not see the counts of
-/// others with the same cookie.
+/// The sites on Redis and with sessions in the cookie. With the latter, a request does not see the
+/// counts of others with the same cookie.
 pub(crate) fn sites() -> [Site; 2] {
     [
         Site::new(

@@ -18,7 +18,8 @@ use time::{Duration, OffsetDateTime};
 
 const TABLE: &str = "sessions";
 
-/// The stored data of a session. This is a copy of the crate's type and its encoding, which are private.
+/// The stored data of a session. This is a copy of the crate's type and its encoding, which are
+/// private.
 #[derive(Clone, Deserialize, Serialize)]
 struct Data {
     data: HashMap<String, String>,
@@ -126,7 +127,8 @@ where
     visits.to_string()
 }
 
-/// The sites in memory and on Redis. The latter also answers from its own memory, for an hour by default.
+/// The sites in memory and on Redis. The latter also answers from its own memory, for an hour by
+/// default.
 pub(crate) fn sites() -> [Site; 2] {
     [
         Site::new("axum_session memory", Role::Peer, Tier::Memory, |setup| {

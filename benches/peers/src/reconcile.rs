@@ -1,5 +1,5 @@
-//! reconcile: a map that is replicated by gossip over UDP. With a key, as here, its datagrams are authenticated
-//! but not encrypted. It has neither acknowledgements nor failure detection.
+//! reconcile: a map that is replicated by gossip over UDP. With a key, as here, its datagrams are
+//! authenticated but not encrypted. It has neither acknowledgements nor failure detection.
 
 use std::any::Any;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -121,8 +121,8 @@ impl Replicated for Node {
         self.address.to_string()
     }
 
-    /// Returns at once, because the crate does not report readiness. The measurement counts the sessions
-    /// instead.
+    /// Returns at once, because the crate does not report readiness. The measurement counts the
+    /// sessions instead.
     async fn ready(&self) {}
 
     fn peers(&self) -> usize {

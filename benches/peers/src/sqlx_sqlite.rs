@@ -19,7 +19,8 @@ const INSERT: &str = "INSERT INTO raw (data, id) VALUES (?1, ?2)";
 const UPDATE: &str = "UPDATE raw SET data = ?1 WHERE id = ?2";
 const SELECT: &str = "SELECT data FROM raw WHERE id = ?1";
 
-/// Opens a file with sqlx's default pool of ten connections, and with the same journal as `store-sqlite`.
+/// Opens a file with sqlx's default pool of ten connections, and with the same journal as
+/// `store-sqlite`.
 pub(crate) async fn pool(setup: &Setup, name: &str, full: bool) -> SqlitePool {
     let synchronous = if full {
         SqliteSynchronous::Full

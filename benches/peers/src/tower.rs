@@ -1,5 +1,5 @@
-//! tower-sessions: the memory store in the newest version, and the other stores in the newest version that
-//! supports them.
+//! tower-sessions: the memory store in the newest version, and the other stores in the newest
+//! version that supports them.
 
 use std::any::Any;
 use std::net::SocketAddr;

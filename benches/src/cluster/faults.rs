@@ -13,8 +13,8 @@ use super::{ClusterRow, Figure, Run, row};
 use crate::stopwatch::{Stopwatch, wall_micros};
 use crate::subject::Role;
 
-/// The seconds until a new node has all sessions. Only our store is measured with a million, because the others
-/// take minutes to create them.
+/// The seconds until a new node has all sessions. Only our store is measured with a million,
+/// because the others take minutes to create them.
 pub(super) async fn bootstrap(run: &Run<'_>) -> Vec<ClusterRow> {
     let mut rows = Vec::new();
     for (figure, count) in [

@@ -1,4 +1,5 @@
-//! The floor of replication: messages over TLS with certificates on both sides, without any data behind them.
+//! The floor of replication: messages over TLS with certificates on both sides, without any data
+//! behind them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

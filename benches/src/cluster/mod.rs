@@ -1,4 +1,5 @@
-//! The measurement of clusters: our store, a floor and a peer. Each node is a process on this machine.
+//! The measurement of clusters: our store, a floor and a peer. Each node is a process on this
+//! machine.
 
 mod faults;
 mod figure;
@@ -28,8 +29,8 @@ pub const CLUSTER: &str = "cluster";
 
 /// A node of a cluster in which every node has all sessions.
 ///
-/// Each node numbers the sessions that it creates from zero, and only changes these. A call that fails must
-/// panic.
+/// Each node numbers the sessions that it creates from zero, and only changes these. A call that
+/// fails must panic.
 #[async_trait::async_trait]
 pub trait Replicated: Send + Sync {
     /// The address for other nodes, in the subject's own format.
@@ -146,8 +147,8 @@ struct Run<'a> {
     certificates: [String; 3],
 }
 
-/// Runs the measurements that the filter selects. `program` must run a node when it is started with `--node`,
-/// as [`Bench::main`](crate::Bench::main) does.
+/// Runs the measurements that the filter selects. `program` must run a node when it is started with
+/// `--node`, as [`Bench::main`](crate::Bench::main) does.
 ///
 /// # Panics
 ///

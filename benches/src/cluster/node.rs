@@ -1,4 +1,5 @@
-//! The process of a node. It receives commands on standard input and answers on standard output, a line each.
+//! The process of a node. It receives commands on standard input and answers on standard output, a
+//! line each.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -73,11 +74,11 @@ pub(crate) enum Order {
     Ready,
     /// Creates this number of sessions.
     Make(usize),
-    /// Writes the values from 1 on, each to another session, at most one per millisecond. Answers with the
-    /// times at which the writes began.
+    /// Writes the values from 1 on, each to another session, at most one per millisecond. Answers
+    /// with the times at which the writes began.
     Write(usize),
-    /// Waits until this number of writes were received, or some of them must be lost. Answers with the values
-    /// and their times.
+    /// Waits until this number of writes were received, or some of them must be lost. Answers with
+    /// the values and their times.
     Seen(usize),
     /// Writes for this time with 64 in flight. Answers with the number of writes and the seconds.
     Flood(Duration),

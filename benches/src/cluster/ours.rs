@@ -45,7 +45,8 @@ impl Ours {
         } else {
             WriteAck::Local
         };
-        // A node behind a proxy reports the proxy's address, so its own port has to be chosen in advance.
+        // A node behind a proxy reports the proxy's address, so its own port has to be chosen in
+        // advance.
         let listens = if setup.advertise.is_some() {
             free_address()
         } else {
@@ -109,8 +110,8 @@ impl Ours {
     }
 }
 
-/// A free address. It is chosen in advance, because a node with another advertised address does not report its
-/// own.
+/// A free address. It is chosen in advance, because a node with another advertised address does not
+/// report its own.
 fn free_address() -> String {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     listener.local_addr().unwrap().to_string()

@@ -125,7 +125,8 @@ pub(super) async fn writes(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> 
             let mut nodes = run.cluster(contender, 3, options).await;
             let (writer, others) = nodes.split_last_mut().unwrap();
             writer.order(Order::Make(SESSIONS)).await;
-            // The setup must have reached every node, or its traffic would compete with the timed writes.
+            // The setup must have reached every node, or its traffic would compete with the timed
+            // writes.
             for other in &mut *others {
                 other.at(Order::Sessions(SESSIONS)).await;
             }
@@ -144,7 +145,8 @@ pub(super) async fn writes(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> 
         })
         .await;
         for (contender, values) in seen {
-            // Unacknowledged writes can outrun replication, so their local rate alone would be misleading.
+            // Unacknowledged writes can outrun replication, so their local rate alone would be
+            // misleading.
             let figures: &[Figure] = if waits {
                 &[Figure::WritesOne]
             } else {

@@ -9,7 +9,8 @@ use crate::subject::{Contender, Role, Subject};
 
 type Value = Arc<[u8]>;
 
-/// A map from ids to values. Each write copies the value, because a store has to build a new record as well.
+/// A map from ids to values. Each write copies the value, because a store has to build a new record
+/// as well.
 trait Map: Send + Sync + 'static {
     fn get(&self, id: &[u8; 16]) -> Option<Value>;
     fn put(&self, id: [u8; 16], value: Value);

@@ -51,7 +51,8 @@ impl Subject for Floor {
     }
 }
 
-/// `rusqlite`, the driver: one statement each on one connection, with the same journal as the store.
+/// `rusqlite`, the driver: one statement each on one connection, with the same journal as the
+/// store.
 #[must_use]
 pub(crate) fn rusqlite(full: bool) -> Contender {
     let (name, file, synchronous) = if full {

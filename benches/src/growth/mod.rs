@@ -32,7 +32,8 @@ const COUNTS: [usize; 3] = [1_000, 100_000, 10_000_000];
 const IN_FLIGHT: usize = 64;
 const ROUNDS: u64 = 7;
 const TURN: Duration = Duration::from_millis(500);
-/// The number of sessions that expire together, and of those that are removed or listed in one call.
+/// The number of sessions that expire together, and of those that are removed or listed in one
+/// call.
 const EXPIRING: usize = 20_000;
 const PAGE: usize = 1_000;
 /// A walk ends after so many sessions.

@@ -12,7 +12,8 @@ use super::{Site, SiteSetup, Tier};
 use crate::payload::{COUNTER, Payload};
 use crate::subject::Role;
 
-/// Serves an application on two threads, like the sites on axum. A macro, because the type of an `App` has no name.
+/// Serves an application on two threads, like the sites on axum. A macro, because the type of an
+/// `App` has no name.
 macro_rules! serve {
     ($application:expr) => {{
         let application = $application;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
-/// The script for `wrk`. All connections use the sessions in turn. Its last line of output is read by this
-/// program.
+/// The script for `wrk`. All connections use the sessions in turn. Its last line of output is read
+/// by this program.
 const SCRIPT: &str = r#"
 local requests, at = {}, 0
 function init(arguments)

@@ -29,8 +29,8 @@ pub const HTTP: &str = "http";
 
 /// A web application, with or without sessions.
 ///
-/// `GET /start` creates a session with a [`Payload`], `/read` returns its [`COUNTER`](crate::COUNTER), and
-/// `/count` adds one to the counter and returns it.
+/// `GET /start` creates a session with a [`Payload`], `/read` returns its
+/// [`COUNTER`](crate::COUNTER), and `/count` adds one to the counter and returns it.
 pub struct Site {
     /// Its name in tables.
     pub name: &'static str,

@@ -13,8 +13,8 @@ use session_tower::SignedIn;
 use crate::app::App;
 use crate::problem::{Kind, Problem};
 
-/// One device: a session of the user. Its id can be used to sign it out, but grants no access. Instants are in
-/// milliseconds since 1970.
+/// One device: a session of the user. Its id can be used to sign it out, but grants no access.
+/// Instants are in milliseconds since 1970.
 #[derive(Debug, Serialize)]
 pub(crate) struct DeviceView {
     id: SessionId,

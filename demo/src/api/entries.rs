@@ -93,8 +93,8 @@ impl Named<i64> for Number<'_> {
     }
 }
 
-/// Adds to an entry that holds a whole number, as one atomic step, however long the handler waits between read
-/// and write.
+/// Adds to an entry that holds a whole number, as one atomic step, however long the handler waits
+/// between read and write.
 pub(crate) async fn increment(
     session: Session,
     path: Name,

@@ -1,5 +1,5 @@
-//! Endpoints with which tests and the lab's page cause failures and look at what is stored. Only available with
-//! `--lab`.
+//! Endpoints with which tests and the lab's page cause failures and look at what is stored. Only
+//! available with `--lab`.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -257,7 +257,8 @@ async fn lose_response(
     Ok(response)
 }
 
-/// Cuts the connection instead of sending a response marked as lost. The session is committed by then.
+/// Cuts the connection instead of sending a response marked as lost. The session is committed by
+/// then.
 pub(crate) async fn lose(request: Request, next: Next) -> Response {
     let connection = request.extensions().get::<Connection>().cloned();
     let response = next.run(request).await;

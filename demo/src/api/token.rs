@@ -17,8 +17,8 @@ use crate::app::App;
 use crate::credentials::{self, Credentials, Device};
 use crate::problem::{Kind, Problem};
 
-/// Returns the endpoints that issue and accept tokens. They need no same-origin check and accept forms from
-/// programs, because they set no cookie and other sites cannot read their responses.
+/// Returns the endpoints that issue and accept tokens. They need no same-origin check and accept
+/// forms from programs, because they set no cookie and other sites cannot read their responses.
 pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/api/token", post(issue))
@@ -35,8 +35,8 @@ struct SignInBody {
     password: String,
 }
 
-/// Signs a phone in and returns an access token and a refresh token. A request without a body gets only an
-/// access token, for its current session.
+/// Signs a phone in and returns an access token and a refresh token. A request without a body gets
+/// only an access token, for its current session.
 async fn issue(
     State(app): State<App>,
     tokens: Tokens,

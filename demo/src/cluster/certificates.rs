@@ -15,8 +15,9 @@ const CHAIN: &str = "node.pem";
 const KEY: &str = "node.key";
 const FILES: [&str; 3] = [AUTHORITY, CHAIN, KEY];
 
-/// Creates a certificate authority for a cluster, and one certificate for all of its nodes. They are meant for
-/// trying out a cluster on one machine: the authority's key is not kept, and the certificates do not expire.
+/// Creates a certificate authority for a cluster, and one certificate for all of its nodes. They
+/// are meant for trying out a cluster on one machine: the authority's key is not kept, and the
+/// certificates do not expire.
 #[derive(Clone, Debug, Args)]
 pub struct Certificates {
     /// The name of the cluster: the NAME in its cluster:// URL.
@@ -38,8 +39,9 @@ impl Certificates {
         self.dir.clone().unwrap_or_else(default)
     }
 
-    /// Creates the certificates if there are none, and returns a message for the user. Existing files are never
-    /// changed. Processes that do this at the same time all end up with the same certificates.
+    /// Creates the certificates if there are none, and returns a message for the user. Existing
+    /// files are never changed. Processes that do this at the same time all end up with the same
+    /// certificates.
     ///
     /// # Errors
     ///
@@ -56,8 +58,8 @@ impl Certificates {
             .filter(|parent| !parent.as_os_str().is_empty())
             .unwrap_or(Path::new("."));
         fs::create_dir_all(parent).map_err(cannot)?;
-        // The directory gets its final name only when it is complete, so that other processes see all files or
-        // none.
+        // The directory gets its final name only when it is complete, so that other processes see
+        // all files or none.
         let new = closed_dir(parent).map_err(cannot)?;
         let texts = issue(&self.cluster).map_err(|error| {
             format!(
@@ -79,7 +81,8 @@ impl Certificates {
                     self.cluster
                 ))
             }
-            // Another process may have got there first. All nodes need the same authority, so its files win.
+            // Another process may have got there first. All nodes need the same authority, so its
+            // files win.
             Err(error) => match is_empty(&dir) {
                 Ok(false) => self.found(&dir),
                 _ => Err(cannot(error)),
@@ -145,7 +148,8 @@ fn is_empty(dir: &Path) -> io::Result<bool> {
     }
 }
 
-/// Issues certificates: returns the authority's certificate, the node's certificate, and the node's key.
+/// Issues certificates: returns the authority's certificate, the node's certificate, and the node's
+/// key.
 fn issue(cluster: &str) -> Result<[String; 3], rcgen::Error> {
     let mut params = CertificateParams::default();
     let name = format!("authority of the cluster {cluster}, for trials");

@@ -1,4 +1,5 @@
-//! `cluster://` stores: this program runs a node of a cluster that keeps the sessions of all its nodes.
+//! `cluster://` stores: this program runs a node of a cluster that keeps the sessions of all its
+//! nodes.
 
 mod certificates;
 
@@ -39,9 +40,9 @@ impl Node {
     }
 }
 
-/// Completes a `cluster://` URL: by the name of this server, and by certificates in the default directory. Creates missing
-/// certificates only there, and only for a node on a loopback address: nodes on other machines would not have the same
-/// ones. Every other URL stays as it is.
+/// Completes a `cluster://` URL: by the name of this server, and by certificates in the default
+/// directory. Creates missing certificates only there, and only for a node on a loopback address:
+/// nodes on other machines would not have the same ones. Every other URL stays as it is.
 ///
 /// # Errors
 ///

@@ -19,12 +19,13 @@ const RECENT: usize = 100;
 /// The cookie that names the server of a client's session.
 pub(super) const NODE: &str = "node";
 
-/// The turns of the servers, counted for each way. The page and the visitors count apart: if they shared one count, the visitors
-/// could take all turns in between, and one server would answer the page each time.
+/// The turns of the servers, counted for each way. The page and the visitors count apart: if they
+/// shared one count, the visitors could take all turns in between, and one server would answer the
+/// page each time.
 pub(super) type Turns = ByStrategy<AtomicUsize>;
 
-/// A balancer that sends each client to the server that its cookie `node` names, and clients without one to the
-/// servers in turn.
+/// A balancer that sends each client to the server that its cookie `node` names, and clients
+/// without one to the servers in turn.
 #[derive(Debug)]
 pub(super) struct Balancer {
     http: Http,
@@ -71,8 +72,8 @@ impl Balancer {
 
     /// Passes a request on, and returns the name of the server with its answer.
     ///
-    /// If a server refuses the connection, the next one gets the request. If it breaks off later, only a `GET` is
-    /// sent again: any other request may have been executed.
+    /// If a server refuses the connection, the next one gets the request. If it breaks off later,
+    /// only a `GET` is sent again: any other request may have been executed.
     pub(super) async fn send(
         &self,
         strategy: Strategy,

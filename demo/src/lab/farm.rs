@@ -86,7 +86,8 @@ impl Farm {
         signed_in.map_err(|_| "Some visitors cannot sign in.".to_owned())
     }
 
-    /// Lets the visitors use the site for ever. While everything is up, those who were signed out sign in again.
+    /// Lets the visitors use the site for ever. While everything is up, those who were signed out
+    /// sign in again.
     pub(super) async fn be_visited(&self) {
         loop {
             self.visitors.ask(ROUND).await;

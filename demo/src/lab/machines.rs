@@ -106,7 +106,8 @@ impl Machines {
         servers.values().filter_map(|server| server.node).collect()
     }
 
-    /// Resolves when the server answers requests for each way, and exchanges sessions with the others.
+    /// Resolves when the server answers requests for each way, and exchanges sessions with the
+    /// others.
     async fn is_ready(&self, name: &'static str) {
         for strategy in Strategy::ALL {
             if strategy != Strategy::Storage || self.statuses.storage() == Status::Up {

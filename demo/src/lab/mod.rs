@@ -1,5 +1,5 @@
-//! The lab: three servers on this machine that keep sessions in three ways, and a page on which people kill them
-//! and see who is still signed in.
+//! The lab: three servers on this machine that keep sessions in three ways, and a page on which
+//! people kill them and see who is still signed in.
 
 mod balancer;
 mod farm;
@@ -35,16 +35,17 @@ pub use self::server::run_lab_server;
 /// The port of the page, if it is free.
 const PORT: u16 = 3000;
 
-/// Starts three servers and 30 visitors on this machine, and a page on which to kill the servers and see who is still
-/// signed in.
+/// Starts three servers and 30 visitors on this machine, and a page on which to kill the servers
+/// and see who is still signed in.
 #[derive(Clone, Debug, Args)]
 pub struct Lab {
     /// Prints a table of how many visitors stay signed in through each failure, and ends.
     #[arg(long)]
     measure: bool,
 
-    /// Keeps the sessions of the third way in this store, such as postgres://host/database. By default valkey-server
-    /// or redis-server is started, if one is installed; otherwise the servers share an SQLite file.
+    /// Keeps the sessions of the third way in this store, such as postgres://host/database. By
+    /// default valkey-server or redis-server is started, if one is installed; otherwise the servers
+    /// share an SQLite file.
     #[arg(long, value_name = "URL")]
     storage: Option<String>,
 }

@@ -64,8 +64,9 @@ pub(super) fn routes(farm: &Arc<Farm>, port: u16) -> Router {
         .layer(from_fn(guards::security_headers))
 }
 
-/// Refuses requests that pages of other sites can make a browser send: those for another host name, which may lead
-/// here all the same, and those that another site has sent. Links from other sites to the page itself work.
+/// Refuses requests that pages of other sites can make a browser send: those for another host name,
+/// which may lead here all the same, and those that another site has sent. Links from other sites
+/// to the page itself work.
 async fn own_requests_only(State(port): State<u16>, request: Request, next: Next) -> Response {
     let guard = SameOrigin::new().with_json_programs(true);
     let verdict = guard.judge(RequestHead::from(&request));

@@ -10,7 +10,8 @@ use super::http::Jar;
 use super::strategy::{ByStrategy, Strategy};
 use super::visitors::Told;
 
-/// The places to which the page sends requests: a way to keep sessions, or the cookie that is simply believed.
+/// The places to which the page sends requests: a way to keep sessions, or the cookie that is
+/// simply believed.
 pub(super) type Place = Option<Strategy>;
 
 /// The person who uses the page, as far as the page's requests tell.

@@ -15,7 +15,8 @@ use super::page_user::Place;
 use super::strategy::Strategy;
 use super::trusted_cookie;
 
-/// The header by which the page acts as somebody else: `thief`, `changed` (you, with a changed cookie), or `stranger`.
+/// The header by which the page acts as somebody else: `thief`, `changed` (you, with a changed
+/// cookie), or `stranger`.
 const AS: HeaderName = HeaderName::from_static("lab-as");
 /// The name of the server that answered.
 const SERVER: HeaderName = HeaderName::from_static("lab-server");
@@ -25,7 +26,8 @@ const MICROS: HeaderName = HeaderName::from_static("lab-us");
 const SENT: HeaderName = HeaderName::from_static("lab-sent");
 /// The cookies that the server set, shortened.
 const SET: HeaderName = HeaderName::from_static("lab-set");
-/// The number of characters that are shown of a cookie. They belong to the id of the session, which is public.
+/// The number of characters that are shown of a cookie. They belong to the id of the session, which
+/// is public.
 const SHOWN: usize = 6;
 
 /// Returns the routes of the ways, and of the cookie that is simply believed.
@@ -42,7 +44,8 @@ pub(super) fn routes(farm: &Arc<Farm>) -> Router {
     )
 }
 
-/// Passes a request of the page on, with its cookies or those of a thief, and describes both ends in headers.
+/// Passes a request of the page on, with its cookies or those of a thief, and describes both ends
+/// in headers.
 async fn pass_on(
     State((farm, place)): State<(Arc<Farm>, Place)>,
     request: Request<Body>,

@@ -74,7 +74,8 @@ impl Settings {
     }
 }
 
-/// Runs a server of the lab until its standard input ends, which also happens when the lab is killed.
+/// Runs a server of the lab until its standard input ends, which also happens when the lab is
+/// killed.
 ///
 /// # Errors
 ///

@@ -14,7 +14,8 @@ use crate::tokens::random_secret;
 
 /// The programs that are looked for.
 const PROGRAMS: [&str; 2] = ["valkey-server", "redis-server"];
-/// The ports that are tried. Systems give outgoing connections higher ones, so a killed server finds its port free.
+/// The ports that are tried. Systems give outgoing connections higher ones, so a killed server
+/// finds its port free.
 const PORTS: std::ops::Range<u16> = 20_000..30_000;
 /// The name of the program's configuration in its folder.
 const CONFIG: &str = "storage.conf";
@@ -39,8 +40,8 @@ pub(super) struct Storage {
 }
 
 impl Storage {
-    /// Chooses the storage: that of `url` if there is one, otherwise Valkey or Redis if it is installed, otherwise
-    /// a file.
+    /// Chooses the storage: that of `url` if there is one, otherwise Valkey or Redis if it is
+    /// installed, otherwise a file.
     ///
     /// # Errors
     ///

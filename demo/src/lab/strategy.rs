@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Strategy {
-    /// Each server keeps its own sessions, and the balancer sends a client back to the server that has its
-    /// session.
+    /// Each server keeps its own sessions, and the balancer sends a client back to the server that
+    /// has its session.
     Sticky,
     /// Each server keeps all sessions.
     Cluster,

@@ -1,4 +1,5 @@
-//! A cookie that the server simply believes, to compare sessions with: no real application should do this.
+//! A cookie that the server simply believes, to compare sessions with: no real application should
+//! do this.
 
 use axum::body::Bytes;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, SET_COOKIE};

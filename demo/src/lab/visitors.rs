@@ -89,8 +89,8 @@ impl Visitors {
         }
     }
 
-    /// Lets all visitors ask for their sessions, spread over a time, and returns the number of those who are signed
-    /// in.
+    /// Lets all visitors ask for their sessions, spread over a time, and returns the number of
+    /// those who are signed in.
     pub(super) async fn ask(&self, over: Duration) -> ByStrategy<u32> {
         let _round = self.round.lock().await;
         let waits = (0..).map(|index| over * index / COUNT);

@@ -21,7 +21,8 @@ pub(crate) async fn home(
     session: Session,
     query: Result<Query<notice::Query>, QueryRejection>,
 ) -> Result<Markup, Problem> {
-    // Looking at the page creates no session: a visitor without one gets no cookie, and nothing is stored.
+    // Looking at the page creates no session: a visitor without one gets no cookie, and nothing is
+    // stored.
     let verdict = session.verdict().await?;
     if verdict == Verdict::Accepted {
         match session.update(VISITS, count_one).await {

@@ -1,4 +1,5 @@
-//! The extractor for pages that require a signed-in user, and the stricter check for sensitive actions.
+//! The extractor for pages that require a signed-in user, and the stricter check for sensitive
+//! actions.
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
@@ -38,8 +39,9 @@ impl<S: Send + Sync> FromRequestParts<S> for Member {
     }
 }
 
-/// Refuses what matters, such as paying, to somebody who acts as the user, and to users who signed in too long ago: they
-/// enter their password again, so that a stolen cookie is not enough. Returns where to send them.
+/// Refuses what matters, such as paying, to somebody who acts as the user, and to users who signed
+/// in too long ago: they enter their password again, so that a stolen cookie is not enough. Returns
+/// where to send them.
 pub(super) fn refusal(app: &App, user: &SignedIn, next: Next) -> Option<Redirect> {
     if user.in_person().is_err() {
         return Some(to(next.path(), Notice::InPersonOnly));

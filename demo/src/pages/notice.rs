@@ -1,5 +1,5 @@
-//! Notices at the top of a page about the last action. A notice is passed in the URL as one of a fixed set of
-//! words, so that nothing has to be stored for it.
+//! Notices at the top of a page about the last action. A notice is passed in the URL as one of a
+//! fixed set of words, so that nothing has to be stored for it.
 
 use serde::Deserialize;
 

@@ -1,5 +1,6 @@
-//! The page "Provider", which acts as an identity provider: it signs Alice in to the shop, and tells the shop when she has
-//! signed out there. What the provider knows is kept in the forms of the page.
+//! The page "Provider", which acts as an identity provider: it signs Alice in to the shop, and
+//! tells the shop when she has signed out there. What the provider knows is kept in the forms of
+//! the page.
 
 use axum::extract::State;
 use maud::{Markup, html};

@@ -11,8 +11,8 @@ pub(crate) async fn sign_out(session: Session) -> Redirect {
     sign_out_here(&session).await
 }
 
-/// Signs out and redirects to the shop, with a notice if the server could not end the session. The browser
-/// loses its cookie in any case.
+/// Signs out and redirects to the shop, with a notice if the server could not end the session. The
+/// browser loses its cookie in any case.
 pub(super) async fn sign_out_here(session: &SessionHandle) -> Redirect {
     let notice = match session.destroy().await {
         Ok(()) if !matches!(session.verdict().await, Ok(Verdict::Uncertain)) => Notice::SignedOut,

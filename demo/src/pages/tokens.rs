@@ -1,5 +1,5 @@
-//! The page "Tokens", which acts as a phone, without scripts. The phone's tokens are kept in the forms of the
-//! page, as an app would keep them in memory.
+//! The page "Tokens", which acts as a phone, without scripts. The phone's tokens are kept in the
+//! forms of the page, as an app would keep them in memory.
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -260,7 +260,8 @@ fn access_token(token: &str, now: Timestamp) -> Markup {
     }
 }
 
-/// Renders the parts of a refresh token: a session id of 16 bytes, a number of 4 bytes, and a MAC of 16 bytes.
+/// Renders the parts of a refresh token: a session id of 16 bytes, a number of 4 bytes, and a MAC
+/// of 16 bytes.
 fn refresh_token(token: &str) -> Markup {
     let bytes = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
     let id = bytes

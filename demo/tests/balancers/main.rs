@@ -1,5 +1,6 @@
-//! Sticky sessions behind HAProxy and nginx, with the configurations in `docs/balancers`: clients return to the
-//! server that has their session, while servers are drained, hang, fail and come back.
+//! Sticky sessions behind HAProxy and nginx, with the configurations in `docs/balancers`: clients
+//! return to the server that has their session, while servers are drained, hang, fail and come
+//! back.
 
 #![allow(
     clippy::unwrap_used,

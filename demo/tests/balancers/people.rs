@@ -41,8 +41,8 @@ pub(crate) async fn look_with(client: &Client, cookies: Option<&str>) -> Seen {
     }
 }
 
-/// Lets everybody look at their session once, in a random order: people in turn over three servers would look
-/// sticky without being so. The answers are in the order of the people.
+/// Lets everybody look at their session once, in a random order: people in turn over three servers
+/// would look sticky without being so. The answers are in the order of the people.
 pub(crate) async fn round(people: &[Client]) -> Vec<Seen> {
     let mut order: Vec<_> = people.iter().enumerate().collect();
     fastrand::shuffle(&mut order);

@@ -142,7 +142,8 @@ impl Pods {
         docker(&run);
     }
 
-    /// Ends a pod as Kubernetes does: first what is to be done before, then the signal and the grace period.
+    /// Ends a pod as Kubernetes does: first what is to be done before, then the signal and the
+    /// grace period.
     async fn end(&self, pod: usize) {
         let before = &self.manifest.container()["lifecycle"]["preStop"]["sleep"]["seconds"];
         sleep(Duration::from_secs(before.as_u64().unwrap_or(0))).await;

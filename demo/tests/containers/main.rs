@@ -1,4 +1,5 @@
-//! The files of `docs/containers` as they stand: the image, and three servers of it as Compose and as Kubernetes start them.
+//! The files of `docs/containers` as they stand: the image, and three servers of it as Compose and
+//! as Kubernetes start them.
 
 #![allow(
     clippy::unwrap_used,

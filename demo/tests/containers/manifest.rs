@@ -31,7 +31,8 @@ impl Manifest {
         &self.set()["spec"]["template"]["spec"]["containers"][0]
     }
 
-    /// Checks what an API server accepts, although nothing would work: names that one object has of another.
+    /// Checks what an API server accepts, although nothing would work: names that one object has of
+    /// another.
     fn fits_together(&self) {
         let spec = &self.set()["spec"];
         let (pod, container) = (&spec["template"], self.container());

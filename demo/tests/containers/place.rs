@@ -1,4 +1,5 @@
-//! The things that a test makes in the Docker engine: an image, certificates, a network, and containers in it.
+//! The things that a test makes in the Docker engine: an image, certificates, a network, and
+//! containers in it.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -12,7 +13,8 @@ use test_servers::until;
 /// The folder with the files that are tested.
 pub(crate) const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/containers");
 
-/// Waits for the end of its input, which the system closes when the test's process is gone, and then removes everything.
+/// Waits for the end of its input, which the system closes when the test's process is gone, and
+/// then removes everything.
 const WATCH: &str = r#"
 cat
 docker ps --all --quiet --filter "network=$1" | xargs --no-run-if-empty docker rm --force --volumes

@@ -13,7 +13,8 @@ async fn stores_that_keep_no_count_report_their_number_of_sessions() {
     for url in [redis.url(), postgres.url(), sqlite] {
         let shop = Shop::on(&url).await;
         shop.server.client().sign_in("bob").await;
-        // The first server may have estimated it already, and would wait a minute for the next time.
+        // The first server may have estimated it already, and would wait a minute for the next
+        // time.
         let second = Server::start(&["--store", &url]);
         assert_eq!(second.metric("session_store_sessions").await, 2, "{url}");
     }

@@ -11,7 +11,8 @@ use crate::support::{Client, Server, eventually};
 pub(crate) struct Shop {
     pub(crate) server: Server,
     pub(crate) alice: Client,
-    /// The number of errors in the log that belong to earlier faults. The application may notice the next one by itself.
+    /// The number of errors in the log that belong to earlier faults. The application may notice
+    /// the next one by itself.
     seen: Cell<usize>,
 }
 
@@ -27,7 +28,8 @@ impl Shop {
         }
     }
 
-    /// Checks what an operator reads while the store is broken. `calls` plays what users do meanwhile.
+    /// Checks what an operator reads while the store is broken. `calls` plays what users do
+    /// meanwhile.
     pub(crate) async fn breaks(&self, row: &str, reason: &str, calls: impl AsyncFn()) {
         let before = self.seen.get();
         eventually(row, async || {

@@ -5,7 +5,8 @@ use test_servers::RedisServer;
 
 use crate::support::{Client, Server, eventually};
 
-/// Starts the application while its store is down, brings the store back, and returns somebody who has signed in since.
+/// Starts the application while its store is down, brings the store back, and returns somebody who
+/// has signed in since.
 async fn starts_before_its_store(redis: &mut RedisServer, flags: &[&str]) -> (Server, Client) {
     redis.kill();
     let url = redis.url();

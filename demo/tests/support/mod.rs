@@ -56,7 +56,8 @@ impl Server {
         Self::run(Path::new(own), place, flags)
     }
 
-    /// Does the same as [`Server::start_in`] with this program, which may be the demo of another release.
+    /// Does the same as [`Server::start_in`] with this program, which may be the demo of another
+    /// release.
     pub(crate) fn run(program: &Path, place: &Path, flags: &[&str]) -> Self {
         let mut child = Command::new(program)
             .args(flags)
@@ -79,8 +80,8 @@ impl Server {
         BufReader::new(child.stdout.as_mut().expect("stdout is piped"))
             .read_line(&mut line)
             .expect("the demo says where it listens");
-        // The demo prints its address once it is ready. Without that line the process has ended, and the log
-        // says why.
+        // The demo prints its address once it is ready. Without that line the process has ended,
+        // and the log says why.
         let Some(base) = line.split_whitespace().next().map(str::to_owned) else {
             reader.join().expect("its log is read");
             panic!("no address: {}", log.lock().unwrap());
@@ -145,7 +146,8 @@ impl Server {
         assert!(told.success());
     }
 
-    /// Waits until the process has ended and its log is complete. Returns `true` if the exit status is success.
+    /// Waits until the process has ended and its log is complete. Returns `true` if the exit status
+    /// is success.
     pub(crate) fn wait(&mut self) -> bool {
         let status = self.child.wait().expect("it ends");
         if let Some(reader) = self.reader.take() {
@@ -175,7 +177,8 @@ impl Server {
             .await
     }
 
-    /// Sends raw bytes, and returns everything that the server sends until it closes the connection.
+    /// Sends raw bytes, and returns everything that the server sends until it closes the
+    /// connection.
     pub(crate) fn raw(&self, request: &[u8]) -> String {
         let mut stream = self.connect();
         stream.write_all(request).expect("it is sent");
@@ -205,8 +208,8 @@ impl Drop for Server {
     }
 }
 
-/// Returns a loopback address that no other test uses, so that a restarted server finds its ports free. On
-/// Linux, all of 127.0.0.0/8 is available.
+/// Returns a loopback address that no other test uses, so that a restarted server finds its ports
+/// free. On Linux, all of 127.0.0.0/8 is available.
 pub(crate) fn host() -> String {
     static NEXT: AtomicU8 = AtomicU8::new(1);
     let [_, _, high, low] = std::process::id().to_be_bytes();
@@ -374,7 +377,8 @@ pub(crate) fn pair(set_cookie: &str) -> &str {
     set_cookie.split(';').next().unwrap_or_default()
 }
 
-/// Checks that a response is a problem document with this status, and returns the last part of its type.
+/// Checks that a response is a problem document with this status, and returns the last part of its
+/// type.
 pub(crate) async fn problem(answer: Response, status: u16) -> String {
     assert_eq!(answer.status().as_u16(), status);
     assert_eq!(

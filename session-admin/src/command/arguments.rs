@@ -12,7 +12,8 @@ const SCREEN: u64 = 100;
 #[derive(Debug, Parser)]
 #[command(name = "sessions", version, after_help = EXAMPLES)]
 pub(super) struct Arguments {
-    /// The store, or app:PATH for a running application [default: $SESSION_STORE, $DATABASE_URL or $REDIS_URL]
+    /// The store, or app:PATH for a running application [default: $SESSION_STORE, $DATABASE_URL or
+    /// $REDIS_URL]
     #[arg(long, global = true, value_name = "URL")]
     pub(super) store: Option<String>,
 
@@ -86,8 +87,8 @@ pub(super) enum Action {
     },
     /// Removes what is left of expired sessions at once
     ///
-    /// The application does this every minute. Its observers hear of sessions that it removes, such as a cart that expired
-    /// with goods in it, but not of those that this command removes.
+    /// The application does this every minute. Its observers hear of sessions that it removes, such
+    /// as a cart that expired with goods in it, but not of those that this command removes.
     Purge,
     /// Creates the tables of the store, or updates them to this release
     Migrate {
@@ -122,7 +123,8 @@ pub(super) struct End {
     /// The reason, for the application's log. At most 200 characters, together with NAME@HOST
     #[arg(long, value_name = "TEXT")]
     pub(super) reason: Option<String>,
-    /// The name of the person who ends them, for the application's log [default: the user at this terminal]
+    /// The name of the person who ends them, for the application's log [default: the user at this
+    /// terminal]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
 }

@@ -39,7 +39,8 @@ pub(super) fn is_application(url: &str) -> bool {
     cfg!(unix) && url.trim().starts_with("app:")
 }
 
-/// Refuses a URL that is neither for a store nor for an application. It is not repeated: it may hold a password.
+/// Refuses a URL that is neither for a store nor for an application. It is not repeated: it may
+/// hold a password.
 pub(super) fn check(url: &str) -> Result<(), Failure> {
     if is_application(url) || AnyStore::knows(url) {
         return Ok(());

@@ -36,8 +36,8 @@ mod exit {
 #[must_use]
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    // Prints warnings, such as one about a session that cannot be read and is left out. Those of the stores are only
-    // about connections, and errors report these.
+    // Prints warnings, such as one about a session that cannot be read and is left out. Those of
+    // the stores are only about connections, and errors report these.
     tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .without_time()
@@ -50,7 +50,8 @@ pub fn main() -> ExitCode {
     let done = match runtime {
         Ok(runtime) => {
             let done = runtime.block_on(run(arguments));
-            // SQLite tidies up beside its file. A store that does not answer must not keep the command from ending.
+            // SQLite tidies up beside its file. A store that does not answer must not keep the
+            // command from ending.
             runtime.shutdown_timeout(CLOSING);
             done
         }
@@ -126,7 +127,8 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the number of sessions that a request would end; `None` for all, because counting them may take a while.
+/// Returns the number of sessions that a request would end; `None` for all, because counting them
+/// may take a while.
 async fn count(source: &Source, whose: &Whose) -> Result<Option<u64>, Failure> {
     let user = match whose {
         Whose::These(ids) => return Ok(u64::try_from(ids.len()).ok()),
@@ -177,8 +179,8 @@ impl Author {
     }
 }
 
-/// Returns the number of the user who runs this, on systems where a file shows it. Containers often have no name for
-/// that user.
+/// Returns the number of the user who runs this, on systems where a file shows it. Containers often
+/// have no name for that user.
 fn user_id() -> Option<String> {
     #[cfg(unix)]
     {

@@ -1,4 +1,5 @@
-//! The output: data on standard output, for people or as JSON, and everything else on standard error.
+//! The output: data on standard output, for people or as JSON, and everything else on standard
+//! error.
 
 use std::io::{self, BufWriter, IsTerminal as _, StdoutLock, Write as _};
 use std::time::Duration;
@@ -144,7 +145,8 @@ fn short(time: Duration) -> String {
     }
 }
 
-/// Distinguishes a reader that has seen enough, such as `head`, from output that is lost, as on a full disk.
+/// Distinguishes a reader that has seen enough, such as `head`, from output that is lost, as on a
+/// full disk.
 pub(super) fn unwritten(error: &io::Error) -> Failure {
     match error.kind() {
         io::ErrorKind::BrokenPipe => Failure::Unread,

@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-/// Returns `true` if a character could end a line, move the cursor, or change the direction of the text after it.
+/// Returns `true` if a character could end a line, move the cursor, or change the direction of the
+/// text after it.
 fn is_harmful(letter: char) -> bool {
     letter.is_control()
         || matches!(letter, '\u{ad}' | '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'

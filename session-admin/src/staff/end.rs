@@ -159,8 +159,9 @@ impl Staff {
         children.map(|(id, it)| (id, user_of(&it))).collect()
     }
 
-    /// Writes who ended which sessions to the application's log. An empty list stands for all. A store without room for
-    /// the notice must not keep anybody signed in, so a failure is only a warning.
+    /// Writes who ended which sessions to the application's log. An empty list stands for all. A
+    /// store without room for the notice must not keep anybody signed in, so a failure is only a
+    /// warning.
     async fn report(&self, ended: &[(SessionId, Option<Subject>)], to: &Sender<Answer>) {
         // The client has cut it to one short line.
         let by = self.sessions.client().by.as_deref().unwrap_or_default();

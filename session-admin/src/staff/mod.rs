@@ -1,4 +1,5 @@
-//! Requests, carried out on the sessions themselves: by the command, or by the application that it asks.
+//! Requests, carried out on the sessions themselves: by the command, or by the application that it
+//! asks.
 //!
 //! The other methods of `Staff` are in `encryption`, `end` and `list`.
 
@@ -19,7 +20,8 @@ use crate::request::Request;
 /// The number of sessions that are read, or ended, at the same time.
 const AT_ONCE: usize = 32;
 
-/// A function that makes a cluster give up on a node, and returns `false` if no node of that name has failed.
+/// A function that makes a cluster give up on a node, and returns `false` if no node of that name
+/// has failed.
 pub(crate) type Forget = Arc<
     dyn Fn(String) -> Pin<Box<dyn Future<Output = Result<bool, StoreError>> + Send>> + Send + Sync,
 >;
@@ -29,7 +31,8 @@ pub(crate) type Forget = Arc<
 pub(crate) struct Staff {
     pub(crate) sessions: Sessions,
     pub(crate) forget: Option<Forget>,
-    /// Set in a program other than the application. The log of the application then hears of it by a notice.
+    /// Set in a program other than the application. The log of the application then hears of it by
+    /// a notice.
     pub(crate) is_outside: bool,
 }
 

@@ -165,8 +165,8 @@ impl SessionsBuilder {
         self
     }
 
-    /// Replaces only the wall clock of this machine, to test an application whose clock differs from
-    /// that of its store's server. Use this instead of [`clock`](Self::clock).
+    /// Replaces only the wall clock of this machine, to test an application whose clock differs
+    /// from that of its store's server. Use this instead of [`clock`](Self::clock).
     ///
     /// ```
     /// # use session_core::{ManualClock, Sessions};
@@ -197,8 +197,9 @@ impl SessionsBuilder {
         self
     }
 
-    /// Turns off the log of [events](crate::Event). By default, `tracing` gets a line for each sign-in, sign-out, refusal
-    /// and end, with the user, the address and the browser, under the target `sessions`.
+    /// Turns off the log of [events](crate::Event). By default, `tracing` gets a line for each
+    /// sign-in, sign-out, refusal and end, with the user, the address and the browser, under the
+    /// target `sessions`.
     ///
     /// ```
     /// # use session_core::Sessions;

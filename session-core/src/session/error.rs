@@ -39,8 +39,8 @@ pub enum SessionError {
     /// The value, or the session with it, is over a size limit.
     #[error(transparent)]
     TooLarge(#[from] TooLarge),
-    /// The presented cookie was replaced by a newer one less than a minute ago. Signing in and signing out
-    /// still work.
+    /// The presented cookie was replaced by a newer one less than a minute ago. Signing in and
+    /// signing out still work.
     #[error("a newer cookie has replaced the presented one")]
     Superseded,
     /// The session ended while this request was in progress.
@@ -59,7 +59,8 @@ pub enum SessionError {
     /// A member of staff [acts as](crate::SessionHandle::act_as) the user, and may not do this.
     #[error("somebody who acts as the user may not do this")]
     Acting,
-    /// The code for a web view was used before or is too old, or the session that issued it has ended.
+    /// The code for a web view was used before or is too old, or the session that issued it has
+    /// ended.
     #[error("the code for a web view is not valid")]
     InvalidCode,
     /// A refresh token was presented that was traded before. It may have been stolen, so the

@@ -75,14 +75,16 @@ pub(crate) fn outlived(record: &Record) -> Option<SessionId> {
     text.parse().ok()
 }
 
-/// Returns `true` if the session belongs to the request's cookie, or to none, like those of the first releases.
+/// Returns `true` if the session belongs to the request's cookie, or to none, like those of the
+/// first releases.
 pub(crate) fn is_of_cookie(record: &Record, presented: &Presented) -> bool {
     let own = record.get(COOKIE).filter(|_| !presented.cookies.is_empty());
     let own = own.and_then(|text| serde_json::from_str::<&str>(text).ok());
     own.is_none_or(|own| presented.cookies.iter().any(|name| **name == *own))
 }
 
-/// Moves a session to the current name of its cookie. Called when the client gets a cookie of that name.
+/// Moves a session to the current name of its cookie. Called when the client gets a cookie of that
+/// name.
 pub(crate) fn with_present_cookie(
     change: Change,
     record: &Record,

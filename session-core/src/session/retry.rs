@@ -77,7 +77,8 @@ pub(crate) async fn apply(
     }
 }
 
-/// Finds out what became of a change, and sends it again if it was lost. Returns `doubt` if nobody can tell.
+/// Finds out what became of a change, and sends it again if it was lost. Returns `doubt` if nobody
+/// can tell.
 async fn settle(
     store: &SharedStore,
     id: SessionId,

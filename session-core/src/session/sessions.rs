@@ -86,7 +86,8 @@ pub enum ReusePolicy {
 /// policies, observers receive [`EventKind::Unreadable`], and everybody can still sign in and out.
 ///
 /// A record that a newer release wrote is not damaged. Under both policies, using such a session is
-/// an error that passes once this server is updated, too ([`ErrorKind::Newer`](crate::ErrorKind::Newer)).
+/// an error that passes once this server is updated, too
+/// ([`ErrorKind::Newer`](crate::ErrorKind::Newer)).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CorruptPolicy {
     /// The request gets an empty session, and a write creates a new one.
@@ -190,8 +191,8 @@ impl Sessions {
         SessionHandle::open(self.clone(), presented)
     }
 
-    /// Returns these sessions for a request of `client`: [events](Event) that it causes name the client. An adapter calls this
-    /// before it opens the session.
+    /// Returns these sessions for a request of `client`: [events](Event) that it causes name the
+    /// client. An adapter calls this before it opens the session.
     ///
     /// ```
     /// # use session_core::{Client, adapter::Presented};
@@ -209,8 +210,8 @@ impl Sessions {
         }
     }
 
-    /// Returns the client on whose behalf these sessions are used: that of the request, if they come from a
-    /// [`SessionHandle`].
+    /// Returns the client on whose behalf these sessions are used: that of the request, if they
+    /// come from a [`SessionHandle`].
     ///
     /// ```
     /// # test_example::visitor(async |session| {
@@ -278,8 +279,8 @@ impl Sessions {
     ///
     /// # Errors
     ///
-    /// [`SessionError::Name`] if the printed `subject` is empty or too long; [`SessionError::Reserved`] if it begins with
-    /// `session:`; the store's failure.
+    /// [`SessionError::Name`] if the printed `subject` is empty or too long;
+    /// [`SessionError::Reserved`] if it begins with `session:`; the store's failure.
     pub async fn begin_sign_in(&self, subject: impl fmt::Display) -> Result<Ticket, SessionError> {
         let subject = user(subject)?;
         self.require_key()?;

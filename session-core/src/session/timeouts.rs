@@ -21,8 +21,9 @@ pub(crate) struct Lifetime {
     pub(crate) renewal: Option<Duration>,
 }
 
-/// The mark of a session that took the defaults. An application may have one `Sessions` for browsers
-/// and another, with longer timeouts, for phones: each then meets the sessions of the other.
+/// The mark of a session that took the defaults. An application may have one `Sessions` for
+/// browsers and another, with longer timeouts, for phones: each then meets the sessions of the
+/// other.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Defaults {
     /// The name of the tokens, if the session has these in place of a cookie.

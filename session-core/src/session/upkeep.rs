@@ -78,7 +78,8 @@ impl Sessions {
         }
     }
 
-    /// Does one round of upkeep. `purge_failed` says how the last one ended, and the result how this one did.
+    /// Does one round of upkeep. `purge_failed` says how the last one ended, and the result how
+    /// this one did.
     async fn keep_up(&self, purge_failed: bool) -> bool {
         // A store that is not ready yet says so itself, and calls that it refuses are no outage.
         let obstacles = self.status().await.ok().and_then(|it| it.obstacles);

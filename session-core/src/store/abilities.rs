@@ -38,12 +38,12 @@ pub struct Abilities<'a> {
 /// Removal of expired sessions, for stores that do not remove them on their own.
 #[async_trait]
 pub trait PurgeExpired: fmt::Debug + Send + Sync {
-    /// Removes at most `batch` expired sessions, and returns them with what they held. Returns none only if no
-    /// other session has expired, or if another server is removing them. Sessions that cannot be read are logged,
-    /// removed and left out.
+    /// Removes at most `batch` expired sessions, and returns them with what they held. Returns none
+    /// only if no other session has expired, or if another server is removing them. Sessions that
+    /// cannot be read are logged, removed and left out.
     ///
-    /// Each session is returned once, to one caller on one server. It is lost if this caller does not receive the
-    /// answer.
+    /// Each session is returned once, to one caller on one server. It is lost if this caller does
+    /// not receive the answer.
     ///
     /// # Errors
     ///
@@ -54,28 +54,32 @@ pub trait PurgeExpired: fmt::Debug + Send + Sync {
 /// A feed of sessions that ended or were renewed.
 #[async_trait]
 pub trait Watch: fmt::Debug + Send + Sync {
-    /// Subscribes to everything that happens from now on, through any clone of the store and on any server.
-    /// Expiry is not reported: it follows from the record.
+    /// Subscribes to everything that happens from now on, through any clone of the store and on any
+    /// server. Expiry is not reported: it follows from the record.
     fn watch(&self) -> Feed;
 
-    /// Publishes `nonce` through the feed, behind every end acknowledged so far. Readers receive it as
-    /// [`FeedItem::Echo`]; if something was lost before it, they receive a [`Gap`](FeedItem::Gap) first. A nonce
-    /// that does not come back shows that the feed is cut, slow or stuck.
+    /// Publishes `nonce` through the feed, behind every end acknowledged so far. Readers receive it
+    /// as [`FeedItem::Echo`]; if something was lost before it, they receive a
+    /// [`Gap`](FeedItem::Gap) first. A nonce that does not come back shows that the feed is cut,
+    /// slow or stuck.
     ///
-    /// `Ok` means that the nonce was sent. The feeds of other servers may receive it as well, and it may be lost.
+    /// `Ok` means that the nonce was sent. The feeds of other servers may receive it as well, and
+    /// it may be lost.
     ///
     /// # Errors
     ///
-    /// `Unavailable` if it could not be published behind every end; `Config` if the store was set up without a
-    /// feed.
+    /// `Unavailable` if it could not be published behind every end; `Config` if the store was set
+    /// up without a feed.
     async fn echo(&self, nonce: u64) -> Result<(), StoreError>;
 }
 
-/// A list of all sessions, for tools and for moves between stores. Too slow to be called by a request.
+/// A list of all sessions, for tools and for moves between stores. Too slow to be called by a
+/// request.
 #[async_trait]
 pub trait Scan: fmt::Debug + Send + Sync {
-    /// Returns at most `limit` live sessions whose ids follow `after`, in the order of their ids. Fewer than
-    /// `limit` means that there are no more. Sessions that cannot be read are logged and left out.
+    /// Returns at most `limit` live sessions whose ids follow `after`, in the order of their ids.
+    /// Fewer than `limit` means that there are no more. Sessions that cannot be read are logged and
+    /// left out.
     ///
     /// # Errors
     ///
@@ -86,10 +90,11 @@ pub trait Scan: fmt::Debug + Send + Sync {
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError>;
 
-    /// Returns at most `limit` live sessions that are wanted, in no particular order: those that are found first. Fewer than
-    /// `limit` means that there are no more.
+    /// Returns at most `limit` live sessions that are wanted, in no particular order: those that
+    /// are found first. Fewer than `limit` means that there are no more.
     ///
-    /// By default these are the first of a [`scan`](Self::scan). A store that has no order can be quicker.
+    /// By default these are the first of a [`scan`](Self::scan). A store that has no order can be
+    /// quicker.
     ///
     /// # Errors
     ///
@@ -111,11 +116,13 @@ pub trait Scan: fmt::Debug + Send + Sync {
         }
     }
 
-    /// Returns roughly what [`count`](Self::count) will, from a sample; `None` if the store cannot tell. Its sessions are spread over
-    /// the shards with these numbers: all of them, unless it shares them with other stores.
+    /// Returns roughly what [`count`](Self::count) will, from a sample; `None` if the store cannot
+    /// tell. Its sessions are spread over the shards with these numbers: all of them, unless it
+    /// shares them with other stores.
     ///
-    /// By default the sample is the first 500 sessions of a [`scan`](Self::scan). Ids are spread evenly, so the last one shows what
-    /// fraction of all sessions the sample covers. The result is usually within a tenth of the count.
+    /// By default the sample is the first 500 sessions of a [`scan`](Self::scan). Ids are spread
+    /// evenly, so the last one shows what fraction of all sessions the sample covers. The result is
+    /// usually within a tenth of the count.
     ///
     /// # Errors
     ///
@@ -132,10 +139,11 @@ pub trait Scan: fmt::Debug + Send + Sync {
         Ok(u64::try_from(u128::from(count) * all / sampled).ok())
     }
 
-    /// Counts the live sessions. Records that `session-core` keeps for itself do not count: their subjects begin with
-    /// [`RESERVED_PREFIX`](crate::store::record::RESERVED_PREFIX).
+    /// Counts the live sessions. Records that `session-core` keeps for itself do not count: their
+    /// subjects begin with [`RESERVED_PREFIX`](crate::store::record::RESERVED_PREFIX).
     ///
-    /// By default this reads all sessions, a few at a time. A store that has an index, or an SQL `count`, does better.
+    /// By default this reads all sessions, a few at a time. A store that has an index, or an SQL
+    /// `count`, does better.
     ///
     /// # Errors
     ///
@@ -145,7 +153,8 @@ pub trait Scan: fmt::Debug + Send + Sync {
     }
 }
 
-/// Counts the sessions on the first pages of a scan. Also returns the last id on them, if more may follow.
+/// Counts the sessions on the first pages of a scan. Also returns the last id on them, if more may
+/// follow.
 async fn count_pages(
     store: &(impl Scan + ?Sized),
     pages: usize,

@@ -8,8 +8,8 @@ use crate::random;
 use crate::token::SecretHash;
 use crate::value::JsonText;
 
-/// The version of a record: 64 random bits. Every applied change sets a new one, except a pure touch. Revisions
-/// can only be compared for equality.
+/// The version of a record: 64 random bits. Every applied change sets a new one, except a pure
+/// touch. Revisions can only be compared for equality.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Revision(u64);
 
@@ -40,14 +40,14 @@ pub struct Renewal {
     pub issue: SecretHash,
     /// The secret that it replaces: the current one, or one not yet presented.
     pub replaces: SecretHash,
-    /// Skips the renewal, instead of reporting a conflict, if the secret must not be replaced, or if another
-    /// new one has been waiting to be presented for less than
+    /// Skips the renewal, instead of reporting a conflict, if the secret must not be replaced, or
+    /// if another new one has been waiting to be presented for less than
     /// [`UNPRESENTED_GRACE`](crate::store::record::UNPRESENTED_GRACE).
     pub soft: bool,
 }
 
-/// A change of one live record, applied atomically: edits of entries, a touch, a renewal of the secret, or
-/// several of these; optionally only to a given [`Revision`].
+/// A change of one live record, applied atomically: edits of entries, a touch, a renewal of the
+/// secret, or several of these; optionally only to a given [`Revision`].
 ///
 /// Entries are cleared first, then removed, then set, whatever the order of the calls.
 ///
@@ -135,8 +135,8 @@ impl Change {
         }
     }
 
-    /// Sets the secret that the request presented. If a renewal has [revoked](crate::Record::was_cut) it since,
-    /// the change is refused.
+    /// Sets the secret that the request presented. If a renewal has
+    /// [revoked](crate::Record::was_cut) it since, the change is refused.
     #[must_use]
     pub fn presenting(self, secret: SecretHash) -> Self {
         Self {
@@ -212,8 +212,8 @@ impl Change {
         }
     }
 
-    /// The same change with each value converted, for a store that passes values to the one behind it in
-    /// another form.
+    /// The same change with each value converted, for a store that passes values to the one behind
+    /// it in another form.
     #[must_use]
     pub fn map_values(mut self, value: impl Fn(&EntryName, &JsonText) -> JsonText) -> Self {
         for (name, edit) in &mut self.edits {
@@ -306,7 +306,8 @@ impl Change {
         self.settles_predecessor
     }
 
-    /// Returns whether the change is a touch and nothing else. Such a change keeps the record's revision.
+    /// Returns whether the change is a touch and nothing else. Such a change keeps the record's
+    /// revision.
     #[must_use]
     pub fn is_pure_touch(&self) -> bool {
         self.touch && !self.does_more_than_touch()
@@ -318,7 +319,8 @@ impl Change {
         !self.touch && !self.does_more_than_touch()
     }
 
-    /// Returns `true` if the change edits entries, and sets no time and no secret: its result is the same at any time.
+    /// Returns `true` if the change edits entries, and sets no time and no secret: its result is
+    /// the same at any time.
     pub(crate) fn is_pure_edit(&self) -> bool {
         self.has_edits()
             && !self.touch

@@ -1,15 +1,20 @@
-//! For stores on a server that cannot run the rules: decide here, and commit there if nothing has changed since.
+//! For stores on a server that cannot run the rules: decide here, and commit there if nothing has
+//! changed since.
 //!
-//! Each of the three steps that decide something, [`create`], [`apply`] and [`sign_in`], goes like this:
+//! Each of the three steps that decide something, [`create`], [`apply`] and [`sign_in`], goes like
+//! this:
 //!
 //! 1. Guess what the server has: no session with a new id, or the caller's copy.
 //! 2. Run the [rules] on it, at the time that the server's clock probably shows.
-//! 3. [Commit](Server::commit) what they decided. The server compares, and writes all of it or nothing.
+//! 3. [Commit](Server::commit) what they decided. The server compares, and writes all of it or
+//!    nothing.
 //! 4. If the guess was wrong, run the rules again on what the server has.
 //!
-//! So most calls are one round trip. A guess justifies no refusal: before a call is refused, the server is asked.
+//! So most calls are one round trip. A guess justifies no refusal: before a call is refused, the
+//! server is asked.
 //!
-//! The module is for the stores of this project, like the rules: a function here keeps its signature.
+//! The module is for the stores of this project, like the rules: a function here keeps its
+//! signature.
 
 use std::time::Duration;
 
@@ -37,8 +42,8 @@ pub trait Server: Sync {
     /// The clock of the server.
     fn clock(&self) -> &ServerClock;
 
-    /// The time that the server which keeps a session will probably show. A store on several servers
-    /// has a clock for each.
+    /// The time that the server which keeps a session will probably show. A store on several
+    /// servers has a clock for each.
     fn estimate(&self, _id: SessionId) -> Timestamp {
         self.clock().estimate()
     }
@@ -57,8 +62,8 @@ pub trait Server: Sync {
         by: Deadline,
     ) -> impl Future<Output = Result<Snapshot, StoreError>> + Send;
 
-    /// Writes what was decided, in one atomic step, if everything is still as the [`Decision`] says. A record has not
-    /// changed if its revision and the time of its last use are the same.
+    /// Writes what was decided, in one atomic step, if everything is still as the [`Decision`]
+    /// says. A record has not changed if its revision and the time of its last use are the same.
     ///
     /// # Errors
     ///
@@ -98,7 +103,8 @@ pub struct Decision {
 pub enum Committed {
     /// It was written.
     Done,
-    /// A condition does not hold, and nothing was written. If the server has told what it has instead, it is here.
+    /// A condition does not hold, and nothing was written. If the server has told what it has
+    /// instead, it is here.
     Missed(Option<Box<Snapshot>>),
     /// The server's clock shows another time, this one, and nothing was written.
     ClockDiffers(Timestamp),
@@ -108,14 +114,15 @@ pub enum Committed {
 const TOLERANCE: Duration = Duration::from_millis(100);
 
 impl Decision {
-    /// The time by which the server's clock may differ from [`now`](Self::now), if the decision is sent at once; `None` if
-    /// the record has no new times.
+    /// The time by which the server's clock may differ from [`now`](Self::now), if the decision is
+    /// sent at once; `None` if the record has no new times.
     #[must_use]
     pub fn tolerance(&self) -> Option<Duration> {
         let has_new_times = self.before.as_ref().is_none_or(|before| {
             self.is_news || before.last_seen_at() != self.after.last_seen_at()
         });
-        // Any time between the beginning and the end of the call is right, however long it has to wait.
+        // Any time between the beginning and the end of the call is right, however long it has to
+        // wait.
         has_new_times.then(|| TOLERANCE + (now() - self.begun))
     }
 }
@@ -155,7 +162,8 @@ pub async fn apply<S: Server>(
         Snapshot::new(begun).with_session(seen)
     });
     let apply = |at: &mut Snapshot| {
-        // The requests of one page all record its use. If one of them did so since this call began, that is enough.
+        // The requests of one page all record its use. If one of them did so since this call began,
+        // that is enough.
         if let Ok(LoadOutcome::Live(found)) = &at.session
             && change.is_pure_touch()
             && begun <= found.last_seen_at()
@@ -168,7 +176,8 @@ pub async fn apply<S: Server>(
     step(server, id, scope, None, seen, apply, by).await
 }
 
-/// Inserts a session of the ticket's subject: [`SessionStore::sign_in`](crate::store::SessionStore::sign_in).
+/// Inserts a session of the ticket's subject:
+/// [`SessionStore::sign_in`](crate::store::SessionStore::sign_in).
 ///
 /// # Errors
 ///
@@ -196,7 +205,8 @@ pub async fn sign_in<S: Server>(
     step(server, id, scope, Some(ticket), nothing, sign_in, by).await
 }
 
-/// Decides and commits, until the server has what the decision was based on. The step writes the session `id`.
+/// Decides and commits, until the server has what the decision was based on. The step writes the
+/// session `id`.
 async fn step<S: Server, T>(
     server: &S,
     id: SessionId,
@@ -209,7 +219,8 @@ async fn step<S: Server, T>(
     let begun = now();
     let subject = scope.sessions.map(|it| server.facts().sharding.id_of(it));
     let turn_of = subject.unwrap_or(id);
-    // Each sign-in changes the list that all others of the subject have read, so they take turns from the beginning.
+    // Each sign-in changes the list that all others of the subject have read, so they take turns
+    // from the beginning.
     let mut needs_turn = subject.is_some();
     let (mut is_guess, mut next) = (guess.is_some(), guess);
     let (mut turn, mut is_contended) = (None, false);
@@ -264,8 +275,8 @@ async fn step<S: Server, T>(
                 // One miss may only be due to an old copy.
                 is_contended |= std::mem::replace(&mut needs_turn, true);
             }
-            // Decide again on the same sessions: the decision was taken out of the snapshot above. They may have changed since
-            // they were read, so they are a guess.
+            // Decide again on the same sessions: the decision was taken out of the snapshot above.
+            // They may have changed since they were read, so they are a guess.
             Committed::ClockDiffers(now) => {
                 (is_guess, next) = (true, Some(Snapshot { now, ..snapshot }));
             }
@@ -315,8 +326,8 @@ impl ServerClock {
         self.source.test_time()
     }
 
-    /// Runs a call whose reply tells the server's time, and corrects the estimate by it. The call is
-    /// timed by the monotonic clock.
+    /// Runs a call whose reply tells the server's time, and corrects the estimate by it. The call
+    /// is timed by the monotonic clock.
     pub async fn timed<T>(
         &self,
         call: impl Future<Output = T>,
@@ -330,8 +341,9 @@ impl ServerClock {
         reply
     }
 
-    /// Corrects the estimate by the time in a reply to a call that was `sent` then by this machine's
-    /// wall clock. Unlike [`timed`](Self::timed), this is misled if that clock is set meanwhile.
+    /// Corrects the estimate by the time in a reply to a call that was `sent` then by this
+    /// machine's wall clock. Unlike [`timed`](Self::timed), this is misled if that clock is set
+    /// meanwhile.
     pub fn observe(&self, now: Timestamp, sent: Timestamp) {
         let received = SystemClock.now();
         self.estimate.observe(now, received.since(sent), received);

@@ -44,7 +44,8 @@ impl ServerInstants {
 
     /// The offsets of the instants in the packed record. Each has eight bytes, big-endian.
     pub fn offsets(self) -> impl Iterator<Item = usize> {
-        // Three fixed ones, then two for each of at most four secrets, which begin at 56 and have 49 bytes each.
+        // Three fixed ones, then two for each of at most four secrets, which begin at 56 and have
+        // 49 bytes each.
         let offset = |bit| match bit {
             0..3 => 16 + 8 * bit,
             bit => 56 + (bit - 3) / 2 * 49 + 32 + (bit - 3) % 2 * 8,
@@ -56,7 +57,8 @@ impl ServerInstants {
 }
 
 impl Record {
-    /// Like [`Record::apply`], and also returns the instants of the new record that `now` determined.
+    /// Like [`Record::apply`], and also returns the instants of the new record that `now`
+    /// determined.
     ///
     /// # Errors
     ///
@@ -89,7 +91,8 @@ impl Record {
 }
 
 impl NewRecord {
-    /// Like [`NewRecord::begin`] without a ticket, and also returns the instants that `now` determined.
+    /// Like [`NewRecord::begin`] without a ticket, and also returns the instants that `now`
+    /// determined.
     #[must_use]
     #[deprecated = "use `begin`"]
     pub fn anonymous(&self, now: Timestamp) -> (Record, ServerInstants) {
@@ -98,7 +101,8 @@ impl NewRecord {
         (record, set)
     }
 
-    /// Like [`NewRecord::begin`] with a ticket, and also returns the instants that `now` determined.
+    /// Like [`NewRecord::begin`] with a ticket, and also returns the instants that `now`
+    /// determined.
     #[must_use]
     #[deprecated = "use `begin`"]
     pub fn signed_in(&self, ticket: &Ticket, now: Timestamp) -> (Record, ServerInstants) {
@@ -153,8 +157,8 @@ pub mod sign_in {
         pub sessions: Vec<(SessionId, Record)>,
         /// The instant, by the store's clock.
         pub now: Timestamp,
-        /// A fingerprint of the ids and revisions of all these sessions, including those that cannot be read. The
-        /// server computes it.
+        /// A fingerprint of the ids and revisions of all these sessions, including those that
+        /// cannot be read. The server computes it.
         pub mark: String,
     }
 
@@ -172,8 +176,9 @@ pub mod sign_in {
     #[deprecated = "use `admit` in the step that inserts the session"]
     #[async_trait]
     pub trait SignInSteps: SessionStore {
-        /// The largest number of sessions that [`begin`](Self::begin) ends. If more have to make room, they end in
-        /// advance, this many at a time, so that no step blocks the server for long.
+        /// The largest number of sessions that [`begin`](Self::begin) ends. If more have to make
+        /// room, they end in advance, this many at a time, so that no step blocks the server for
+        /// long.
         const ENDED_AT_ONCE: usize;
 
         /// Reads the subject's live sessions.
@@ -187,8 +192,8 @@ pub mod sign_in {
             by: Deadline,
         ) -> Result<SubjectSessions, StoreError>;
 
-        /// Inserts the session and ends those that make room, in one atomic step. Returns `None` if the subject's
-        /// sessions have changed since the decision.
+        /// Inserts the session and ends those that make room, in one atomic step. Returns `None` if
+        /// the subject's sessions have changed since the decision.
         ///
         /// # Errors
         ///
@@ -204,8 +209,8 @@ pub mod sign_in {
     ///
     /// # Errors
     ///
-    /// As [`SessionStore::sign_in`]; `Unavailable` if other sign-ins keep changing the subject's sessions until the
-    /// deadline `by`.
+    /// As [`SessionStore::sign_in`]; `Unavailable` if other sign-ins keep changing the subject's
+    /// sessions until the deadline `by`.
     #[deprecated = "use `admit` in the step that inserts the session"]
     pub async fn sign_in_by_steps<S: SignInSteps>(
         store: &S,
@@ -231,8 +236,8 @@ pub mod sign_in {
             } = store.look(subject, by).await?;
             let predecessor = step.record.predecessor();
             let leaving = match admit(step.ticket, predecessor, &sessions, limit, now) {
-                // These are more sessions than one step can end. They end first, and then the rules judge those that
-                // are left.
+                // These are more sessions than one step can end. They end first, and then the rules
+                // judge those that are left.
                 Ok(leaving) if leaving.len() > S::ENDED_AT_ONCE => {
                     for some in leaving.chunks(S::ENDED_AT_ONCE) {
                         let ending = some.iter().map(|id| store.delete(*id, Remember::Id));
@@ -310,7 +315,8 @@ pub mod sign_in {
             sessions: Some(ticket.subject()),
         };
         let mut found = server.read(scope, by).await?;
-        // The caller's decision only holds for the sessions that it saw. If they have changed, it must decide again.
+        // The caller's decision only holds for the sessions that it saw. If they have changed, it
+        // must decide again.
         if found.mark.as_ref() != Some(mark) {
             return Ok(None);
         }
@@ -328,7 +334,8 @@ pub mod sign_in {
             after: record.clone(),
             now: found.now,
             ticket: Some(ticket.clone()),
-            // The sessions can still change before the commit, so the server checks the mark once more.
+            // The sessions can still change before the commit, so the server checks the mark once
+            // more.
             mark: Some(mark.clone()),
             leaving: leaving.clone(),
             is_news: false,

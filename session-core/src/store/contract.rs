@@ -20,12 +20,12 @@ use crate::ticket::Ticket;
 
 /// A backend that keeps sessions.
 ///
-/// The numbered clauses of this contract are in `docs/contract.md`, and the crate `session-conformance` tests
-/// them. In short:
+/// The numbered clauses of this contract are in `docs/contract.md`, and the crate
+/// `session-conformance` tests them. In short:
 ///
 /// - Every method takes effect in one atomic step, and returns within the store's time limit.
 /// - A session that ended never comes back, and an acknowledged change is not lost.
-/// - A store that is out of reach returns an error, and never says that a session does not exist.
+/// - A store that is unreachable returns an error, and never says that a session does not exist.
 ///
 /// No method has a default, so that a wrapper cannot forget one.
 #[async_trait]
@@ -40,22 +40,22 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// `Full`, for [visitors](Record::is_visitors) already at 80 % of the store's bound, so that they never
-    /// keep users from signing in; `TooLarge`; `Unavailable`.
+    /// `Full`, for [visitors](Record::is_visitors) already at 80 % of the store's bound, so that
+    /// they never keep users from signing in; `TooLarge`; `Unavailable`.
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError>;
 
     /// Reads a session.
     ///
     /// # Errors
     ///
-    /// `Unavailable`; `Uncertain` if a part of the store that may hold the session does not answer; `Corrupt` if
-    /// the record cannot be read.
+    /// `Unavailable`; `Uncertain` if a part of the store that may hold the session does not answer;
+    /// `Corrupt` if the record cannot be read.
     async fn load(&self, id: SessionId, freshness: Freshness) -> Result<LoadOutcome, StoreError>;
 
     /// Applies a change to a live session: [`Record::apply`] as one atomic step.
     ///
-    /// `seen` is the caller's copy of the record. A store may start from it, but must not refuse a change
-    /// because of it.
+    /// `seen` is the caller's copy of the record. A store may start from it, but must not refuse a
+    /// change because of it.
     ///
     /// # Errors
     ///
@@ -74,18 +74,19 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     /// `Unavailable`.
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError>;
 
-    /// Issues a ticket, which carries the subject's fence. Called before the credentials are checked.
+    /// Issues a ticket, which carries the subject's fence. Called before the credentials are
+    /// checked.
     ///
     /// # Errors
     ///
     /// `Unavailable`.
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError>;
 
-    /// Inserts a session of the ticket's subject and enforces the limit, by [`admit`](crate::store::admit), in
-    /// one atomic step.
+    /// Inserts a session of the ticket's subject and enforces the limit, by
+    /// [`admit`](crate::store::admit), in one atomic step.
     ///
-    /// The outcome is [`SignInOutcome::Revoked`] if the ticket has expired, if the subject was revoked since it
-    /// was issued, or if a later attempt under the same ticket has signed in.
+    /// The outcome is [`SignInOutcome::Revoked`] if the ticket has expired, if the subject was
+    /// revoked since it was issued, or if a later attempt under the same ticket has signed in.
     ///
     /// # Errors
     ///
@@ -98,16 +99,16 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError>;
 
-    /// Returns every live session of a subject as its [summary](Record::summary), without the application's
-    /// entries. Sessions that cannot be read are logged and left out.
+    /// Returns every live session of a subject as its [summary](Record::summary), without the
+    /// application's entries. Sessions that cannot be read are logged and left out.
     ///
     /// # Errors
     ///
     /// `Unavailable`.
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError>;
 
-    /// Raises the subject's fence and ends all its sessions except one, in one atomic step. Returns the ids of
-    /// the sessions that it ended.
+    /// Raises the subject's fence and ends all its sessions except one, in one atomic step. Returns
+    /// the ids of the sessions that it ended.
     ///
     /// # Errors
     ///

@@ -9,7 +9,8 @@ use crate::limits::TooLarge;
 
 /// An error of a store: its kind, whether the call may have taken effect, and the cause.
 ///
-/// `Absent`, `Exists`, `Conflict`, `Revoked` and `LimitReached` are not errors, but regular answers.
+/// `Absent`, `Exists`, `Conflict`, `Revoked` and `LimitReached` are not errors, but regular
+/// answers.
 #[derive(Clone, Debug)]
 pub struct StoreError {
     kind: ErrorKind,
@@ -25,13 +26,13 @@ pub struct StoreError {
 pub enum ErrorKind {
     /// The store could not be reached, or did not answer in time. Trying again may help.
     Unavailable,
-    /// The store works, but a part of it that may hold the session does not answer. The request continues
-    /// without a session, and its cookie is kept.
+    /// The store works, but a part of it that may hold the session does not answer. The request
+    /// continues without a session, and its cookie is kept.
     Uncertain,
     /// Stored data cannot be read.
     Corrupt,
-    /// A newer release wrote the stored data in a form that this one cannot read. Nothing is lost: servers of
-    /// that release serve it.
+    /// A newer release wrote the stored data in a form that this one cannot read. Nothing is lost:
+    /// servers of that release serve it.
     Newer,
     /// The session would exceed a [bound](crate::store::Bounds).
     TooLarge,
@@ -97,8 +98,9 @@ impl StoreError {
         self.is_contention
     }
 
-    /// Adapts the error for callers of a store that is already in use. To them, anything that the server refuses is an
-    /// outage, such as a login after the password was changed: they cannot correct the configuration.
+    /// Adapts the error for callers of a store that is already in use. To them, anything that the
+    /// server refuses is an outage, such as a login after the password was changed: they cannot
+    /// correct the configuration.
     #[must_use]
     pub fn in_use(self) -> Self {
         let kind = match self.kind {
@@ -123,8 +125,8 @@ impl StoreError {
         Self::new(store, ErrorKind::TooLarge).because(reason)
     }
 
-    /// The error for a record that cannot be read: [`ErrorKind::Newer`] if a newer release wrote it, else
-    /// [`ErrorKind::Corrupt`].
+    /// The error for a record that cannot be read: [`ErrorKind::Newer`] if a newer release wrote
+    /// it, else [`ErrorKind::Corrupt`].
     #[must_use]
     pub fn corrupt(store: &'static str, reason: Corrupt) -> Self {
         let kind = if reason == Corrupt::NEWER {

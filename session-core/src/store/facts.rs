@@ -30,8 +30,8 @@ pub struct StoreFacts {
     pub bounds: Bounds,
     /// The time for which a ticket is valid.
     pub ticket_life: Duration,
-    /// The longest time by which an answer to [`Freshness::Any`] may lag behind changes made on other servers;
-    /// `None` if the store never answers from a copy.
+    /// The longest time by which an answer to [`Freshness::Any`] may lag behind changes made on
+    /// other servers; `None` if the store never answers from a copy.
     pub copies: Option<Duration>,
     /// The time within which every call returns. A call that is repeated because its outcome is
     /// unknown has this time for all attempts.
@@ -39,7 +39,8 @@ pub struct StoreFacts {
 }
 
 impl StoreFacts {
-    /// The properties of a linearizable store that reads the clock of this process, with default limits.
+    /// The properties of a linearizable store that reads the clock of this process, with default
+    /// limits.
     #[must_use]
     pub fn new(name: &'static str) -> Self {
         Self {
@@ -99,11 +100,12 @@ impl StoreFacts {
 pub enum Consistency {
     /// Every call takes effect at one instant between its start and its end.
     Linearizable,
-    /// Every call on a single session takes effect at one instant. A call on all sessions of a subject takes
-    /// effect on each of them between its start and its end, but not on all at the same instant, and a limit on
-    /// sign-ins holds in each place that keeps sessions.
+    /// Every call on a single session takes effect at one instant. A call on all sessions of a
+    /// subject takes effect on each of them between its start and its end, but not on all at the
+    /// same instant, and a limit on sign-ins holds in each place that keeps sessions.
     PerSession,
-    /// Calls through one node take effect at one instant. Other nodes see them once they have been replicated.
+    /// Calls through one node take effect at one instant. Other nodes see them once they have been
+    /// replicated.
     Eventual,
 }
 
@@ -115,7 +117,8 @@ pub enum ClockSource {
     Process(Arc<dyn Clock>),
     /// The clock of the server that keeps the sessions.
     Server,
-    /// A clock in this process that replaces the server's in tests: its time is sent with each call.
+    /// A clock in this process that replaces the server's in tests: its time is sent with each
+    /// call.
     Test(Arc<dyn Clock>),
 }
 
@@ -130,8 +133,8 @@ impl ClockSource {
         };
     }
 
-    /// The clock of this process that agrees best with the store's: the operating system's if the store reads
-    /// its server's.
+    /// The clock of this process that agrees best with the store's: the operating system's if the
+    /// store reads its server's.
     #[must_use]
     pub fn local(&self) -> Arc<dyn Clock> {
         match self {

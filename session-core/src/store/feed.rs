@@ -16,15 +16,15 @@ use crate::store::record::Record;
 pub enum FeedItem {
     /// The session was destroyed or revoked, or made room for another.
     Ended(SessionId),
-    /// The session was given a new secret, one was presented for the first time, or its life was shortened. Some stores
-    /// report a shorter life as [`Changed`](Self::Changed).
+    /// The session was given a new secret, one was presented for the first time, or its life was
+    /// shortened. Some stores report a shorter life as [`Changed`](Self::Changed).
     Renewed(SessionId),
     /// The session changed in another way. Not all stores report this.
     Changed(SessionId),
     /// Items may have been lost before this one. A cache must drop all its copies.
     Gap,
-    /// A nonce that this server or another sent by [`Watch::echo`](crate::store::Watch::echo). Every end that was
-    /// acknowledged before that call has been reported before, or a gap has.
+    /// A nonce that this server or another sent by [`Watch::echo`](crate::store::Watch::echo).
+    /// Every end that was acknowledged before that call has been reported before, or a gap has.
     Echo(u64),
 }
 
@@ -53,8 +53,8 @@ struct Readers {
 }
 
 impl FeedPublisher {
-    /// A feed that keeps `capacity` items for a slow reader. One that lags further behind receives a
-    /// [`FeedItem::Gap`].
+    /// A feed that keeps `capacity` items for a slow reader. One that lags further behind receives
+    /// a [`FeedItem::Gap`].
     #[must_use]
     pub fn new(capacity: usize) -> Self {
         Self(Arc::new(Readers {
@@ -89,8 +89,9 @@ impl FeedPublisher {
     }
 }
 
-/// Returns whether every server must learn that `change` turned `before` into `after`: the session has other secrets or
-/// another deadline, so a copy would accept a cookie that the session no longer does.
+/// Returns whether every server must learn that `change` turned `before` into `after`: the session
+/// has other secrets or another deadline, so a copy would accept a cookie that the session no
+/// longer does.
 #[must_use]
 pub fn is_news(change: &Change, before: &Record, after: &Record) -> bool {
     let may_be =
@@ -108,8 +109,8 @@ enum Source {
     Two(Box<Merged>),
 }
 
-/// Two feeds as one. An echo is passed on once both feeds returned it, because only then has everything sent
-/// before it come out of both.
+/// Two feeds as one. An echo is passed on once both feeds returned it, because only then has
+/// everything sent before it come out of both.
 #[derive(Debug)]
 struct Merged {
     feeds: [Feed; 2],

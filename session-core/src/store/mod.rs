@@ -1,7 +1,7 @@
 //! For authors of stores: the contract, and the parts that stores have in common.
 //!
-//! A store implements [`SessionStore`]. The contract's numbered clauses are in `docs/contract.md`; the crate
-//! `session-conformance` tests them.
+//! A store implements [`SessionStore`]. The contract's numbered clauses are in `docs/contract.md`;
+//! the crate `session-conformance` tests them.
 //!
 //! # Start here
 //!
@@ -11,10 +11,11 @@
 //! | in this process, or by a replicated log | [`StateMachine`]: all methods as functions of the state and the time |
 //! | on a server, where every round trip counts | [`SessionStore`] itself, on two pure functions: [`Record::apply`] changes a record, and [`admit`] enforces the limit on sign-ins |
 //!
-//! The [guide](https://docs.rs/session-conformance/latest/session_conformance/guide/write_a_store) leads from nothing to a store that
-//! passes all tests.
+//! The [guide](https://docs.rs/session-conformance/latest/session_conformance/guide/write_a_store)
+//! leads from nothing to a store that passes all tests.
 //!
-//! Then run the conformance suite on it with a test clock and, if the store uses a server's clock, with that as well.
+//! Then run the conformance suite on it with a test clock and, if the store uses a server's clock,
+//! with that as well.
 //!
 //! The names that every store needs are here. The modules are for stores that do more:
 //!

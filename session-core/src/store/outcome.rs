@@ -10,7 +10,8 @@ use crate::token::SecretHash;
 /// The required freshness of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// A copy may answer if it is no older than the cache allows, but only to say that a session is live.
+    /// A copy may answer if it is no older than the cache allows, but only to say that a session is
+    /// live.
     Any,
     /// The store itself must answer, by a read that began after the call.
     Source,
@@ -40,11 +41,11 @@ pub enum LoadOutcome {
 /// [`REMEMBERED`](crate::store::REMEMBERED).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remember {
-    /// The id, which cannot be used again meanwhile. A client that presents the session's cookie starts a new
-    /// session.
+    /// The id, which cannot be used again meanwhile. A client that presents the session's cookie
+    /// starts a new session.
     Id,
-    /// The id and the hashes of its secrets. The client has a newer cookie, so a late request with the old one
-    /// must not be given another.
+    /// The id and the hashes of its secrets. The client has a newer cookie, so a late request with
+    /// the old one must not be given another.
     Secrets,
 }
 
@@ -81,7 +82,8 @@ pub enum ApplyOutcome {
     },
     /// There is no live session with this id.
     Absent,
-    /// The record has another revision than the change requires, or the secret to renew must not be replaced.
+    /// The record has another revision than the change requires, or the secret to renew must not be
+    /// replaced.
     Conflict,
 }
 

@@ -1,15 +1,17 @@
 //! The rules of the contract, written once for all stores.
 //!
 //! Each function is one atomic step on a [`View`]: under a lock, in a transaction, or on a
-//! [snapshot](crate::store::snapshot) that a server [commits](crate::store::commit) if it is still right. It decides first and
-//! writes last, so a step that is refused has changed nothing.
+//! [snapshot](crate::store::snapshot) that a server [commits](crate::store::commit) if it is still
+//! right. It decides first and writes last, so a step that is refused has changed nothing.
 //!
-//! Two steps decide nothing but "it ends", so servers take them without these rules: `delete` and [`revoke`] have a script on
-//! Redis, and statements of their own in PostgreSQL and MySQL. Whoever changes [`revoke`] changes those, too.
+//! Two steps decide nothing but "it ends", so servers take them without these rules: `delete` and
+//! [`revoke`] have a script on Redis, and statements of their own in PostgreSQL and MySQL. Whoever
+//! changes [`revoke`] changes those, too.
 //!
-//! The module is for the stores of this project; others build on [`database`](crate::store::database) or
-//! [`StateMachine`](crate::store::StateMachine). This project's stores are published separately, so a function here
-//! keeps its signature, and a new method of [`View`] needs a default.
+//! The module is for the stores of this project; others build on
+//! [`database`](crate::store::database) or [`StateMachine`](crate::store::StateMachine). This
+//! project's stores are published separately, so a function here keeps its signature, and a new
+//! method of [`View`] needs a default.
 
 use crate::id::SessionId;
 use crate::limits::SignInLimit;
@@ -23,7 +25,8 @@ use crate::store::sign_in_limit::{admit, is_always_admitted};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;
 
-/// The sessions of a store as one step sees and changes them. Nobody else changes them until the step is over.
+/// The sessions of a store as one step sees and changes them. Nobody else changes them until the
+/// step is over.
 pub trait View {
     /// The reason why a read or a write fails.
     type Error: From<StoreError>;
@@ -42,8 +45,8 @@ pub trait View {
         })
     }
 
-    /// The live sessions of a subject, with or without the application's entries. Those that cannot be read are left
-    /// out.
+    /// The live sessions of a subject, with or without the application's entries. Those that cannot
+    /// be read are left out.
     fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, Self::Error>;
 
     /// The ids of a subject's live sessions, including those that cannot be read.
@@ -58,8 +61,8 @@ pub trait View {
     /// Makes all tickets of a subject invalid.
     fn raise_fence(&mut self, subject: &Subject) -> Result<(), Self::Error>;
 
-    /// Inserts a session under an id that is not taken, and ends those that make room for it. If there is still not
-    /// enough room, nothing changes.
+    /// Inserts a session under an id that is not taken, and ends those that make room for it. If
+    /// there is still not enough room, nothing changes.
     fn insert(
         &mut self,
         id: SessionId,
@@ -116,7 +119,8 @@ pub fn apply<V: View>(
     Ok(ApplyOutcome::Applied { previous, record })
 }
 
-/// Inserts a session of the ticket's subject: [`SessionStore::sign_in`](crate::store::SessionStore::sign_in).
+/// Inserts a session of the ticket's subject:
+/// [`SessionStore::sign_in`](crate::store::SessionStore::sign_in).
 pub fn sign_in<V: View>(
     at: &mut V,
     facts: &StoreFacts,
@@ -148,7 +152,8 @@ pub fn sign_in<V: View>(
     Ok(SignInOutcome::Admitted { record, ended })
 }
 
-/// Ends the sessions of a subject except one: [`SessionStore::revoke`](crate::store::SessionStore::revoke).
+/// Ends the sessions of a subject except one:
+/// [`SessionStore::revoke`](crate::store::SessionStore::revoke).
 pub fn revoke<V: View>(
     at: &mut V,
     subject: &Subject,
@@ -163,7 +168,8 @@ pub fn revoke<V: View>(
     Ok(ended)
 }
 
-/// Returns whether no new session may have this id: it is in use, or its session ended a moment ago.
+/// Returns whether no new session may have this id: it is in use, or its session ended a moment
+/// ago.
 fn is_taken<V: View>(at: &V, id: SessionId) -> Result<bool, V::Error> {
     Ok(!matches!(at.load(id)?, LoadOutcome::Absent))
 }

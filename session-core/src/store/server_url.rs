@@ -3,8 +3,8 @@
 /// The refusal of a URL with a fragment.
 pub const FRAGMENT: &str = "the URL has a #, which hides what follows: write it as %23";
 
-/// The part of a URL that people get wrong, if there is one. It does not repeat what may be a password. `scheme` is the usual
-/// one, such as `postgres`.
+/// The part of a URL that people get wrong, if there is one. It does not repeat what may be a
+/// password. `scheme` is the usual one, such as `postgres`.
 #[must_use]
 pub fn fault(url: &str, scheme: &str) -> Option<String> {
     let told = |why: &str| Some(why.to_owned());

@@ -31,13 +31,14 @@ impl From<SignInRefusal> for SignInOutcome {
 ///
 /// A store calls this function in the step that inserts the session. The rules are:
 ///
-/// 1. The session of an earlier attempt under the same ticket ends. If a later attempt has signed in, this one is
-///    refused. The first attempt of a sign-in without a limit skips this rule.
+/// 1. The session of an earlier attempt under the same ticket ends. If a later attempt has signed
+///    in, this one is refused. The first attempt of a sign-in without a limit skips this rule.
 /// 2. A session and its predecessor, which it replaces, count as one.
 /// 3. While there are too many sessions, some make room: first the lost ones; then, under
-///    [`EndOldest`](LimitPolicy::EndOldest), the others. The oldest goes first, by `(created_at, id)`. A
-///    session is lost if its cookie did not come back within [`UNPRESENTED_GRACE`]. It is not counted as lost while the
-///    predecessor that only it replaces is alive, because that one may still be in use.
+///    [`EndOldest`](LimitPolicy::EndOldest), the others. The oldest goes first, by
+///    `(created_at, id)`. A session is lost if its cookie did not come back within
+///    [`UNPRESENTED_GRACE`]. It is not counted as lost while the predecessor that only it replaces
+///    is alive, because that one may still be in use.
 /// 4. A session that ends takes along the predecessor that only it replaced.
 /// 5. If there are still too many, the sign-in is refused and no session ends.
 ///
@@ -167,8 +168,8 @@ impl<'a> Remaining<'a> {
         (!self.sessions.get(before)?.has_ended).then_some(before)
     }
 
-    /// Returns whether the end of a session makes room. It does not if a predecessor that only it replaced takes
-    /// its place.
+    /// Returns whether the end of a session makes room. It does not if a predecessor that only it
+    /// replaced takes its place.
     fn makes_room(&self, at: usize) -> bool {
         let before = self.replaced(at).and_then(|at| self.sessions.get(at));
         before.is_none_or(|before| before.replaced_by > 1)

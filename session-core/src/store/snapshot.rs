@@ -36,18 +36,21 @@ impl Scope<'_> {
     }
 }
 
-/// The sessions that one step concerns, as they were at one instant, and the changes that were decided on them.
+/// The sessions that one step concerns, as they were at one instant, and the changes that were
+/// decided on them.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     /// The instant, by the store's clock.
     pub now: Timestamp,
     /// The session with the id that was asked for, or why it cannot be read.
     pub session: Result<LoadOutcome, StoreError>,
-    /// The live sessions of the subject, with or without the application's entries, or why one cannot be read.
+    /// The live sessions of the subject, with or without the application's entries, or why one
+    /// cannot be read.
     pub sessions: BTreeMap<SessionId, Result<Record, StoreError>>,
     /// A fingerprint of these sessions, by which a server notices that they have changed.
     pub mark: Option<String>,
-    /// The fence of the subject; `None` if nobody has revoked its tickets for as long as one is valid.
+    /// The fence of the subject; `None` if nobody has revoked its tickets for as long as one is
+    /// valid.
     pub fence: Option<Fence>,
     /// The decision: the next record of a session.
     pub(crate) written: Option<Written>,

@@ -16,11 +16,11 @@ use crate::store::rules::{self, View};
 use crate::ticket::{Fence, Ticket};
 use crate::time::Timestamp;
 
-/// All sessions of a store, or of one shard, with the methods of [`SessionStore`](crate::store::SessionStore) as
-/// functions of the state and the time.
+/// All sessions of a store, or of one shard, with the methods of
+/// [`SessionStore`](crate::store::SessionStore) as functions of the state and the time.
 ///
-/// It is for stores that execute each step in one place, under a lock or from a replicated log. For a store in a database,
-/// [`database`](crate::store::database) does the rest as well.
+/// It is for stores that execute each step in one place, under a lock or from a replicated log. For
+/// a store in a database, [`database`](crate::store::database) does the rest as well.
 #[derive(Clone, Debug)]
 pub struct StateMachine {
     /// The sessions, including expired ones until [`purge`](Self::purge) removes them.

@@ -15,10 +15,11 @@ pub struct StoreStatus {
     pub sessions: Option<u64>,
     /// The used share of its room, from 0 to 1. `None` if nothing limits it, or only the disk.
     pub fullness: Option<f64>,
-    /// The reasons why this server must not serve requests yet, in words and without secrets; empty if there are none. `None` if
-    /// only a call can tell.
+    /// The reasons why this server must not serve requests yet, in words and without secrets; empty
+    /// if there are none. `None` if only a call can tell.
     pub obstacles: Option<Vec<String>>,
-    /// The problems that somebody has to fix although this server can serve requests, in words and without secrets.
+    /// The problems that somebody has to fix although this server can serve requests, in words and
+    /// without secrets.
     pub warnings: Vec<String>,
     /// Further figures of this kind of store, for metrics.
     pub figures: Vec<Figure>,
@@ -73,7 +74,8 @@ impl StoreStatus {
     }
 }
 
-/// The ability to report the state of a store, for probes and metrics. It is called every few seconds.
+/// The ability to report the state of a store, for probes and metrics. It is called every few
+/// seconds.
 #[async_trait]
 pub trait Status: fmt::Debug + Send + Sync {
     /// Returns the state of the store.
@@ -85,8 +87,8 @@ pub trait Status: fmt::Debug + Send + Sync {
 }
 
 impl ErrorKind {
-    /// Returns `true` if the store fails as a whole, and not for a single session. `Sessions` log the beginning and the end of
-    /// such an outage, so that nobody else has to log its errors.
+    /// Returns `true` if the store fails as a whole, and not for a single session. `Sessions` log
+    /// the beginning and the end of such an outage, so that nobody else has to log its errors.
     #[must_use]
     pub const fn is_outage(self) -> bool {
         matches!(self, Self::Unavailable | Self::Full | Self::Config)

@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 /// The time by which a call must have ended.
 ///
-/// It is measured by the runtime's clock, and independent of the [`Clock`](crate::Clock) that sessions use.
+/// It is measured by the runtime's clock, and independent of the [`Clock`](crate::Clock) that
+/// sessions use.
 ///
 /// ```
 /// # use std::time::Duration;
@@ -41,7 +42,8 @@ impl Deadline {
         now() >= self.0
     }
 
-    /// Returns the output of `work`, or `None` if the deadline passes first. `work` is then dropped.
+    /// Returns the output of `work`, or `None` if the deadline passes first. `work` is then
+    /// dropped.
     pub async fn within<F: Future>(self, work: F) -> Option<F::Output> {
         tokio::time::timeout_at(self.0, work).await.ok()
     }

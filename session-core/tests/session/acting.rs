@@ -72,7 +72,8 @@ async fn it_ends_with_the_session_of_the_member_of_staff() {
     world.sessions.sign_out("bob").await.unwrap();
     assert_eq!(world.who(&mut jar).await, None);
 
-    // However long the member acts, the own session does not end as idle, and neither outlives its deadline.
+    // However long the member acts, the own session does not end as idle, and neither outlives its
+    // deadline.
     let mut jar = acting(&world).await;
     for _ in 0..24 {
         world.pass(29 * 60);

@@ -34,7 +34,8 @@ async fn a_visitor_has_a_smaller_session_than_who_signed_in() {
     assert_eq!(session.names().await.unwrap(), ["a", "b"]);
 }
 
-/// One account makes large visitors' sessions, which no limit counts: sign in, fill, sign out with it all.
+/// One account makes large visitors' sessions, which no limit counts: sign in, fill, sign out with
+/// it all.
 #[tokio::test]
 async fn a_sign_out_makes_no_visitors_session_over_its_bound() {
     let world = World::new();

@@ -210,8 +210,8 @@ async fn signing_out_the_others_works_after_the_commit_too() {
     assert_eq!(world.who(&mut b).await.as_deref(), Some("alice"));
 }
 
-/// A remembered session, signed in again without "remember", at once again with it: the first must not outlive
-/// the middle one.
+/// A remembered session, signed in again without "remember", at once again with it: the first must
+/// not outlive the middle one.
 #[tokio::test]
 async fn a_replaced_session_does_not_live_on_behind_one_that_expired() {
     let world = World::new();
@@ -275,7 +275,8 @@ async fn a_write_after_a_sign_out_begins_a_new_session_and_named_entries_can_sta
     assert_eq!(world.who(&mut before.clone()).await, None);
 }
 
-/// The entries to keep are those of a session that is gone at once: a page that fails must not lose them.
+/// The entries to keep are those of a session that is gone at once: a page that fails must not lose
+/// them.
 #[tokio::test]
 async fn what_a_sign_out_keeps_outlives_a_handler_that_fails() {
     let world = World::new();
@@ -288,8 +289,8 @@ async fn what_a_sign_out_keeps_outlives_a_handler_that_fails() {
     assert_eq!(world.read(&mut jar, "cart").await, Some(1));
 }
 
-/// The answer to a sign-in was lost; its session is signed out from another device. The browser, which has the
-/// cookie before that, begins anew.
+/// The answer to a sign-in was lost; its session is signed out from another device. The browser,
+/// which has the cookie before that, begins anew.
 #[tokio::test]
 async fn who_was_signed_out_from_elsewhere_after_a_lost_answer_begins_anew() {
     let world = World::new();

@@ -113,7 +113,8 @@ async fn at_most_sixteen_messages_wait_and_the_oldest_go_first() {
     assert_eq!(session.flashes().await.unwrap(), expected);
 }
 
-/// Messages that an earlier version stored, and a sign-out that keeps messages by the name that they had.
+/// Messages that an earlier version stored, and a sign-out that keeps messages by the name that
+/// they had.
 #[tokio::test]
 async fn messages_in_one_entry_are_shown_and_its_name_still_keeps_all() {
     let world = World::new();

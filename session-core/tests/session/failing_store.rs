@@ -30,7 +30,7 @@ async fn a_session_that_cannot_be_loaded_keeps_nobody_from_signing_in_or_out() {
         let session = world.request(&jar);
         world.store.fail(Verb::Load, fault);
         let destroyed = session.destroy().await;
-        // Only a store out of reach leaves something to tell: the session may live on.
+        // Only a store unreachable leaves something to tell: the session may live on.
         assert_eq!(destroyed.is_err(), matches!(fault, Fault::Refused));
         world.answer(&session, &mut jar).await;
         assert_eq!(jar.0, None, "{fault:?}");
@@ -222,7 +222,8 @@ async fn a_secret_that_cannot_be_renewed_keeps_no_other_device_signed_in() {
     assert_eq!(world.who(&mut laptop).await.as_deref(), Some("alice"));
 }
 
-/// Whoever has only a cookie that was replaced signs out nobody, even if the store cannot say so at once.
+/// Whoever has only a cookie that was replaced signs out nobody, even if the store cannot say so at
+/// once.
 #[tokio::test]
 async fn a_replaced_cookie_signs_out_no_other_device_while_the_store_is_full() {
     let world = World::new();

@@ -1,4 +1,5 @@
-//! A node of a cluster that knows a session already, and not yet the change that lets it exist within another one.
+//! A node of a cluster that knows a session already, and not yet the change that lets it exist
+//! within another one.
 
 use async_trait::async_trait;
 use parking_lot::Mutex;

@@ -1,4 +1,5 @@
-//! The lifecycle above a memory store: verdicts, sign-in, renewal, ends, lost answers, unknown outcomes.
+//! The lifecycle above a memory store: verdicts, sign-in, renewal, ends, lost answers, unknown
+//! outcomes.
 
 #![allow(
     clippy::unwrap_used,

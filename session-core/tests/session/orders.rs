@@ -1,4 +1,5 @@
-//! Sign-out-everywhere against a sign-in, driven through every order of their steps by a pausing store.
+//! Sign-out-everywhere against a sign-in, driven through every order of their steps by a pausing
+//! store.
 
 use session_core::adapter::HandlerOutcome;
 use session_core::store::SessionStore;
@@ -6,8 +7,8 @@ use test_intercept::{Pause, Verb};
 
 use crate::support::{Jar, World, subject_of};
 
-/// The steps of a sign-in: it asks for its ticket; that takes effect; it has it and asks to be admitted;
-/// that takes effect; it is answered.
+/// The steps of a sign-in: it asks for its ticket; that takes effect; it has it and asks to be
+/// admitted; that takes effect; it is answered.
 const SIGN_IN: usize = 5;
 /// The steps of a sign-out: it is asked for; it takes effect; it is answered.
 const SIGN_OUT: usize = 3;

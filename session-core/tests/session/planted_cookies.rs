@@ -35,8 +35,8 @@ async fn a_planted_cookie_does_not_open_the_session_that_holds_a_ticket() {
     }
 }
 
-/// The attacker who planted an anonymous cookie knows its CSRF token, which must not be good for the session that
-/// holds the ticket.
+/// The attacker who planted an anonymous cookie knows its CSRF token, which must not be good for
+/// the session that holds the ticket.
 #[tokio::test]
 async fn a_csrf_token_that_a_thief_has_read_ends_with_his_cookie() {
     let world = World::new();
@@ -76,7 +76,8 @@ async fn a_planted_session_that_is_full_keeps_nobody_from_signing_in() {
     assert!(kept.is_ok() && signed_in.is_ok(), "{kept:?}, {signed_in:?}");
 }
 
-/// While the node that may hold the present session is down, a planted former cookie must not open another.
+/// While the node that may hold the present session is down, a planted former cookie must not open
+/// another.
 #[tokio::test]
 async fn a_former_cookie_counts_for_nothing_while_the_present_one_is_uncertain() {
     let world = World::new();

@@ -152,7 +152,8 @@ async fn a_short_session_does_not_shorten_the_index_of_a_long_one() {
 
 #[tokio::test]
 async fn a_sign_in_under_way_is_refused() {
-    // Each call that signs in, of the index and of the session, is held back before and after it takes effect.
+    // Each call that signs in, of the index and of the session, is held back before and after it
+    // takes effect.
     for (names, steps) in [
         (named(Some("2482"), Some("a")), 6),
         (named(Some("2482"), None), 4),

@@ -1,5 +1,5 @@
-//! Random walks: requests at the same time over a store that yields, fails and loses answers, and promises that
-//! hold after each round. `SESSION_TEST_SEED=<seed>` plays one walk again.
+//! Random walks: requests at the same time over a store that yields, fails and loses answers, and
+//! promises that hold after each round. `SESSION_TEST_SEED=<seed>` plays one walk again.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
@@ -167,7 +167,8 @@ struct Cookie {
     refused_since: Option<String>,
 }
 
-/// Two devices of alice's and a thief, under a limit of two sessions. `failing` thousandths of the calls fail.
+/// Two devices of alice's and a thief, under a limit of two sessions. `failing` thousandths of the
+/// calls fail.
 async fn with_a_thief(seed: u64, failing: u32) -> Result<(), String> {
     let limit = SignInLimit {
         max: NonZeroUsize::new(2).unwrap(),

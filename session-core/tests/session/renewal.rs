@@ -16,8 +16,8 @@ async fn renewed(world: &World, jar: &Jar) -> Jar {
     next
 }
 
-/// SECURITY 21, 30: the old secret stays good until the new one is presented, and 30 s longer; both are
-/// the same session.
+/// SECURITY 21, 30: the old secret stays good until the new one is presented, and 30 s longer; both
+/// are the same session.
 #[tokio::test]
 async fn the_former_secret_is_accepted_until_the_new_one_is_presented_and_30_s_longer() {
     let world = World::new();
@@ -104,8 +104,8 @@ async fn answers_of_two_renewals_in_either_order_sign_nobody_out() {
     }
 }
 
-/// The client sent one request with the first answer's cookie, and then took in the second one's; the
-/// server sees the first later.
+/// The client sent one request with the first answer's cookie, and then took in the second one's;
+/// the server sees the first later.
 #[tokio::test]
 async fn a_cookie_seen_late_does_not_sign_out_the_one_that_followed_it() {
     let world = World::new();
@@ -125,8 +125,8 @@ async fn a_cookie_seen_late_does_not_sign_out_the_one_that_followed_it() {
     assert_eq!(world.who(&mut third).await.as_deref(), Some("alice"));
 }
 
-/// SECURITY 27: a renewal names the secret that it replaces; one that comes too late is a conflict, and
-/// no overlap can be stretched.
+/// SECURITY 27: a renewal names the secret that it replaces; one that comes too late is a conflict,
+/// and no overlap can be stretched.
 #[tokio::test]
 async fn a_former_secret_renews_nothing() {
     let world = World::new();
@@ -148,7 +148,8 @@ fn every_minute() -> World {
     World::with(|it| it.timeouts(timeouts))
 }
 
-/// SECURITY 30: an automatic renewal at the interval, for signed-in sessions, once among many requests.
+/// SECURITY 30: an automatic renewal at the interval, for signed-in sessions, once among many
+/// requests.
 #[tokio::test]
 async fn a_signed_in_session_is_renewed_once_at_the_interval() {
     let world = every_minute();
@@ -219,8 +220,8 @@ async fn a_renewal_moves_no_deadline() {
     );
 }
 
-/// ATTACKS 3 and 5: an application renews when somebody's rights change, so whoever has a copy of the cookie is
-/// out at once, and cannot turn it round.
+/// ATTACKS 3 and 5: an application renews when somebody's rights change, so whoever has a copy of
+/// the cookie is out at once, and cannot turn it round.
 #[tokio::test]
 async fn a_renewal_that_the_application_asks_for_refuses_every_earlier_cookie_at_once() {
     let world = World::new();
@@ -246,7 +247,8 @@ async fn a_renewal_that_the_application_asks_for_refuses_every_earlier_cookie_at
     assert_eq!(world.who(&mut own).await.as_deref(), Some("alice"));
 }
 
-/// ATTACKS 3: an application that was ported from another library signs in by an entry and a renewal.
+/// ATTACKS 3: an application that was ported from another library signs in by an entry and a
+/// renewal.
 #[tokio::test]
 async fn an_entry_and_a_renewal_make_no_session_that_a_planted_cookie_opens() {
     let world = World::new();

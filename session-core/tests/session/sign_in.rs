@@ -11,7 +11,8 @@ use test_intercept::{Fault, Verb};
 
 use crate::support::{Jar, World, subject_of};
 
-/// SECURITY 21, 22: a sign-in makes a new session; whoever planted the old cookie has nothing of it.
+/// SECURITY 21, 22: a sign-in makes a new session; whoever planted the old cookie has nothing of
+/// it.
 #[tokio::test]
 async fn a_sign_in_makes_a_new_session_and_the_old_cookie_never_becomes_signed_in() {
     let world = World::new();
@@ -310,7 +311,8 @@ async fn a_stale_ticket_signs_nobody_in() {
     ));
 }
 
-/// SECURITY 36: old password checked, then password changed and everything revoked, then the sign-in.
+/// SECURITY 36: old password checked, then password changed and everything revoked, then the
+/// sign-in.
 #[tokio::test]
 async fn a_sign_in_that_began_before_a_revoke_is_refused() {
     let world = World::new();

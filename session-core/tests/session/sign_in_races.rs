@@ -123,7 +123,8 @@ async fn what_is_written_while_a_sign_in_is_under_way_is_stored() {
     assert_eq!(world.read(&mut jar, "order").await, Some(1));
 }
 
-/// An update whose closure takes its time, while a clone signs out: the answer removes the cookie all the same.
+/// An update whose closure takes its time, while a clone signs out: the answer removes the cookie
+/// all the same.
 #[tokio::test]
 async fn a_sign_out_removes_the_cookie_although_an_update_was_under_way() {
     let world = World::new();

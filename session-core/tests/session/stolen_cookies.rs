@@ -34,8 +34,8 @@ async fn a_replaced_cookie_still_signs_out_and_its_session_is_replaced_by_a_sign
     }
 }
 
-/// Of two who share a cookie, whoever signs out all others first is the one who stays; the other cannot
-/// turn it round.
+/// Of two who share a cookie, whoever signs out all others first is the one who stays; the other
+/// cannot turn it round.
 #[tokio::test]
 async fn signing_out_all_others_cannot_be_turned_round_with_a_copied_cookie() {
     let world = World::new();
@@ -57,7 +57,8 @@ async fn signing_out_all_others_cannot_be_turned_round_with_a_copied_cookie() {
     }
 }
 
-/// Of two who share a cookie that an automatic renewal replaced, the older one cannot say that it is alone.
+/// Of two who share a cookie that an automatic renewal replaced, the older one cannot say that it
+/// is alone.
 #[tokio::test]
 async fn signing_out_all_others_with_a_cookie_that_was_replaced_is_a_conflict() {
     let world = World::new();
@@ -75,7 +76,8 @@ async fn signing_out_all_others_with_a_cookie_that_was_replaced_is_a_conflict() 
     assert_eq!(world.who(&mut old.clone()).await, None);
 }
 
-/// Four renewals push the owner's secret out of the session: neither a sign-out nor a sign-in finds the thief.
+/// Four renewals push the owner's secret out of the session: neither a sign-out nor a sign-in finds
+/// the thief.
 #[tokio::test]
 async fn a_thief_who_renews_often_is_out_once_the_owner_signs_out_or_in() {
     let mut stayed = Vec::new();
@@ -101,8 +103,8 @@ async fn a_thief_who_renews_often_is_out_once_the_owner_signs_out_or_in() {
     assert_eq!(stayed, []);
 }
 
-/// The page with the form of the sign-in has a CSRF token, so it begins a session; the next sign-in replaces
-/// that one, and no longer the thief's.
+/// The page with the form of the sign-in has a CSRF token, so it begins a session; the next sign-in
+/// replaces that one, and no longer the thief's.
 #[tokio::test]
 async fn a_thief_who_renewed_is_out_once_the_owner_signs_in_by_a_form_with_a_csrf_token() {
     let world = World::new();
@@ -133,8 +135,8 @@ async fn a_thief_who_renewed_is_out_once_the_owner_signs_in_by_two_steps() {
     }
 }
 
-/// A thief has a slow request under way (its body takes minutes); the owner signs out all others; then the
-/// thief's handler looks at its session for the first time.
+/// A thief has a slow request under way (its body takes minutes); the owner signs out all others;
+/// then the thief's handler looks at its session for the first time.
 #[tokio::test]
 async fn a_request_that_waited_is_not_served_with_a_cookie_that_was_refused_since() {
     let world = World::new();
@@ -157,7 +159,8 @@ async fn a_request_that_waited_is_not_served_with_a_cookie_that_was_refused_sinc
     assert_eq!(got, (None, None, None), "{wrote:?}");
 }
 
-/// The owner signs out all others while an upload of his own is under way, which then uses its session.
+/// The owner signs out all others while an upload of his own is under way, which then uses its
+/// session.
 #[tokio::test]
 async fn a_slow_request_of_the_owner_is_not_taken_for_a_thief() {
     let world = World::with(|builder| builder.on_reuse(ReusePolicy::EndSession));
@@ -201,7 +204,8 @@ async fn of_two_secrets_of_one_session_the_newer_counts() {
     );
 }
 
-/// A page of the thief renewed the cookie by itself a moment ago; the owner confirms who he is by two steps.
+/// A page of the thief renewed the cookie by itself a moment ago; the owner confirms who he is by
+/// two steps.
 #[tokio::test]
 async fn a_ticket_over_a_cookie_that_was_renewed_a_moment_ago_leaves_no_session_behind() {
     let world = World::new();

@@ -1,4 +1,5 @@
-//! A small world: a clock, a store, sessions over it, what was observed, and clients with a cookie jar.
+//! A small world: a clock, a store, sessions over it, what was observed, and clients with a cookie
+//! jar.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -106,7 +107,8 @@ impl World {
         session
     }
 
-    /// Signs in with a second factor: one request keeps the ticket in the session, the next signs in with it.
+    /// Signs in with a second factor: one request keeps the ticket in the session, the next signs
+    /// in with it.
     pub(crate) async fn sign_in_by_two_steps(&self, jar: &mut Jar, subject: &str) {
         let first = self.request(jar);
         let ticket = self.sessions.begin_sign_in(&subject_of(subject)).await;

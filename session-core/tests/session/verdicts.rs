@@ -156,8 +156,8 @@ async fn a_corrupt_record_is_a_new_session_or_by_choice_an_error() {
     assert!(world.events().contains(&EventKind::Unreadable));
 }
 
-/// While a site is updated, a server may find a session that only newer servers can read: it must neither open a new one
-/// nor replace the cookie.
+/// While a site is updated, a server may find a session that only newer servers can read: it must
+/// neither open a new one nor replace the cookie.
 #[tokio::test]
 async fn a_record_of_a_newer_release_is_an_error_that_passes() {
     let world = World::new();
@@ -234,7 +234,8 @@ async fn at_most_eight_tokens_are_tried() {
     assert_eq!(world.store.calls().len(), 8);
 }
 
-/// SECURITY 35: a cookie of a session that was signed out is worth nothing, and does not matter any more.
+/// SECURITY 35: a cookie of a session that was signed out is worth nothing, and does not matter any
+/// more.
 #[tokio::test]
 async fn who_was_signed_out_begins_anew_with_the_next_request() {
     let world = World::new();

@@ -200,8 +200,8 @@ async fn an_update_that_others_always_outrun_ends_in_a_clear_error() {
     assert_eq!(tries.get(), 64);
 }
 
-/// SECURITY 34: at most one write per session and touch interval, at any rate of requests, and the idle
-/// timeout is off by no more than that.
+/// SECURITY 34: at most one write per session and touch interval, at any rate of requests, and the
+/// idle timeout is off by no more than that.
 #[tokio::test]
 async fn touches_are_throttled_and_the_session_stays_alive() {
     let world = World::new();
@@ -286,7 +286,8 @@ async fn a_page_that_is_looked_at_with_a_replaced_cookie_is_answered() {
     }
 }
 
-/// F4: a cookie lasts as long as its session, however far the application's clock is from the store's.
+/// F4: a cookie lasts as long as its session, however far the application's clock is from the
+/// store's.
 #[tokio::test]
 async fn the_age_of_a_cookie_is_made_of_one_clock() {
     let world = World::new();
@@ -305,7 +306,8 @@ async fn the_age_of_a_cookie_is_made_of_one_clock() {
     }
 }
 
-/// A late request renews, as one should when rights change, and writes: its answer replaces the newer cookie.
+/// A late request renews, as one should when rights change, and writes: its answer replaces the
+/// newer cookie.
 #[tokio::test]
 async fn a_late_request_that_renews_and_writes_replaces_no_newer_cookie() {
     let world = World::new();
@@ -345,7 +347,8 @@ async fn a_ticket_that_gets_no_cookie_makes_no_session() {
     assert!(matches!(commit.cookie, CookieAction::Keep));
 }
 
-/// An upload of some minutes writes its first entry after its visitor has signed in on another page.
+/// An upload of some minutes writes its first entry after its visitor has signed in on another
+/// page.
 #[tokio::test]
 async fn a_slow_request_that_uses_its_session_late_replaces_no_newer_cookie() {
     for wait in [1, 59, 61, 500] {

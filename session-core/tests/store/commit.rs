@@ -1,4 +1,5 @@
-//! Deciding here and committing on a server, while others change the same sessions and the clocks differ.
+//! Deciding here and committing on a server, while others change the same sessions and the clocks
+//! differ.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -156,7 +157,8 @@ async fn the_times_in_a_record_are_those_of_the_server() {
     }
 }
 
-/// The caller's copy has ended, or the id is taken: that is the reason, and not what a guess would give.
+/// The caller's copy has ended, or the id is taken: that is the reason, and not what a guess would
+/// give.
 #[tokio::test]
 async fn a_guess_justifies_no_refusal() {
     let mut server = Remote::new(0);

@@ -193,7 +193,8 @@ async fn is_set(store: &impl SessionStore, id: SessionId) -> bool {
     }
 }
 
-/// Applies a change while a verb has a fault, and returns the error and whether the change was applied.
+/// Applies a change while a verb has a fault, and returns the error and whether the change was
+/// applied.
 async fn apply_with(verb: Verb, fault: Fault) -> (ErrorKind, Applied, bool) {
     let (store, table) = store();
     let id = create(&store).await;

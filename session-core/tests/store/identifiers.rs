@@ -25,7 +25,8 @@ fn secret_in(text: &str) -> Vec<u8> {
     bytes[16..].to_vec()
 }
 
-/// SECURITY 1: 128 bits and the 64 that a session keeps, none of them fixed as in a UUID, whose version and variant are.
+/// SECURITY 1: 128 bits and the 64 that a session keeps, none of them fixed as in a UUID, whose
+/// version and variant are.
 #[test]
 fn every_one_of_a_secrets_192_bits_varies() {
     let format = TokenFormat::default();
@@ -46,7 +47,8 @@ fn every_one_of_a_secrets_192_bits_varies() {
     assert!(secrets.iter().all(|secret| secret.len() == 24));
 }
 
-/// SECURITY 7: a million ids and secrets from 64 concurrent tasks: no two alike, all bytes equally often.
+/// SECURITY 7: a million ids and secrets from 64 concurrent tasks: no two alike, all bytes equally
+/// often.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_million_ids_made_by_64_tasks_are_unique_and_look_random() {
     let format = TokenFormat::default();

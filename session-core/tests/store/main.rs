@@ -1,5 +1,5 @@
-//! The contract's own functions: records and changes, the limit on sign-ins, batches, and the texts of names, ids and
-//! tokens.
+//! The contract's own functions: records and changes, the limit on sign-ins, batches, and the texts
+//! of names, ids and tokens.
 
 #![allow(
     clippy::unwrap_used,

@@ -63,8 +63,8 @@ proptest! {
         prop_assert_eq!(i128::from(instant.shifted(delta).as_millis()), moved);
     }
 
-    /// SECURITY 33: whatever the life of tickets and the clock, no panic; and a ticket is good for its life
-    /// and not a millisecond longer.
+    /// SECURITY 33: whatever the life of tickets and the clock, no panic; and a ticket is good for
+    /// its life and not a millisecond longer.
     #[test]
     fn a_ticket_is_good_for_its_life(at in 0..LAST, life in 1..1_000_000_000_u64) {
         let subject = Subject::new("alice").map_err(|error| {

@@ -136,7 +136,8 @@ impl SessionCookie {
         head.drops_secure_cookies().filter(|_| self.options.secure)
     }
 
-    /// Returns `true` if browsers send the cookie with whatever a page of another site makes them send.
+    /// Returns `true` if browsers send the cookie with whatever a page of another site makes them
+    /// send.
     pub(crate) fn is_for_all_sites(&self) -> bool {
         self.options.same_site == SameSite::None
     }
@@ -150,8 +151,8 @@ impl SessionCookie {
                 .is_some_and(|rest| own.ends_with('/') || rest.is_empty() || rest.starts_with('/'))
     }
 
-    /// Returns `true` if a browser does not send the cookie with this request, which a page of another
-    /// site caused (RFC 6265bis, 5.8.3).
+    /// Returns `true` if a browser does not send the cookie with this request, which a page of
+    /// another site caused (RFC 6265bis, 5.8.3).
     pub(crate) fn is_withheld_across_sites(&self, head: Head<'_>) -> bool {
         match self.options.same_site {
             SameSite::Strict => true,

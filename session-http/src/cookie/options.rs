@@ -10,12 +10,14 @@ pub enum SameSite {
     /// Top-level navigations with a safe method.
     #[default]
     Lax,
-    /// All requests, the forms of other sites included. Requires `Secure`, and turns on the guard for unsafe
-    /// methods unless [`SameOrigin::with_unsafe_methods`](crate::SameOrigin::with_unsafe_methods) says otherwise.
+    /// All requests, the forms of other sites included. Requires `Secure`, and turns on the guard
+    /// for unsafe methods unless
+    /// [`SameOrigin::with_unsafe_methods`](crate::SameOrigin::with_unsafe_methods) says otherwise.
     None,
 }
 
-/// The time for which a browser keeps the cookie. The server enforces the session's limits in any case.
+/// The time for which a browser keeps the cookie. The server enforces the session's limits in any
+/// case.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CookieLifetime {
     /// Lets the session choose. If somebody is signed in, the browser keeps the cookie until it is
@@ -93,8 +95,8 @@ impl CookieOptions {
     /// Sets the name. A name that begins with `__Host-`, `__Secure-`, `__Http-` or `__Host-Http-`
     /// restricts the attributes.
     ///
-    /// Browsers send the cookies of a host to all its ports. So if two applications run on one host, give each
-    /// a name of its own, or signing in to one signs out of the other.
+    /// Browsers send the cookies of a host to all its ports. So if two applications run on one
+    /// host, give each a name of its own, or signing in to one signs out of the other.
     #[must_use]
     pub fn with_name(mut self, name: impl Into<String>) -> Self {
         self.name = name.into();
@@ -116,8 +118,8 @@ impl CookieOptions {
         &self.path
     }
 
-    /// Sets whether every request counts as one for the cookie's [path](Self::with_path), because a proxy
-    /// replaces the beginning of paths before requests arrive here. If it only removes it,
+    /// Sets whether every request counts as one for the cookie's [path](Self::with_path), because a
+    /// proxy replaces the beginning of paths before requests arrive here. If it only removes it,
     /// [`Transport::with_base_path`](crate::Transport::with_base_path) is more exact.
     #[must_use]
     pub const fn with_rewritten_paths(mut self, rewritten_paths: bool) -> Self {

@@ -97,8 +97,9 @@ const fn is_token_char(byte: u8) -> bool {
         )
 }
 
-/// Returns `true` if browsers keep a cookie for `domain` that comes from `host`: one that is the domain itself or below it,
-/// unless the domain is a public suffix, below which strangers can have hosts of their own (RFC 6265bis, 5.7).
+/// Returns `true` if browsers keep a cookie for `domain` that comes from `host`: one that is the
+/// domain itself or below it, unless the domain is a public suffix, below which strangers can have
+/// hosts of their own (RFC 6265bis, 5.7).
 pub(super) fn is_kept_on(domain: &str, host: &str) -> bool {
     match host.strip_suffix(domain) {
         Some("") => true,
@@ -107,8 +108,8 @@ pub(super) fn is_kept_on(domain: &str, host: &str) -> bool {
     }
 }
 
-/// Returns `true` for a top-level domain, and for the most frequent suffixes of two labels, such as `co.uk`. The whole list has
-/// ten thousand, and changes each week.
+/// Returns `true` for a top-level domain, and for the most frequent suffixes of two labels, such as
+/// `co.uk`. The whole list has ten thousand, and changes each week.
 fn is_public_suffix(domain: &str) -> bool {
     const SECOND: [&str; 7] = ["ac", "co", "com", "edu", "gov", "net", "org"];
     const COUNTRIES: [&str; 18] = [

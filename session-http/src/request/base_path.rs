@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use crate::request::head::Head;
 use crate::transport::Transport;
 
-/// Brings a base path into its normal form: empty, or with a slash at its beginning and none at its end.
+/// Brings a base path into its normal form: empty, or with a slash at its beginning and none at its
+/// end.
 pub(crate) fn normal(path: &str) -> String {
     match path.trim_matches('/') {
         "" => String::new(),
@@ -22,8 +23,8 @@ pub(crate) fn in_browser<'a>(base_path: &str, path: &'a str) -> Cow<'a, str> {
     }
 }
 
-/// Returns the address in a browser of a page that the application names. One on another host stays as it is, and
-/// so does one that has the base path already.
+/// Returns the address in a browser of a page that the application names. One on another host stays
+/// as it is, and so does one that has the base path already.
 pub(crate) fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
     let rest = page.strip_prefix(base_path);
     let has_base = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
@@ -36,8 +37,8 @@ pub(crate) fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
 }
 
 impl Transport {
-    /// Returns what proxies have removed from the beginning of a request's path: what they say themselves, if they are
-    /// trusted, or else the setting.
+    /// Returns what proxies have removed from the beginning of a request's path: what they say
+    /// themselves, if they are trusted, or else the setting.
     pub(crate) fn base_path(&self, head: Head<'_>) -> Cow<'_, str> {
         match self.same_origin.removed_path(head) {
             Some(path) => Cow::Owned(path),

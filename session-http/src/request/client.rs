@@ -11,9 +11,10 @@ use crate::transport::Transport;
 static X_FORWARDED_FOR: KnownHeader = KnownHeader::new("x-forwarded-for");
 
 impl Transport {
-    /// Sets the number of proxies between the application and its clients, 0 by default. Each adds the address from which it got
-    /// the request to `X-Forwarded-For`, so the client's address stands as far from the end of this header. Whatever stands before
-    /// it, the client may have invented.
+    /// Sets the number of proxies between the application and its clients, 0 by default. Each adds
+    /// the address from which it got the request to `X-Forwarded-For`, so the client's address
+    /// stands as far from the end of this header. Whatever stands before it, the client may have
+    /// invented.
     ///
     /// Events and the log name that address. Nothing else depends on it.
     #[must_use]
@@ -21,7 +22,8 @@ impl Transport {
         Self { proxies, ..self }
     }
 
-    /// Returns the sessions for the client of this request. `sessions` know the address of its connection, if the adapter does.
+    /// Returns the sessions for the client of this request. `sessions` know the address of its
+    /// connection, if the adapter does.
     pub(crate) fn for_client(&self, sessions: &Sessions, head: Head<'_>) -> Sessions {
         let peer = sessions.client().address;
         let address = if self.proxies > 0 {

@@ -112,8 +112,8 @@ pub(crate) enum DropReason {
     Domain,
 }
 
-/// The head of a request, with a note of the headers that it has. A session looks for some twenty headers, and a request
-/// has few of them.
+/// The head of a request, with a note of the headers that it has. A session looks for some twenty
+/// headers, and a request has few of them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Head<'a> {
     parts: RequestHead<'a>,
@@ -194,7 +194,8 @@ impl<'a> Head<'a> {
         }
     }
 
-    /// Returns `true` if a person sees the response as a page, whatever it says. htmx fetches pages, too.
+    /// Returns `true` if a person sees the response as a page, whatever it says. htmx fetches
+    /// pages, too.
     pub(crate) fn is_for_page(&self) -> bool {
         self.is_navigation() || self.has(&HX_BOOSTED)
     }
@@ -204,8 +205,9 @@ impl<'a> Head<'a> {
         self.has(&HX_REQUEST)
     }
 
-    /// Returns `false` if a page requests a part of itself: an image, a frame, data for a script. Without
-    /// `Sec-Fetch-Dest`, only a request with an unsafe method has an `Origin` if it is a navigation.
+    /// Returns `false` if a page requests a part of itself: an image, a frame, data for a script.
+    /// Without `Sec-Fetch-Dest`, only a request with an unsafe method has an `Origin` if it is a
+    /// navigation.
     pub(crate) fn may_be_top_level(&self) -> bool {
         match self.only(&SEC_FETCH_DEST) {
             Some(destination) => destination == b"document",
@@ -230,7 +232,8 @@ impl<'a> Head<'a> {
         port.is_some_and(|port| port.bytes().all(|byte| byte.is_ascii_digit()))
     }
 
-    /// Returns the host in a browser's address bar, without its port, unless a proxy may have replaced it.
+    /// Returns the host in a browser's address bar, without its port, unless a proxy may have
+    /// replaced it.
     pub(crate) fn browser_host(&self) -> Option<&'a str> {
         if !self.is_browser() || PROXIED.iter().any(|name| self.has(name)) {
             return None;

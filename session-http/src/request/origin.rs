@@ -109,23 +109,24 @@ impl SameOrigin {
     /// tell, the request needs the CSRF token in the header `X-CSRF-Token`.
     ///
     /// Without this choice, the guard is on if the cookie is
-    /// [`SameSite::None`](crate::SameSite::None), because browsers send that with the forms of every site.
+    /// [`SameSite::None`](crate::SameSite::None), because browsers send that with the forms of
+    /// every site.
     #[must_use]
     pub const fn with_unsafe_methods(mut self, unsafe_methods: bool) -> Self {
         self.unsafe_methods = Some(unsafe_methods);
         self
     }
 
-    /// Adds origins of the application beside the requested host, such as `https://app.example.com`. A
-    /// request from one of these may come from another site.
+    /// Adds origins of the application beside the requested host, such as
+    /// `https://app.example.com`. A request from one of these may come from another site.
     ///
-    /// `https://*.example.com` names all hosts below `example.com`, but not that host itself. Name a domain
-    /// only if nobody else can have a page below it.
+    /// `https://*.example.com` names all hosts below `example.com`, but not that host itself. Name
+    /// a domain only if nobody else can have a page below it.
     ///
     /// # Errors
     ///
-    /// If a text is not an origin: a scheme and a host, perhaps a port, nothing else; or if it has a `*`
-    /// elsewhere.
+    /// If a text is not an origin: a scheme and a host, perhaps a port, nothing else; or if it has
+    /// a `*` elsewhere.
     pub fn with_origins<T: Into<String>>(
         mut self,
         origins: impl IntoIterator<Item = T>,
@@ -140,9 +141,10 @@ impl SameOrigin {
         Ok(self)
     }
 
-    /// Adds the origins for which `is_own` returns `true`, for hosts that are not known beforehand: the domains of
-    /// tenants, or previews. It is given an origin as browsers write it, such as `https://shop.example.org`, and is
-    /// called for each request from another origin, so it must not block.
+    /// Adds the origins for which `is_own` returns `true`, for hosts that are not known beforehand:
+    /// the domains of tenants, or previews. It is given an origin as browsers write it, such as
+    /// `https://shop.example.org`, and is called for each request from another origin, so it must
+    /// not block.
     ///
     /// ```
     /// use session_http::SameOrigin;
@@ -163,7 +165,8 @@ impl SameOrigin {
     /// Sets whether the application is behind a proxy that sets `X-Forwarded-Host` and
     /// `X-Forwarded-Proto`, and removes those that a client sends. Only then are these headers
     /// trusted. So is `X-Forwarded-Prefix`, in which a proxy names the beginning of a path that it
-    /// removed: it counts instead of [`Transport::with_base_path`](crate::Transport::with_base_path).
+    /// removed: it counts instead of
+    /// [`Transport::with_base_path`](crate::Transport::with_base_path).
     #[must_use]
     pub const fn with_forwarded(mut self, behind_proxy: bool) -> Self {
         self.behind_proxy = behind_proxy;
@@ -188,7 +191,8 @@ impl SameOrigin {
         self.guards_unless_chosen(head.into(), false)
     }
 
-    /// As [`Self::guards`], with `by_default` in the place of a choice that the application did not make.
+    /// As [`Self::guards`], with `by_default` in the place of a choice that the application did not
+    /// make.
     pub(crate) fn guards_unless_chosen(&self, head: Head<'_>, by_default: bool) -> bool {
         let opens_socket = || {
             head.all(&UPGRADE)
@@ -230,9 +234,9 @@ impl SameOrigin {
         }
     }
 
-    /// Returns `true` if a page of another site caused the request, as far as the headers tell. Browsers send
-    /// `Sec-Fetch-Site` only to hosts that they trust, so not over plain HTTP; but all send `Origin` with what a
-    /// page posts.
+    /// Returns `true` if a page of another site caused the request, as far as the headers tell.
+    /// Browsers send `Sec-Fetch-Site` only to hosts that they trust, so not over plain HTTP; but
+    /// all send `Origin` with what a page posts.
     pub(crate) fn is_cross_site(&self, head: Head<'_>) -> bool {
         match head.only(&SEC_FETCH_SITE) {
             Some(site) => site == b"cross-site",
@@ -243,8 +247,9 @@ impl SameOrigin {
         }
     }
 
-    /// Returns `true` if the requested host is one that no browser asks for without `Sec-Fetch-Site`: a proxy passes on its
-    /// own name for this server, such as `127.0.0.1:3000` or `app`, as nginx does by default.
+    /// Returns `true` if the requested host is one that no browser asks for without
+    /// `Sec-Fetch-Site`: a proxy passes on its own name for this server, such as `127.0.0.1:3000`
+    /// or `app`, as nginx does by default.
     fn was_host_replaced(&self, head: Head<'_>) -> bool {
         let host = self.host(head).unwrap_or_default();
         let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
@@ -269,15 +274,16 @@ impl SameOrigin {
         let parts = origin
             .as_deref()
             .and_then(|origin| origin.split_once("://"));
-        // Over plain HTTP, somebody who controls a name can let it lead to this server, and a list is there to refuse it.
+        // Over plain HTTP, somebody who controls a name can let it lead to this server, and a list
+        // is there to refuse it.
         let has_list = !self.origins.is_empty() || self.predicate.is_some();
         parts.is_some_and(|(scheme, authority)| {
             (scheme == "https" || !has_list) && self.is_requested(head, scheme, authority)
         })
     }
 
-    /// Returns `true` if an address that the browser names is on the host that it requested. If the browser says so
-    /// itself, a proxy may have replaced `Host`.
+    /// Returns `true` if an address that the browser names is on the host that it requested. If the
+    /// browser says so itself, a proxy may have replaced `Host`.
     pub(crate) fn is_of_requested_host(
         &self,
         head: Head<'_>,
@@ -289,8 +295,8 @@ impl SameOrigin {
                 .is_some_and(|authority| self.is_requested(head, scheme, &authority))
     }
 
-    /// Returns `true` for a page on the requested host. One that came over plain HTTP is another site's if the request
-    /// came over HTTPS: anybody on the way could have written it.
+    /// Returns `true` for a page on the requested host. One that came over plain HTTP is another
+    /// site's if the request came over HTTPS: anybody on the way could have written it.
     fn is_requested(&self, head: Head<'_>, scheme: &str, authority: &str) -> bool {
         let is_https = self.behind_proxy
             && head
@@ -304,8 +310,8 @@ impl SameOrigin {
                 .is_some_and(|host| host == authority)
     }
 
-    /// Returns the beginning of the path that trusted proxies have removed. Each names its own part, the outermost
-    /// proxy first.
+    /// Returns the beginning of the path that trusted proxies have removed. Each names its own
+    /// part, the outermost proxy first.
     pub(crate) fn removed_path(&self, head: Head<'_>) -> Option<String> {
         if !self.behind_proxy || !head.has(&X_FORWARDED_PREFIX) {
             return None;
@@ -357,13 +363,15 @@ fn normal(origin: &[u8]) -> Option<String> {
     is_scheme.then(|| format!("{scheme}://{authority}"))
 }
 
-/// Returns `true` if an origin in its normal form has no `*`, or one that stands for all hosts below a domain.
+/// Returns `true` if an origin in its normal form has no `*`, or one that stands for all hosts
+/// below a domain.
 fn is_pattern(origin: &str) -> bool {
     let domain = origin.split_once("://*.").map(|(_, domain)| domain);
     domain.is_none_or(|domain| !domain.is_empty()) && !domain.unwrap_or(origin).contains('*')
 }
 
-/// Returns `true` if `listed` is this origin, or a pattern that names it. Both are in their normal form.
+/// Returns `true` if `listed` is this origin, or a pattern that names it. Both are in their normal
+/// form.
 fn covers(listed: &str, origin: &str) -> bool {
     let Some((scheme, domain)) = listed.split_once("://*.") else {
         return listed == origin;

@@ -108,8 +108,8 @@ impl ErrorPage<'_> {
         }
     }
 
-    /// Returns the page that is shown by default. It has no script, and is readable without its style, which a
-    /// `Content-Security-Policy` may forbid.
+    /// Returns the page that is shown by default. It has no script, and is readable without its
+    /// style, which a `Content-Security-Policy` may forbid.
     #[must_use]
     pub fn to_html(&self) -> String {
         let (title, text) = self.words();

@@ -146,13 +146,14 @@ impl Problem {
         "too-large",
         "The session would be too large",
     );
-    /// The name of a user is empty or too long. That of an entry has the same `type`, with a title of its own.
+    /// The name of a user is empty or too long. That of an entry has the same `type`, with a title
+    /// of its own.
     pub const NAME: Self = problem(
         StatusCode::BAD_REQUEST,
         "name",
         "The name of the user is empty or too long",
     );
-    /// The store is out of reach.
+    /// The store is unreachable.
     pub const UNAVAILABLE: Self = Self {
         retry_after: 1,
         ..problem(
@@ -273,8 +274,8 @@ impl Problem {
         headers
     }
 
-    /// Returns the whole response. It has the problem in its extensions, so that a layer further out
-    /// can replace the document.
+    /// Returns the whole response. It has the problem in its extensions, so that a layer further
+    /// out can replace the document.
     #[must_use]
     pub fn response(&self) -> Response<String> {
         let mut response = Response::new(self.to_json());

@@ -6,8 +6,8 @@ use session_token::TokenError;
 
 use crate::response::problem::Problem;
 
-/// The reason why a request is refused: the problem that the client gets, and the error behind it, if there is one.
-/// Each adapter has an error type of its framework that contains this one.
+/// The reason why a request is refused: the problem that the client gets, and the error behind it,
+/// if there is one. Each adapter has an error type of its framework that contains this one.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{}", .problem.title())]
 pub struct Rejection {

@@ -19,7 +19,8 @@ static HX_CURRENT_URL: KnownHeader = KnownHeader::new("hx-current-url");
 static REFERER: KnownHeader = KnownHeader::new("referer");
 const HX_REDIRECT: HeaderName = HeaderName::from_static("hx-redirect");
 
-/// Somebody who comes back this soon, still without a new sign-in, was sent back by the sign-in page.
+/// Somebody who comes back this soon, still without a new sign-in, was sent back by the sign-in
+/// page.
 const CIRCLE: Duration = Duration::from_secs(15);
 
 /// The page on which people sign in. A browser that requests a page for members is redirected there
@@ -48,8 +49,9 @@ impl SignInPage {
         Self(path.into())
     }
 
-    /// Returns the response to a request for a page for members if nobody is signed in: a browser is redirected to
-    /// the sign-in page, with the way back in the parameter `return_to`, and a program gets 401.
+    /// Returns the response to a request for a page for members if nobody is signed in: a browser
+    /// is redirected to the sign-in page, with the way back in the parameter `return_to`, and a
+    /// program gets 401.
     ///
     /// `target` is the path and query that the browser requested, before a router removed a part of
     /// them.
@@ -59,8 +61,8 @@ impl SignInPage {
         way.refuse(Problem::NOT_SIGNED_IN)
     }
 
-    /// Returns the way from a request to the sign-in page and back, for an application with the settings
-    /// `transport`. `target` is as for [`Self::refuse`].
+    /// Returns the way from a request to the sign-in page and back, for an application with the
+    /// settings `transport`. `target` is as for [`Self::refuse`].
     #[must_use]
     pub fn way(
         &self,
@@ -109,8 +111,8 @@ fn add(address: &mut String, name: &str, value: &str) {
     }
 }
 
-/// Returns the page to come back to: the requested one, or the one that the user was on, if the request was a form, which
-/// no redirect can repeat, or if it was for a part of a page.
+/// Returns the page to come back to: the requested one, or the one that the user was on, if the
+/// request was a form, which no redirect can repeat, or if it was for a part of a page.
 fn way_back<'a>(
     transport: &Transport,
     base_path: &str,
@@ -148,8 +150,8 @@ pub struct WayToSignIn {
 enum Client {
     /// A browser that goes to a page: it is redirected.
     Browser,
-    /// htmx goes to the address that it finds in `HX-Redirect`. The redirect itself would be followed by the
-    /// browser, and the sign-in page would become a part of the present one.
+    /// htmx goes to the address that it finds in `HX-Redirect`. The redirect itself would be
+    /// followed by the browser, and the sign-in page would become a part of the present one.
     Htmx,
     /// A script of a page, which finds the address in the problem document.
     Script,
@@ -160,9 +162,10 @@ enum Client {
 impl WayToSignIn {
     /// Returns the response to a request that is refused with `problem`, and shows the way.
     ///
-    /// Somebody who is signed in, but has to [sign in again](Problem::SIGN_IN_AGAIN), comes to the sign-in page with the
-    /// parameter `again=true`. If that page sends everybody back who is signed in, a second redirect would lead in a
-    /// circle: a person gets a page with the link instead.
+    /// Somebody who is signed in, but has to [sign in again](Problem::SIGN_IN_AGAIN), comes to the
+    /// sign-in page with the parameter `again=true`. If that page sends everybody back who is
+    /// signed in, a second redirect would lead in a circle: a person gets a page with the link
+    /// instead.
     #[must_use]
     pub fn refuse(mut self, problem: Problem) -> Response<String> {
         let is_again = problem == Problem::SIGN_IN_AGAIN;

@@ -36,9 +36,9 @@ const POLICY: &str = "default-src 'none'; script-src 'sha256-2E9EASjq8MBYbzZElwJ
 /// Returns the page behind the link that a phone opens: `https://shop.example/open#` and the
 /// [code](session_core::SessionHandle::web_view_code).
 ///
-/// Browsers never send what follows the `#`, so the code appears in no log, no `Referer` and no request for a
-/// preview. The page has one button, which posts it to the page's own address, in the field `code`. Merely fetching
-/// the link signs nobody in, and does not use up the code.
+/// Browsers never send what follows the `#`, so the code appears in no log, no `Referer` and no
+/// request for a preview. The page has one button, which posts it to the page's own address, in the
+/// field `code`. Merely fetching the link signs nobody in, and does not use up the code.
 ///
 /// The page needs JavaScript, which Android's `WebView` has off by default. Without it, the page
 /// says so instead of showing the button.

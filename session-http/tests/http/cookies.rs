@@ -362,8 +362,8 @@ async fn a_token_shows_in_no_debug_output() {
     assert!(shown.contains("Sensitive"));
 }
 
-/// OWASP Session Management Cheat Sheet, "Expire and Max-Age Attributes": on a computer that several people use, a
-/// sign-in ends with the browser.
+/// OWASP Session Management Cheat Sheet, "Expire and Max-Age Attributes": on a computer that
+/// several people use, a sign-in ends with the browser.
 #[tokio::test]
 async fn the_cookie_of_a_sign_in_ends_with_the_browser_unless_it_asks_to_be_remembered() {
     let world = World::new();

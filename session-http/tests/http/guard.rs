@@ -372,8 +372,8 @@ async fn a_form_may_prove_itself_by_its_csrf_token() {
         .await;
 }
 
-/// SECURITY 47: a page of another site posts a form with a wrong password. The browser withholds the visitor's cookie, but would
-/// take a new one.
+/// SECURITY 47: a page of another site posts a form with a wrong password. The browser withholds
+/// the visitor's cookie, but would take a new one.
 #[tokio::test]
 async fn another_site_cannot_make_the_browser_replace_its_cookie() {
     use SameSite::{Lax, None, Strict};
@@ -401,7 +401,8 @@ async fn another_site_cannot_make_the_browser_replace_its_cookie() {
     }
 }
 
-/// A sign-out page may lie outside the cookie's path, so the browser does not send the cookie there.
+/// A sign-out page may lie outside the cookie's path, so the browser does not send the cookie
+/// there.
 #[tokio::test]
 async fn a_sign_out_outside_the_cookies_path_removes_the_cookie() {
     let options = CookieOptions::new()

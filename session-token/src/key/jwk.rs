@@ -54,7 +54,8 @@ pub(crate) struct Jwk {
 impl Jwk {
     /// Creates the key that checks signatures of `algorithm`.
     pub(crate) fn verifying_key(self, algorithm: Algorithm) -> Result<VerifyingKey, InvalidKey> {
-        // These members are optional, but an issuer that sets them restricts the key's use (RFC 7517, 4.2 to 4.4).
+        // These members are optional, but an issuer that sets them restricts the key's use (RFC
+        // 7517, 4.2 to 4.4).
         if self
             .purpose
             .as_deref()
@@ -74,7 +75,8 @@ impl Jwk {
         {
             return Err(InvalidKey::Unfit);
         }
-        // The algorithm was chosen by us, and the key must fit it: a key that chose could turn a public key into a secret.
+        // The algorithm was chosen by us, and the key must fit it: a key that chose could turn a
+        // public key into a secret.
         let crv = self.crv.as_deref();
         let key = match (algorithm, self.kty.as_str(), crv) {
             (Algorithm::Hs256, "oct", _) => {
@@ -226,8 +228,8 @@ impl VerifyingKey {
     }
 }
 
-/// Reads a set of public keys. Keys of an unknown kind, or for another purpose, are left out (RFC 7517,
-/// 5): an issuer may add newer kinds at any time.
+/// Reads a set of public keys. Keys of an unknown kind, or for another purpose, are left out (RFC
+/// 7517, 5): an issuer may add newer kinds at any time.
 pub(crate) fn read_set(document: &str) -> Result<Vec<VerifyingKey>, InvalidKey> {
     #[derive(Deserialize)]
     struct Set<'a> {

@@ -31,8 +31,9 @@ enum Pair {
 }
 
 impl SigningKey {
-    /// Reads a private key in PEM: Ed25519 (EdDSA), P-256 (ES256), or RSA of at least 2048 bits (RS256). The
-    /// text may come from a file, or from an environment variable: on one line, or with `\n` for line breaks.
+    /// Reads a private key in PEM: Ed25519 (EdDSA), P-256 (ES256), or RSA of at least 2048 bits
+    /// (RS256). The text may come from a file, or from an environment variable: on one line, or
+    /// with `\n` for line breaks.
     ///
     /// ```sh
     /// openssl genpkey -algorithm ed25519

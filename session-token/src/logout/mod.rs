@@ -19,9 +19,10 @@ use crate::key::read_set;
 
 /// An OpenID provider whose logout tokens this application accepts. Clones share the keys.
 ///
-/// The provider posts a token to the route that you registered with it as `backchannel_logout_uri`. The application
-/// fetches the provider's keys (`jwks_uri`) when it starts and every few minutes, and passes them on: this crate sends no
-/// requests. With [`fetch_keys_with`](Self::fetch_keys_with), a new key is accepted at once.
+/// The provider posts a token to the route that you registered with it as `backchannel_logout_uri`.
+/// The application fetches the provider's keys (`jwks_uri`) when it starts and every few minutes,
+/// and passes them on: this crate sends no requests. With
+/// [`fetch_keys_with`](Self::fetch_keys_with), a new key is accepted at once.
 ///
 /// ```
 /// use session_core::Sessions;
@@ -44,8 +45,8 @@ pub struct IdentityProvider {
 }
 
 impl IdentityProvider {
-    /// Accepts logout tokens from `issuer` for the application's `client_id`, signed with a key of this set (RFC
-    /// 7517).
+    /// Accepts logout tokens from `issuer` for the application's `client_id`, signed with a key of
+    /// this set (RFC 7517).
     ///
     /// # Errors
     ///
@@ -96,11 +97,13 @@ impl IdentityProvider {
 
     /// Checks a logout token at `now`, but not whether it was used before. Fetches no keys.
     ///
-    /// A token without `exp`, which several providers send, is accepted for two minutes after `iat`.
+    /// A token without `exp`, which several providers send, is accepted for two minutes after
+    /// `iat`.
     ///
     /// # Errors
     ///
-    /// An [`InvalidToken`] that says what is wrong. [`InvalidToken::Header`] may mean that the provider has a new key.
+    /// An [`InvalidToken`] that says what is wrong. [`InvalidToken::Header`] may mean that the
+    /// provider has a new key.
     pub fn verify_logout(&self, token: &str, now: Timestamp) -> Result<LogoutToken, InvalidToken> {
         self.check(token, now).map_err(|refusal| refusal.kind)
     }
@@ -110,8 +113,8 @@ impl IdentityProvider {
         LogoutToken::read(&payload, &self.issuer, &self.client, now)
     }
 
-    /// Answers the provider's request, whose body is `logout_token=…`: ends the sessions that the token names, once, on all
-    /// servers. Send the answer with `Cache-Control: no-store`.
+    /// Answers the provider's request, whose body is `logout_token=…`: ends the sessions that the
+    /// token names, once, on all servers. Send the answer with `Cache-Control: no-store`.
     ///
     /// The status is 503 if the store fails or the token's key is unknown, so that the provider can
     /// try again, and 400 if the token is not valid. The log says why.

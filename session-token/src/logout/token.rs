@@ -14,8 +14,9 @@ use crate::key::{Algorithm, VerifyingKey};
 /// The longest lifetime of a logout token.
 const LONGEST: Duration = Duration::from_secs(10 * 60);
 
-/// The lifetime that the specification recommends (section 4), used for tokens without `exp`. The specification requires
-/// `exp`, but releases of several providers leave it out, and their users must be signed out all the same.
+/// The lifetime that the specification recommends (section 4), used for tokens without `exp`. The
+/// specification requires `exp`, but releases of several providers leave it out, and their users
+/// must be signed out all the same.
 const RECOMMENDED: Duration = Duration::from_secs(2 * 60);
 
 /// The most characters of a token's text that the log shows.

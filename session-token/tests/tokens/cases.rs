@@ -1,5 +1,6 @@
-//! The fates of a refresh token. The cases have the numbers of the table in `docs/tokens.md`; 1 to 5 run on every
-//! store, in `tests/tests/tokens_on_stores.rs`, and cases of one-time numbers alone in session-core.
+//! The fates of a refresh token. The cases have the numbers of the table in `docs/tokens.md`; 1 to
+//! 5 run on every store, in `tests/tests/tokens_on_stores.rs`, and cases of one-time numbers alone
+//! in session-core.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -15,7 +16,8 @@ fn is_refused(answer: &Result<TokenResponse, TokenError>) -> bool {
     matches!(answer, Err(TokenError::InvalidGrant))
 }
 
-/// SECURITY 71; case 2: each refresh gives another token, and a repetition within the window the same.
+/// SECURITY 71; case 2: each refresh gives another token, and a repetition within the window the
+/// same.
 #[tokio::test]
 async fn a_lost_answer_is_given_again_within_the_window() {
     let world = World::new();
@@ -72,7 +74,8 @@ async fn an_old_token_from_a_backup_ends_the_session() {
     assert_eq!(world.who(&held.access_token).await, None);
 }
 
-/// SECURITY 70; case 8: what was not signed reaches no store, and a store holds nothing that would sign.
+/// SECURITY 70; case 8: what was not signed reaches no store, and a store holds nothing that would
+/// sign.
 #[tokio::test]
 async fn an_invented_or_altered_token_costs_no_call() {
     let world = World::new();
@@ -158,7 +161,8 @@ async fn a_token_ahead_of_the_record_is_taken() {
     let world = World::new();
     let session = world.signed_in().await;
     let first = world.tokens.issue(&session).await.unwrap();
-    // Another store with the same secret stands for the one before the failover: its session is further on.
+    // Another store with the same secret stands for the one before the failover: its session is
+    // further on.
     let id = session.id().await.unwrap().unwrap();
     let before = world.store.inner.clone();
     let record = session.record().await.unwrap().unwrap();

@@ -7,8 +7,8 @@ use session_http::Rejection;
 
 use crate::response;
 
-/// The error type of handlers and extractors: `?` turns the errors of a session into a response with a problem
-/// document (RFC 9457).
+/// The error type of handlers and extractors: `?` turns the errors of a session into a response
+/// with a problem document (RFC 9457).
 ///
 /// ```
 /// use session_tower::{Session, SessionRejection};

@@ -10,8 +10,8 @@ use session_http::Member;
 use super::rejection::SessionRejection;
 use super::session::Session;
 
-/// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is also for visitors
-/// takes an `Option<SignedIn>`.
+/// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is
+/// also for visitors takes an `Option<SignedIn>`.
 ///
 /// ```
 /// use session_tower::SignedIn;
@@ -86,7 +86,8 @@ impl<S: Send + Sync, const SECONDS: u64> FromRequestParts<S> for RecentlySignedI
     }
 }
 
-/// As [`SignedIn`], but rejected with 403 if a member of staff [acts as](session_core::SessionHandle::act_as) the user.
+/// As [`SignedIn`], but rejected with 403 if a member of staff [acts
+/// as](session_core::SessionHandle::act_as) the user.
 ///
 /// ```
 /// use session_tower::InPerson;

@@ -39,14 +39,14 @@ impl TestClient {
         }
     }
 
-    /// Requests `path` as a script of the application does: behind [`require_sign_in`](crate::require_sign_in), the
-    /// answer is 401 if nobody is signed in.
+    /// Requests `path` as a script of the application does: behind
+    /// [`require_sign_in`](crate::require_sign_in), the answer is 401 if nobody is signed in.
     pub async fn get(&self, path: &str) -> Reply {
         self.send(Method::GET, path, None, Body::empty()).await
     }
 
-    /// Opens a page as somebody who follows a link does: if nobody is signed in, the answer leads to the sign-in
-    /// page, which [`Reply::location`] names.
+    /// Opens a page as somebody who follows a link does: if nobody is signed in, the answer leads
+    /// to the sign-in page, which [`Reply::location`] names.
     pub async fn visit(&self, path: &str) -> Reply {
         let mut request = request(Method::GET, path, Body::empty());
         let headers = request.headers_mut();

@@ -25,7 +25,8 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 //!
-//! The same works on any other store that takes a test clock. Whatever goes wrong panics, with a reason.
+//! The same works on any other store that takes a test clock. Whatever goes wrong panics, with a
+//! reason.
 
 #![expect(
     clippy::panic,
@@ -50,8 +51,8 @@ pub struct TestApp {
     sessions: Sessions,
 }
 
-/// A request of a [`TestClient`] to sign this subject in without a password. It travels as an extension, which no
-/// network can bring.
+/// A request of a [`TestClient`] to sign this subject in without a password. It travels as an
+/// extension, which no network can bring.
 #[derive(Clone, Debug)]
 pub(crate) struct SignInAs(pub(crate) Subject);
 
@@ -81,7 +82,8 @@ impl TestApp {
         TestClient::new(self.app.clone(), self.sessions.clone())
     }
 
-    /// A browser in which `subject` is signed in, without a password and whatever the sign-in page asks for.
+    /// A browser in which `subject` is signed in, without a password and whatever the sign-in page
+    /// asks for.
     ///
     /// # Panics
     ///

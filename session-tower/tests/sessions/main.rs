@@ -1,5 +1,5 @@
-//! Sessions in tower services, and applications tested in this process. `tests/http.rs` has all that holds for every
-//! framework.
+//! Sessions in tower services, and applications tested in this process. `tests/http.rs` has all
+//! that holds for every framework.
 
 #![allow(
     clippy::unwrap_used,

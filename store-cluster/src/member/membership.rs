@@ -22,10 +22,11 @@ use super::seeds::Seeds;
 use crate::net::{Mesh, NodeName, Peer, Reachability};
 use crate::replica::Presence;
 
-/// The interval at which the roster is updated from the protocol's list of members. Its notifications alone
-/// are not enough: one missed notification would never be corrected.
+/// The interval at which the roster is updated from the protocol's list of members. Its
+/// notifications alone are not enough: one missed notification would never be corrected.
 const UPDATE_EVERY: Duration = Duration::from_millis(100);
-/// The interval at which nodes that are down are contacted. This reunites a cluster after a partition.
+/// The interval at which nodes that are down are contacted. This reunites a cluster after a
+/// partition.
 const CONTACT_DOWN_EVERY: Duration = Duration::from_secs(5);
 /// The interval at which one other node is sent the latest changes.
 const GOSSIP_EVERY: Duration = Duration::from_millis(500);
@@ -143,7 +144,8 @@ impl Membership {
             }
             Event::Forget(node, done) => {
                 let changes = self.roster.lock().forget(&node);
-                // Report first: once the caller has its answer, no call may still wait for the node.
+                // Report first: once the caller has its answer, no call may still wait for the
+                // node.
                 self.report(changes);
                 let is_gone = self.roster.lock().is_gone(&node);
                 // The caller may have been dropped.
@@ -173,13 +175,15 @@ impl Membership {
         }
     }
 
-    /// Updates the roster, the links and the protocol's configuration from the protocol's list of members.
+    /// Updates the roster, the links and the protocol's configuration from the protocol's list of
+    /// members.
     fn update(&mut self) {
         let live: HashMap<u64, Peer> = self
             .foca
             .iter_members()
             .map(|member| &member.id().peer)
-            // When a process ends, its host refuses connections at once. The protocol needs seconds to notice.
+            // When a process ends, its host refuses connections at once. The protocol needs seconds
+            // to notice.
             .filter(|peer| self.mesh.reachability(peer.addr) != Reachability::PortClosed)
             .map(|peer| (peer.incarnation, peer.clone()))
             .collect();
@@ -188,7 +192,8 @@ impl Membership {
         let mut addrs = self.roster.lock().addrs();
         addrs.extend(self.seeds.addrs());
         addrs.remove(&self.mesh.local.peer.addr);
-        // A run that was replaced and still lives would answer each refusal of the protocol at once, for ever.
+        // A run that was replaced and still lives would answer each refusal of the protocol at
+        // once, for ever.
         self.mesh
             .set_addrs(&addrs, |peer| self.roster.lock().admit(peer).is_ok());
         self.contact_when_alone();
@@ -244,15 +249,16 @@ impl Membership {
     }
 }
 
-/// Logs an error of the protocol. Each concerns a single datagram, and the protocol recovers on its own.
+/// Logs an error of the protocol. Each concerns a single datagram, and the protocol recovers on its
+/// own.
 fn log_error(result: Result<(), foca::Error>) {
     if let Err(error) = result {
         tracing::debug!(%error, "membership protocol");
     }
 }
 
-/// Returns the protocol's configuration for this number of nodes. A node that does not answer is declared down
-/// after about 6 s with up to ten nodes, and a little later with more.
+/// Returns the protocol's configuration for this number of nodes. A node that does not answer is
+/// declared down after about 6 s with up to ten nodes, and a little later with more.
 fn config(size: usize) -> Config {
     let size = u32::try_from(size).ok().and_then(NonZeroU32::new);
     Config {

@@ -1,4 +1,5 @@
-//! The membership: the list of the cluster's nodes, maintained by the SWIM protocol over the links of the mesh.
+//! The membership: the list of the cluster's nodes, maintained by the SWIM protocol over the links
+//! of the mesh.
 
 mod identity;
 mod membership;

@@ -9,8 +9,8 @@ use crate::replica::Presence;
 /// The maximum number of gone nodes that are remembered.
 const MAX_GONE: usize = 1024;
 
-/// The latest run of each node, and its presence. Every method that changes the list returns the changes. There
-/// is no I/O and no clock.
+/// The latest run of each node, and its presence. Every method that changes the list returns the
+/// changes. There is no I/O and no clock.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     nodes: BTreeMap<NodeName, (Peer, Presence)>,

@@ -41,7 +41,8 @@ impl fmt::Display for Seeds {
 }
 
 impl Seeds {
-    /// Parses seeds of the form `host:port`. Returns `None` if a host is neither an IP address nor a DNS name.
+    /// Parses seeds of the form `host:port`. Returns `None` if a host is neither an IP address nor
+    /// a DNS name.
     pub(crate) fn parse<'a>(seeds: impl IntoIterator<Item = &'a str>) -> Option<Self> {
         let mut parsed = Self::default();
         for seed in seeds {
@@ -66,7 +67,8 @@ impl Seeds {
         self.names.is_empty() && self.addrs.iter().all(|seed| *seed == addr)
     }
 
-    /// Returns whether the DNS may still learn of more nodes. It does not for the names of this machine.
+    /// Returns whether the DNS may still learn of more nodes. It does not for the names of this
+    /// machine.
     pub(crate) fn may_grow(&self) -> bool {
         let seeds = self.addrs();
         let are_here = !seeds.is_empty() && seeds.iter().all(|seed| seed.ip().is_loopback());
@@ -99,7 +101,8 @@ impl Seeds {
         }
     }
 
-    /// Resolves names for as long as the node runs. A name that cannot be resolved keeps its addresses.
+    /// Resolves names for as long as the node runs. A name that cannot be resolved keeps its
+    /// addresses.
     pub(crate) async fn keep_resolving(&self) {
         if self.names.is_empty() {
             return;
@@ -124,8 +127,8 @@ impl Seeds {
     }
 }
 
-/// Asks for the addresses of a name with a port. The standard library does not distinguish a name that does not exist
-/// from a DNS that does not answer.
+/// Asks for the addresses of a name with a port. The standard library does not distinguish a name
+/// that does not exist from a DNS that does not answer.
 async fn resolve(name: &str) -> Answer {
     let name = name.to_owned();
     let lookup = spawn_blocking(move || {

@@ -70,8 +70,8 @@ fn refuse(mesh: &Mesh, addr: SocketAddr, refusal: Refusal) {
     }
 }
 
-/// Performs the handshake with the other end of a connection. Returns `None` if the peer is refused, or if this
-/// node has to open the connections between the two.
+/// Performs the handshake with the other end of a connection. Returns `None` if the peer is
+/// refused, or if this node has to open the connections between the two.
 async fn accept(
     mesh: &Arc<Mesh>,
     handler: &dyn MeshHandler,
@@ -119,8 +119,8 @@ async fn accept(
     stream.write_all(&out).await.ok()?;
     stream.flush().await.ok()?;
     let (link, theirs, protocol) = negotiated.ok()?;
-    // This connection has reported the peer's address. That was its only purpose if this node has to open the one that
-    // the two keep.
+    // This connection has reported the peer's address. That was its only purpose if this node has
+    // to open the one that the two keep.
     handler.peer_found(&theirs.peer);
     if mesh.local.dials(&theirs.peer) {
         link.connect_now(Channel::Control);

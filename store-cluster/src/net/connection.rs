@@ -120,7 +120,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Returns true if the clocks differ by too much, as they may by now although they did not at the handshake.
+    /// Returns true if the clocks differ by too much, as they may by now although they did not at
+    /// the handshake.
     fn is_clock_apart(&self, wall: Timestamp, now: Timestamp) -> bool {
         let max_skew = self.mesh.local.terms.max_skew;
         // A ping may arrive late by as long as a connection may be silent.

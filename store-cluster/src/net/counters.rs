@@ -4,14 +4,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::handshake::Refusal;
 
-/// The number of refused connections and frames since the node has started, by reason. None of them had any
-/// effect.
+/// The number of refused connections and frames since the node has started, by reason. None of them
+/// had any effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RefusalCounts {
     /// Connections that did not present a valid certificate for the cluster's name in time.
     pub certificate: u64,
-    /// Peers with an invalid handshake, of another cluster, or with a different version or configuration.
+    /// Peers with an invalid handshake, of another cluster, or with a different version or
+    /// configuration.
     pub handshake: u64,
     /// Peers whose clock differs too much.
     pub clock: u64,

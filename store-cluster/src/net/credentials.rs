@@ -22,9 +22,9 @@ const MAX_PEM: u64 = 1 << 20;
 
 /// The certificates of a node, in PEM.
 ///
-/// Every node presents a certificate of one private authority, issued for the cluster's name as a DNS name, and
-/// valid for servers and clients. Whoever has such a certificate and its key is a member of the cluster, and can
-/// read every session.
+/// Every node presents a certificate of one private authority, issued for the cluster's name as a
+/// DNS name, and valid for servers and clients. Whoever has such a certificate and its key is a
+/// member of the cluster, and can read every session.
 ///
 /// ```
 /// use store_cluster::Credentials;
@@ -51,8 +51,8 @@ struct Bundle<T> {
 impl Credentials {
     /// Reads the authority's certificate, this node's certificate chain, and its key from files.
     ///
-    /// Changed files are loaded within seconds, so renewing a certificate needs no restart. If they are invalid,
-    /// the node logs an error and keeps the previous certificate.
+    /// Changed files are loaded within seconds, so renewing a certificate needs no restart. If they
+    /// are invalid, the node logs an error and keeps the previous certificate.
     pub fn files(
         authority: impl Into<PathBuf>,
         chain: impl Into<PathBuf>,
@@ -132,8 +132,8 @@ pub(crate) enum Unusable {
     Authority(#[from] rustls::server::VerifierBuilderError),
 }
 
-/// The configuration of TLS 1.3 with certificates on both sides. There is no session resumption: every
-/// connection checks the certificate.
+/// The configuration of TLS 1.3 with certificates on both sides. There is no session resumption:
+/// every connection checks the certificate.
 #[derive(Clone)]
 pub(crate) struct Tls {
     pub(crate) server: Arc<ServerConfig>,
@@ -159,7 +159,8 @@ impl Tls {
         }
         let roots = Arc::new(roots);
         let chain = certificates("node's chain", &bundle.chain)?;
-        // Other nodes would refuse this certificate. Fail here, where the operator reads the reason.
+        // Other nodes would refuse this certificate. Fail here, where the operator reads the
+        // reason.
         for certificate in chain.iter().take(1) {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
@@ -178,7 +179,8 @@ impl Tls {
             .with_protocol_versions(versions)?
             .with_client_cert_verifier(verifier)
             .with_single_cert(chain.clone(), key.clone_key())?;
-        // Every connection shows its certificate, never a ticket from before certificates were replaced.
+        // Every connection shows its certificate, never a ticket from before certificates were
+        // replaced.
         server.send_tls13_tickets = 0;
         server.session_storage = Arc::new(NoServerSessionStorage {});
         let mut client = ClientConfig::builder_with_provider(provider)
@@ -199,8 +201,8 @@ impl Tls {
         &self.name
     }
 
-    /// Returns true if a client's certificate is issued for the cluster's name. rustls has checked its authority
-    /// already, but checks the name only for servers.
+    /// Returns true if a client's certificate is issued for the cluster's name. rustls has checked
+    /// its authority already, but checks the name only for servers.
     pub(crate) fn admit(&self, chain: Option<&[CertificateDer<'_>]>) -> bool {
         let certificate = chain.and_then(|chain| chain.first());
         certificate.is_some_and(|certificate| {
@@ -290,7 +292,8 @@ impl Reloading {
         self.present.read().tls.clone()
     }
 
-    /// Loads the credentials again, and returns true if they have changed. Invalid ones change nothing.
+    /// Loads the credentials again, and returns true if they have changed. Invalid ones change
+    /// nothing.
     pub(crate) async fn reload(&self) -> Result<bool, Unusable> {
         let bundle = self.credentials.read().await?;
         if bundle == self.present.read().bundle {

@@ -18,12 +18,12 @@ use crate::wire::Protocol;
 
 /// The shortest and the longest time between two attempts to connect, in milliseconds.
 const REDIAL: std::ops::Range<u64> = 50..500;
-/// The time before connecting again to an address that led to this node itself, or to a node with another
-/// address, or one that refuses this node for ever.
+/// The time before connecting again to an address that led to this node itself, or to a node with
+/// another address, or one that refuses this node for ever.
 const REDIAL_OTHER: Duration = Duration::from_secs(10);
 impl Link {
-    /// Opens the connections that this node has to open, again and again. Where the peer has to open them, only
-    /// introduces this node to it.
+    /// Opens the connections that this node has to open, again and again. Where the peer has to
+    /// open them, only introduces this node to it.
     pub(super) async fn maintain(self: &Arc<Self>, mesh: &Mesh, handler: &Arc<dyn MeshHandler>) {
         tokio::join!(
             self.maintain_channel(mesh, handler, Channel::Control),
@@ -74,8 +74,8 @@ impl Link {
         }
     }
 
-    /// Opens a connection if this node has to, and serves it until it closes. Returns the time to wait before
-    /// the next attempt.
+    /// Opens a connection if this node has to, and serves it until it closes. Returns the time to
+    /// wait before the next attempt.
     async fn open_channel(
         self: &Arc<Self>,
         mesh: &Mesh,
@@ -169,8 +169,9 @@ impl ConnectError {
         )
     }
 
-    /// Returns true if a node that is stopped or restarted causes the error. The membership reports it if the node stays
-    /// away. The address of a container that ends is gone with it, and then nobody refuses the connection.
+    /// Returns true if a node that is stopped or restarted causes the error. The membership reports
+    /// it if the node stays away. The address of a container that ends is gone with it, and then
+    /// nobody refuses the connection.
     fn is_of_a_stop(&self) -> bool {
         use io::ErrorKind::{
             BrokenPipe, ConnectionRefused, ConnectionReset, HostUnreachable, TimedOut,
@@ -199,7 +200,8 @@ impl ConnectError {
             Self::RefusedByPeer(Refusal::Cluster) | Self::RefusedPeer(Refusal::Cluster) => {
                 Reachability::Elsewhere
             }
-            // The process may hold sessions, even if it and this release do not understand each other.
+            // The process may hold sessions, even if it and this release do not understand each
+            // other.
             Self::Io(_) | Self::Timeout(_) | Self::RefusedByPeer(_) | Self::RefusedPeer(_) => {
                 Reachability::Connected
             }
@@ -228,8 +230,8 @@ fn read_answer(
     }
 }
 
-/// Returns a random time between 50 and 500 ms, so that peers that lost each other do not reconnect at the same
-/// moment.
+/// Returns a random time between 50 and 500 ms, so that peers that lost each other do not reconnect
+/// at the same moment.
 fn redial() -> Duration {
     let random = getrandom::u64().unwrap_or_default();
     Duration::from_millis(REDIAL.start + random % (REDIAL.end - REDIAL.start))

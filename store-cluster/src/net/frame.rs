@@ -102,8 +102,8 @@ pub(crate) struct FrameReader<R> {
 }
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
-    /// Creates a reader that accepts frames of at most [`MAX_FIRST_FRAME`], and fails when no byte arrives for
-    /// `patience`.
+    /// Creates a reader that accepts frames of at most [`MAX_FIRST_FRAME`], and fails when no byte
+    /// arrives for `patience`.
     pub(crate) fn new(stream: R, patience: Duration) -> Self {
         Self {
             stream,
@@ -118,7 +118,8 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         self.max = MAX_FRAME;
     }
 
-    /// Waits for the next frame. Returns `None` if the peer has closed the connection between two frames.
+    /// Waits for the next frame. Returns `None` if the peer has closed the connection between two
+    /// frames.
     ///
     /// The call can be dropped without losing any data.
     pub(crate) async fn next(&mut self) -> io::Result<Option<Frame>> {

@@ -116,8 +116,8 @@ impl Refusal {
 
     /// Returns the code that a node of this level understands.
     ///
-    /// A node of level 0 takes an unknown code for the answer of another program, and would start an empty cluster.
-    /// It waits if it is told that the versions differ.
+    /// A node of level 0 takes an unknown code for the answer of another program, and would start
+    /// an empty cluster. It waits if it is told that the versions differ.
     pub(crate) fn code_for(self, level: u8) -> u8 {
         let is_known = usize::from(self.code()) < Self::ALL.len();
         let told = if is_known || level > 0 {
@@ -196,8 +196,8 @@ impl Handshake {
         })
     }
 
-    /// Checks the handshake of a peer, which has read its clock at about `now`. Returns what both sides
-    /// understand.
+    /// Checks the handshake of a peer, which has read its clock at about `now`. Returns what both
+    /// sides understand.
     ///
     /// # Errors
     ///

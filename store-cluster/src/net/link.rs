@@ -13,8 +13,8 @@ use super::frame;
 use super::handshake::{Channel, HANDSHAKE_LIMIT};
 use super::peer::Peer;
 
-/// The maximum number of posts that wait for a link. Beyond it the oldest are dropped: the membership protocol
-/// repeats what matters.
+/// The maximum number of posts that wait for a link. Beyond it the oldest are dropped: the
+/// membership protocol repeats what matters.
 const OUTBOX: usize = 64;
 
 /// The result of connecting to an address.
@@ -24,7 +24,8 @@ pub(crate) enum Reachability {
     Unreachable,
     /// The host answers, but no process listens on the port.
     PortClosed,
-    /// The address leads to this node itself, to a node with another address, or to another cluster.
+    /// The address leads to this node itself, to a node with another address, or to another
+    /// cluster.
     Elsewhere,
     /// A process accepts connections and may belong to this cluster, but there is no link yet.
     Connected,
@@ -62,8 +63,8 @@ impl Outbox {
     }
 }
 
-/// The slot for one of a link's two connections. A newer connection replaces an older one, which may be
-/// broken without this side knowing.
+/// The slot for one of a link's two connections. A newer connection replaces an older one, which
+/// may be broken without this side knowing.
 #[derive(Debug)]
 pub(super) struct ConnectionSlot {
     /// Notified when something may be waiting to be written.
@@ -135,8 +136,8 @@ impl Link {
         let mut reachability = self.reachability.lock();
         let is_kept = match *reachability {
             Reachability::Linked(_) => true,
-            // A container that has ended takes its address with it. An address that stops answering does not mean
-            // that its process is running again.
+            // A container that has ended takes its address with it. An address that stops answering
+            // does not mean that its process is running again.
             Reachability::PortClosed => result == Reachability::Unreachable,
             _ => false,
         };
@@ -183,7 +184,8 @@ impl Link {
         self.written.notify_waiters();
     }
 
-    /// Waits until all posts are written. Those on a connection that was lost count once there is another.
+    /// Waits until all posts are written. Those on a connection that was lost count once there is
+    /// another.
     pub(crate) async fn posted(&self) {
         loop {
             let written = self.written.notified();
@@ -201,8 +203,8 @@ impl Link {
         }
     }
 
-    /// Claims the slot for a new connection, once the previous one has left it. Returns `None` if an even newer
-    /// connection exists, or the link was removed.
+    /// Claims the slot for a new connection, once the previous one has left it. Returns `None` if
+    /// an even newer connection exists, or the link was removed.
     pub(super) async fn claim_slot(&self, channel: Channel) -> Option<SlotGuard<'_>> {
         let slot = self.slot(channel);
         let mut number = None;

@@ -26,8 +26,8 @@ pub(crate) const MAX_NODES: usize = 64;
 /// The maximum number of links of a node. Some may lead to nodes that no longer exist.
 const MAX_LINKS: usize = 2 * MAX_NODES;
 
-/// The receiver of everything that arrives over the mesh, and the source of the frames that it sends. The
-/// mesh's tasks call these methods, which must not block.
+/// The receiver of everything that arrives over the mesh, and the source of the frames that it
+/// sends. The mesh's tasks call these methods, which must not block.
 pub(crate) trait MeshHandler: Send + Sync + 'static {
     /// Returns an error if this run of a node may no longer take part.
     fn admit(&self, peer: &Peer) -> Result<(), Refusal>;
@@ -44,8 +44,8 @@ pub(crate) trait MeshHandler: Send + Sync + 'static {
     fn link_opened(&self, peer: &Peer, protocol: Protocol);
     /// Reports that frames in flight to or from the peer may be lost.
     fn link_closed(&self, peer: &Peer);
-    /// Appends the frames waiting for a peer: about [`BATCH`](super::frame::BATCH) bytes, or one larger
-    /// frame. Appends nothing if none are waiting.
+    /// Appends the frames waiting for a peer: about [`BATCH`](super::frame::BATCH) bytes, or one
+    /// larger frame. Appends nothing if none are waiting.
     fn next_frames(&self, peer: &Peer, out: &mut Vec<u8>);
     /// Receives a frame about sessions.
     fn frame_received(&self, peer: &Peer, frame: Frame) -> Result<(), FrameRejected>;
@@ -78,8 +78,8 @@ impl LocalNode {
         }
     }
 
-    /// Returns true if this node, and not the peer, opens the connections between the two. With a fixed rule
-    /// they never have to choose between two connections.
+    /// Returns true if this node, and not the peer, opens the connections between the two. With a
+    /// fixed rule they never have to choose between two connections.
     pub(crate) const fn dials(&self, peer: &Peer) -> bool {
         self.peer.incarnation < peer.incarnation
     }
@@ -116,8 +116,8 @@ impl Mesh {
         })
     }
 
-    /// Sets the addresses to which links are maintained. Other open links remain until they close, unless the
-    /// peer is not admitted any more.
+    /// Sets the addresses to which links are maintained. Other open links remain until they close,
+    /// unless the peer is not admitted any more.
     pub(crate) fn set_addrs(
         &self,
         addrs: &HashSet<SocketAddr>,
@@ -165,7 +165,8 @@ impl Mesh {
         Ok(link)
     }
 
-    /// Sends a datagram of the membership protocol, which may get lost. Adds a link if there is none.
+    /// Sends a datagram of the membership protocol, which may get lost. Adds a link if there is
+    /// none.
     pub(crate) fn send(&self, to: SocketAddr, datagram: Bytes) {
         if let Ok(link) = self.link_to(to) {
             link.post(kind::MEMBERSHIP, datagram);
@@ -186,7 +187,8 @@ impl Mesh {
             .map_or(Reachability::Unreachable, |link| link.reachability())
     }
 
-    /// Returns the reason why there is no link to an address. Returns `None` if it was not asked yet.
+    /// Returns the reason why there is no link to an address. Returns `None` if it was not asked
+    /// yet.
     pub(crate) fn problem(&self, addr: SocketAddr) -> Option<String> {
         self.links.lock().get(&addr)?.problem()
     }

@@ -1,5 +1,5 @@
-//! The mesh: mutually authenticated links between all nodes. Each link has two connections, one for the
-//! membership protocol and one for sessions.
+//! The mesh: mutually authenticated links between all nodes. Each link has two connections, one for
+//! the membership protocol and one for sessions.
 
 mod accept;
 mod connection;

@@ -15,7 +15,8 @@ pub(crate) struct NodeName(Arc<str>);
 pub(crate) const MAX_NAME: usize = 64;
 
 impl NodeName {
-    /// Creates a name. Returns `None` unless it has 1 to 64 printable ASCII characters without spaces.
+    /// Creates a name. Returns `None` unless it has 1 to 64 printable ASCII characters without
+    /// spaces.
     pub(crate) fn new(name: &str) -> Option<Self> {
         let fits = (1..=MAX_NAME).contains(&name.len());
         (fits && name.bytes().all(|byte| byte.is_ascii_graphic())).then(|| Self(name.into()))
@@ -57,8 +58,8 @@ pub(crate) struct Peer {
     pub(crate) node: NodeName,
     /// A random number for each run, so that operation numbers are never reused.
     pub(crate) incarnation: u64,
-    /// The start of the process, in milliseconds by its own clock. Of two runs of one node, the later is
-    /// valid.
+    /// The start of the process, in milliseconds by its own clock. Of two runs of one node, the
+    /// later is valid.
     started_at: u64,
     /// The address at which other nodes reach it.
     pub(crate) addr: SocketAddr,

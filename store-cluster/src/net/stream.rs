@@ -10,8 +10,8 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::credentials::Security;
 
-/// The size of the operating system's send buffer. It is small, so that new frames for a slow peer do not
-/// wait behind seconds of older ones.
+/// The size of the operating system's send buffer. It is small, so that new frames for a slow peer
+/// do not wait behind seconds of older ones.
 const SEND_BUFFER: u32 = 512 << 10;
 
 /// A connection, with or without TLS.

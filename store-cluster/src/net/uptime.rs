@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-/// The time since this node has started. It measures waits and rates, never the lifetime of a session.
+/// The time since this node has started. It measures waits and rates, never the lifetime of a
+/// session.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Uptime(Instant);
 

@@ -12,19 +12,20 @@ use crate::state::Incarnation;
 ///
 /// If they do not acknowledge it in time, the call fails with
 /// [`Unavailable`](session_core::ErrorKind::Unavailable) and the outcome
-/// [`Unknown`](session_core::store::Applied::Unknown): the change is applied on this node and continues to
-/// spread. It is not rolled back.
+/// [`Unknown`](session_core::store::Applied::Unknown): the change is applied on this node and
+/// continues to spread. It is not rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteAck {
-    /// No other node. The change is replicated after the call has returned, and is lost if this node fails
-    /// before that.
+    /// No other node. The change is replicated after the call has returned, and is lost if this
+    /// node fails before that.
     Local,
-    /// This number of nodes, or all that are alive if there are fewer. A node that is still fetching sessions after
-    /// its start does not count.
+    /// This number of nodes, or all that are alive if there are fewer. A node that is still
+    /// fetching sessions after its start does not count.
     Replicas(NonZeroUsize),
-    /// All nodes that are alive, as far as this one knows. When a node fails, calls wait until that is
-    /// noticed, for a few seconds at most. A node that is still fetching sessions after its start is not waited
-    /// for, and receives the change before it is [ready](crate::ClusterStore::ready).
+    /// All nodes that are alive, as far as this one knows. When a node fails, calls wait until that
+    /// is noticed, for a few seconds at most. A node that is still fetching sessions after its
+    /// start is not waited for, and receives the change before it is
+    /// [ready](crate::ClusterStore::ready).
     AllAlive,
 }
 

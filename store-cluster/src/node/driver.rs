@@ -33,10 +33,11 @@ const TICK: Duration = Duration::from_millis(50);
 const WARN_EVERY: Duration = Duration::from_secs(10);
 /// The interval at which a node that is nearly full says so.
 const WARN_FULL_EVERY: Duration = Duration::from_secs(60);
-/// The number of items by which a reader of the feed may lag behind before it receives a gap instead.
+/// The number of items by which a reader of the feed may lag behind before it receives a gap
+/// instead.
 const FEED: usize = 1024;
-/// The length of the queue of membership events. Events beyond it are dropped: the membership protocol
-/// repeats what matters.
+/// The length of the queue of membership events. Events beyond it are dropped: the membership
+/// protocol repeats what matters.
 pub(crate) const EVENTS: usize = 1024;
 
 /// A node. The replica does no I/O itself: all of it passes through here.
@@ -106,8 +107,8 @@ impl Node {
                 uptime: self.uptime.read(),
             };
             let answer = step(&mut replica, now, &mut effects);
-            // Performed under the lock: readers of the feed hear of a change before any caller sees it, and calls
-            // wait for a peer from the moment at which it is ready.
+            // Performed under the lock: readers of the feed hear of a change before any caller sees
+            // it, and calls wait for a peer from the moment at which it is ready.
             effects.retain(|effect| match effect {
                 Effect::Feed(item) => {
                     self.feed.send(*item);
@@ -127,8 +128,8 @@ impl Node {
         answer
     }
 
-    /// Runs a step for a caller of the store, unless the other nodes have replaced or forgotten this one: then it does not
-    /// hear which sessions have ended.
+    /// Runs a step for a caller of the store, unless the other nodes have replaced or forgotten
+    /// this one: then it does not hear which sessions have ended.
     pub(crate) fn serve<T>(
         &self,
         step: impl FnOnce(&mut Replica, Now, &mut Effects) -> Result<T, ReplicaError>,
@@ -174,7 +175,8 @@ impl Node {
         tokio::join!(self.keep_ticking(), self.become_ready());
     }
 
-    /// Drives the replica's periodic work. Makes it ready if there is no node from which it could fetch sessions.
+    /// Drives the replica's periodic work. Makes it ready if there is no node from which it could
+    /// fetch sessions.
     async fn keep_ticking(&self) {
         let mut ticks = ticks();
         let (mut warn_at, mut warn_full_at) = (WARN_EVERY, Duration::ZERO);
@@ -279,8 +281,9 @@ impl MeshHandler for Node {
         let incarnation = Incarnation(peer.incarnation);
         self.step(|replica, _, effects| {
             replica.unlinked(incarnation, effects);
-            // Without a link the membership alone decides whether the peer is up. It reports a change after it has
-            // made it, so a change that is not read here is still to be reported.
+            // Without a link the membership alone decides whether the peer is up. It reports a
+            // change after it has made it, so a change that is not read here is still to be
+            // reported.
             let presence = self.roster.lock().presence(peer);
             replica.set_presence(incarnation, presence, effects);
         });

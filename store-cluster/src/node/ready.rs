@@ -1,4 +1,5 @@
-//! When a node may serve: once it holds all sessions and hears of every change, and until another run replaces it.
+//! When a node may serve: once it holds all sessions and hears of every change, and until another
+//! run replaces it.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -8,11 +9,13 @@ use crate::net::{Peer, Reachability};
 use crate::replica::{Presence, Replica};
 use crate::state::Incarnation;
 
-/// The longest time for which a node that holds all sessions waits until it exchanges them with all others.
+/// The longest time for which a node that holds all sessions waits until it exchanges them with all
+/// others.
 const LINK_WAIT: Duration = Duration::from_secs(5);
 
 impl Node {
-    /// Waits until this node holds everything that its peers hold, and exchanges sessions with all of them.
+    /// Waits until this node holds everything that its peers hold, and exchanges sessions with all
+    /// of them.
     pub(crate) async fn ready(&self) {
         loop {
             let becomes_ready = self.becomes_ready.notified();
@@ -31,8 +34,8 @@ impl Node {
         self.is_retired.load(Ordering::Relaxed)
     }
 
-    /// Waits until the replica has fetched all sessions, is linked, and has caught up with the changes that did
-    /// not wait for it.
+    /// Waits until the replica has fetched all sessions, is linked, and has caught up with the
+    /// changes that did not wait for it.
     pub(super) async fn become_ready(&self) {
         let mut ticks = ticks();
         let mut holds_all_since = None;
@@ -58,8 +61,8 @@ impl Node {
         }
     }
 
-    /// Returns true if this node exchanges sessions with every node that is up or accepts connections. Until
-    /// then, it would let sign-outs wait for the missing links.
+    /// Returns true if this node exchanges sessions with every node that is up or accepts
+    /// connections. Until then, it would let sign-outs wait for the missing links.
     fn has_all_links(&self, replica: &Replica) -> bool {
         let mut members = replica.members.values();
         let mut reachabilities = self.mesh.reachabilities().into_iter();

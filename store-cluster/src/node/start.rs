@@ -1,4 +1,5 @@
-//! The start of a node: it copies the sessions of the others, or starts an empty cluster if nobody can have any.
+//! The start of a node: it copies the sessions of the others, or starts an empty cluster if nobody
+//! can have any.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -8,7 +9,8 @@ use super::ready::is_linked;
 use crate::net::Reachability;
 use crate::replica::{Effects, Now, Presence, Replica};
 
-/// The time after the start of an empty cluster in which the DNS may still name a node that holds sessions.
+/// The time after the start of an empty cluster in which the DNS may still name a node that holds
+/// sessions.
 const UNSURE: Duration = Duration::from_secs(15);
 
 /// The conditions under which a node starts an empty cluster.
@@ -40,8 +42,8 @@ pub enum Obstacle {
         /// The problem with it.
         reason: String,
     },
-    /// The other nodes refuse this one for ever. A later start of a node with the same name has replaced it, or an operator
-    /// has [forgotten](crate::ClusterStore::forget) it.
+    /// The other nodes refuse this one for ever. A later start of a node with the same name has
+    /// replaced it, or an operator has [forgotten](crate::ClusterStore::forget) it.
     #[error(
         "the other nodes have forgotten this one, or a later start of a node with the same name has replaced it: \
          restart it, and give each node a name of its own"
@@ -78,12 +80,13 @@ impl Node {
         obstacles
     }
 
-    /// Returns the reasons why this node must not start an empty cluster. There are none if no other node can hold
-    /// sessions.
+    /// Returns the reasons why this node must not start an empty cluster. There are none if no
+    /// other node can hold sessions.
     ///
-    /// Only an answer says that a seed holds none: of a node that is not ready, of a host on which nothing listens, of
-    /// another cluster, or of a DNS that does not know the name. The silence of a DNS or of a process says nothing, however
-    /// long it lasts. A silent host cannot be told from one that is off, and is waited for as long as for other nodes.
+    /// Only an answer says that a seed holds none: of a node that is not ready, of a host on which
+    /// nothing listens, of another cluster, or of a DNS that does not know the name. The silence of
+    /// a DNS or of a process says nothing, however long it lasts. A silent host cannot be told from
+    /// one that is off, and is waited for as long as for other nodes.
     pub(super) fn against_starting(&self, replica: &Replica, uptime: Duration) -> Vec<Obstacle> {
         let mut members = replica.members.values();
         if members.any(|member| match &member.link {
@@ -100,7 +103,8 @@ impl Node {
             obstacles.push(Obstacle::Nodes { found, expected });
         }
 
-        // A node may be about to start on a host where nothing listens yet, and the DNS may not list it yet.
+        // A node may be about to start on a host where nothing listens yet, and the DNS may not
+        // list it yet.
         let mut may_be_more = self.seeds.may_grow() && expected.is_none();
         let mut silent = self.seeds.unresolved();
         for addr in self.seeds.addrs().into_iter().filter(|addr| *addr != own) {
@@ -142,7 +146,8 @@ impl Node {
         replica.cold_start(effects);
     }
 
-    /// Returns true if this node has looked for others, found none with sessions, and started an empty cluster.
+    /// Returns true if this node has looked for others, found none with sessions, and started an
+    /// empty cluster.
     pub(crate) fn started_alone(&self) -> bool {
         self.started_alone.load(Ordering::Relaxed)
     }

@@ -25,8 +25,8 @@ pub struct MemberStatus {
     pub is_linked: bool,
     /// True while it is linked and holds everything that the other nodes hold.
     pub is_ready: bool,
-    /// The version of the wire format on the link. Nodes of different releases use the newest that both
-    /// support.
+    /// The version of the wire format on the link. Nodes of different releases use the newest that
+    /// both support.
     pub wire_version: Option<u8>,
     /// The number of this node's changes that it has not acknowledged.
     pub lag: u64,

@@ -96,7 +96,8 @@ fn builder(seed: SocketAddr) -> ClusterStoreBuilder {
         .insecure_plaintext()
 }
 
-/// Starts a peer that nodes with the default options accept, and that sends no frames about sessions by itself.
+/// Starts a peer that nodes with the default options accept, and that sends no frames about
+/// sessions by itself.
 async fn silent_peer() -> Bare {
     Bare::with(Security::Plaintext, any_port(), |local| {
         let facts = StoreFacts::new("facts");

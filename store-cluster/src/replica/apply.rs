@@ -1,5 +1,5 @@
-//! Applying a change: the contract decides on the record, and the registers that the change touches become an
-//! operation.
+//! Applying a change: the contract decides on the record, and the registers that the change touches
+//! become an operation.
 
 use session_core::store::{
     ApplyOutcome, Change, LoadOutcome, Record, Refusal, SessionId, Timestamp,
@@ -31,7 +31,8 @@ impl Replica {
         let Some(Row::Live(packed)) = self.table.get(id) else {
             return absent;
         };
-        // The contract's own function decides. The rest of this one is about telling the other nodes.
+        // The contract's own function decides. The rest of this one is about telling the other
+        // nodes.
         let previous = packed.record.clone();
         let record = match previous.apply(change, now.wall, &self.options.bounds) {
             Ok(record) => record,
@@ -47,7 +48,8 @@ impl Replica {
             let answer = ApplyOutcome::Applied { previous, record };
             return Ok(Written::nothing(answer));
         }
-        // Only the registers that the change touches travel, so that changes on two nodes are both kept.
+        // Only the registers that the change touches travel, so that changes on two nodes are both
+        // kept.
         let live = packed.unpack();
         let part = live.part_of(change, &record, self.clock.stamp(now.wall));
         if change.has_edits() {
@@ -65,7 +67,8 @@ impl Replica {
         Ok(Written::as_op(answer, seq))
     }
 
-    /// Updates the last use on this node at once. Other nodes receive it with the next batch of touches.
+    /// Updates the last use on this node at once. Other nodes receive it with the next batch of
+    /// touches.
     fn touch(&mut self, now: Now, id: SessionId, at: Timestamp, effects: &mut Effects) {
         let Some(record) = self.table.record(id) else {
             return;

@@ -52,8 +52,8 @@ impl HybridClock {
 
     /// Returns the latest time that another replica can have stamped.
     ///
-    /// A clock that was once ahead of the wall clocks stays so, and does no harm. But there is no time after the
-    /// last one, and later changes would not win over earlier ones.
+    /// A clock that was once ahead of the wall clocks stays so, and does no harm. But there is no
+    /// time after the last one, and later changes would not win over earlier ones.
     pub(crate) fn latest(now: Timestamp) -> u64 {
         (now + MAX_AHEAD).as_millis() << COUNTER_BITS
     }

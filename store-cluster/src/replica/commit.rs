@@ -19,8 +19,8 @@ impl Replica {
         self.known.get(&self.me()).copied().unwrap_or_default()
     }
 
-    /// Makes an operation of these items. Returns its number, and the live sessions that a fence in it has
-    /// ended.
+    /// Makes an operation of these items. Returns its number, and the live sessions that a fence in
+    /// it has ended.
     pub(super) fn commit(
         &mut self,
         now: Now,

@@ -12,10 +12,11 @@ pub(crate) enum Effect {
     Wake(Incarnation),
     /// Note that the peer has all of this replica's operations up to this number.
     Acknowledged { peer: Incarnation, seq: u64 },
-    /// Update whose acknowledgements calls wait for: a peer has come, has gone, or has fetched all sessions.
+    /// Update whose acknowledgements calls wait for: a peer has come, has gone, or has fetched all
+    /// sessions.
     MembersChanged,
-    /// Resume the caller of a lookup. The lookup is certain if every peer that may know the session has
-    /// answered.
+    /// Resume the caller of a lookup. The lookup is certain if every peer that may know the session
+    /// has answered.
     LookupDone { lookup: LookupId, certain: bool },
     /// Publish an event of a session.
     Feed(FeedItem),

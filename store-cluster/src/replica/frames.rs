@@ -26,8 +26,8 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// If the frame cannot be decoded or was received before. It has changed nothing, and the link should be
-    /// closed.
+    /// If the frame cannot be decoded or was received before. It has changed nothing, and the link
+    /// should be closed.
     pub(crate) fn receive(
         &mut self,
         now: Now,
@@ -50,7 +50,8 @@ impl Replica {
         let Some((number, message)) = Message::read(kind, body)? else {
             return Ok(());
         };
-        // It would drag this node's clock along, and this node's later changes would lose against earlier ones.
+        // It would drag this node's clock along, and this node's later changes would lose against
+        // earlier ones.
         if message.latest() > HybridClock::latest(now.wall) {
             return Err(WireError::Invalid("a time that is far ahead").into());
         }
@@ -89,7 +90,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Appends frames for `peer` until `out` is about `budget` bytes long. Returns true if more are waiting.
+    /// Appends frames for `peer` until `out` is about `budget` bytes long. Returns true if more are
+    /// waiting.
     ///
     /// All of them must be sent over one connection, in this order.
     pub(crate) fn next_frames(
@@ -159,8 +161,8 @@ impl Replica {
                 link.cursor = Some(cursor + chunk.len() as u64);
                 return true;
             }
-            // The ring has dropped operations that the peer lacks, so it is sent whole states. A peer that is
-            // not ready requests them itself, from one node only.
+            // The ring has dropped operations that the peer lacks, so it is sent whole states. A
+            // peer that is not ready requests them itself, from one node only.
             if link.scan.is_none() && is_ready {
                 let mut known = self.known.clone();
                 known.insert(self.me(), cursor - 1);
@@ -190,7 +192,8 @@ impl Replica {
         self.status_of(now, known)
     }
 
-    /// Returns the status without the operations of third nodes, whose number grows with every restart.
+    /// Returns the status without the operations of third nodes, whose number grows with every
+    /// restart.
     fn ack(&mut self, now: Now, peer: Incarnation) -> Message {
         let both = [self.me(), peer].into_iter();
         let known = both.filter_map(|origin| Some((origin, *self.known.get(&origin)?)));

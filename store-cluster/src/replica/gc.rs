@@ -65,8 +65,8 @@ impl Replica {
         self.table.remove(id);
     }
 
-    /// Makes sure that there is room for `live` once the `leaving` sessions have ended. Removes all expired
-    /// sessions if that is necessary.
+    /// Makes sure that there is room for `live` once the `leaving` sessions have ended. Removes all
+    /// expired sessions if that is necessary.
     pub(super) fn make_room(
         &mut self,
         now: Now,

@@ -36,8 +36,8 @@ pub(crate) struct Link {
 /// The position of a sync.
 #[derive(Debug)]
 pub(crate) enum Scan {
-    /// Sends what the log has after these operations, origin by origin, up to the end of the log at that
-    /// moment. A session that changes meanwhile appears in the log again, further on.
+    /// Sends what the log has after these operations, origin by origin, up to the end of the log at
+    /// that moment. A session that changes meanwhile appears in the log again, further on.
     Since {
         todo: Vec<(Incarnation, u64)>,
         done: VersionVector,

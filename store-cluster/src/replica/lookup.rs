@@ -12,8 +12,8 @@ use super::row::Row;
 use crate::state::{Incarnation, Item, State};
 use crate::wire::Message;
 
-/// The number of a lookup whose answer nobody waits for: it fetches the rest of a session of which only a
-/// part has arrived.
+/// The number of a lookup whose answer nobody waits for: it fetches the rest of a session of which
+/// only a part has arrived.
 pub(super) const UNATTENDED: u64 = 0;
 /// The time limit of catching up, after which the caller tries again.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
@@ -34,7 +34,8 @@ impl Replica {
         }
     }
 
-    /// Asks all peers for a session. The result is not certain if a peer that may have it cannot be asked.
+    /// Asks all peers for a session. The result is not certain if a peer that may have it cannot be
+    /// asked.
     ///
     /// Lookups are limited, since anybody can invent ids.
     pub(crate) fn look_up(
@@ -54,16 +55,16 @@ impl Replica {
         Ok(self.ask_peers(until, self.can_ask_all(), question, effects))
     }
 
-    /// Asks all peers what they have, and waits until it has arrived here: then this node has everything that
-    /// was done anywhere before the call. The result is not certain if a peer cannot be asked, or if the time
-    /// limit is reached.
+    /// Asks all peers what they have, and waits until it has arrived here: then this node has
+    /// everything that was done anywhere before the call. The result is not certain if a peer
+    /// cannot be asked, or if the time limit is reached.
     pub(crate) fn flush(&mut self, now: Now, effects: &mut Effects) -> LookupId {
         let until = now.uptime + self.options.lookup_limit;
         self.ask_for_heads(now, until, self.can_ask_all(), effects)
     }
 
-    /// Waits for everything that the linked peers have done without waiting for this node, which was still
-    /// fetching sessions. The result is not certain if a link closes meanwhile.
+    /// Waits for everything that the linked peers have done without waiting for this node, which
+    /// was still fetching sessions. The result is not certain if a link closes meanwhile.
     pub(crate) fn catch_up(&mut self, now: Now, effects: &mut Effects) -> LookupId {
         self.ask_for_heads(now, now.uptime + CATCH_UP_LIMIT, true, effects)
     }
@@ -79,7 +80,8 @@ impl Replica {
         is_certain: bool,
         effects: &mut Effects,
     ) -> LookupId {
-        // A peer must know that this node is ready before it answers. What it does later waits for this node.
+        // A peer must know that this node is ready before it answers. What it does later waits for
+        // this node.
         let status = self.status(now);
         for member in self.members.values_mut() {
             if let Some(link) = &mut member.link {
@@ -183,8 +185,8 @@ impl Replica {
             .answered(LookupId(lookup), peer, is_certain, effects);
     }
 
-    /// Merges the state in a reply. With `replicates`, news becomes an operation of this replica, so that it
-    /// reaches all nodes even if the peer fails before it has sent it to anybody else.
+    /// Merges the state in a reply. With `replicates`, news becomes an operation of this replica,
+    /// so that it reaches all nodes even if the peer fails before it has sent it to anybody else.
     fn merge_reply(
         &mut self,
         now: Now,

@@ -13,7 +13,8 @@ pub(crate) enum Presence {
     Up,
     /// The peer does not answer. It may return with sessions that nobody else has.
     Down,
-    /// The peer has left, was replaced by a newer incarnation, or was forgotten. It can never return.
+    /// The peer has left, was replaced by a newer incarnation, or was forgotten. It can never
+    /// return.
     Gone,
 }
 
@@ -48,16 +49,16 @@ impl Member {
         }
     }
 
-    /// Returns true if the peer has said that it is still fetching sessions. It acknowledges nothing before it
-    /// has all of them.
+    /// Returns true if the peer has said that it is still fetching sessions. It acknowledges
+    /// nothing before it has all of them.
     pub(crate) fn is_fetching(&self) -> bool {
         let link = self.link.as_ref();
         !self.is_ready && link.is_some_and(|link| link.cursor.is_some())
     }
 }
 
-/// The progress reports of one origin: pairs of an operation number and a time. All later operations of the
-/// origin are stamped later than that time.
+/// The progress reports of one origin: pairs of an operation number and a time. All later
+/// operations of the origin are stamped later than that time.
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     waiting: VecDeque<(u64, u64)>,
@@ -83,8 +84,8 @@ impl Reports {
     }
 }
 
-/// The time up to which all stamped operations have reached every node, delayed so that frames that were in
-/// flight at the last acknowledgement have arrived or are lost.
+/// The time up to which all stamped operations have reached every node, delayed so that frames that
+/// were in flight at the last acknowledgement have arrived or are lost.
 #[derive(Debug, Default)]
 pub(crate) struct Stability {
     waiting: VecDeque<(Duration, u64)>,

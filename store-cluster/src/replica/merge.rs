@@ -12,10 +12,11 @@ use crate::state::{Dead, Fence, Incarnation, Item, Live, State};
 use crate::wire::Message;
 
 impl Replica {
-    /// Merges an item that `from` has sent, or a local one. Returns the live sessions that a fence has ended.
+    /// Merges an item that `from` has sent, or a local one. Returns the live sessions that a fence
+    /// has ended.
     ///
-    /// An item past its deadline on every clock is ignored, so that a node that was suspended cannot bring an
-    /// old session back.
+    /// An item past its deadline on every clock is ignored, so that a node that was suspended
+    /// cannot bring an old session back.
     pub(super) fn merge(
         &mut self,
         now: Now,
@@ -46,7 +47,8 @@ impl Replica {
         effects: &mut Effects,
     ) {
         let mut live = match self.table.get(id) {
-            // Nothing brings an ended session back. Its end is remembered for as long as the part could live.
+            // Nothing brings an ended session back. Its end is remembered for as long as the part
+            // could live.
             Some(Row::Dead(_)) => {
                 self.put_tombstone(now, id, Dead::until(part.until), effects);
                 return;
@@ -58,13 +60,15 @@ impl Replica {
         let before = self.table.record(id).cloned();
         live.merge(part);
         self.drop_removed(&mut live);
-        // A revoke may have arrived first, before this session or before the part that says who it belongs to.
+        // A revoke may have arrived first, before this session or before the part that says who it
+        // belongs to.
         if self.is_fenced(&live) {
             self.put(id, Row::pack(live));
             self.put_tombstone(now, id, Dead::until(part.until), effects);
             return;
         }
-        // Parts of a session can overtake its creation, over another node. Until then nobody can load it.
+        // Parts of a session can overtake its creation, over another node. Until then nobody can
+        // load it.
         let has_header = live.header.is_some();
         self.put(id, Row::pack(live));
         if !has_header {

@@ -1,5 +1,5 @@
-//! The replica: the sessions of one node, and its knowledge about the others. It does no I/O and reads no
-//! clock: its caller passes the time and transports its frames.
+//! The replica: the sessions of one node, and its knowledge about the others. It does no I/O and
+//! reads no clock: its caller passes the time and transports its frames.
 //!
 //! | file | content |
 //! |---|---|
@@ -84,8 +84,8 @@ pub(crate) struct Replica {
     pub(crate) own_reports: Reports,
     pub(crate) stability: Stability,
     pub(crate) lookups: Lookups,
-    /// Whether it holds everything that the others hold, so that it may write. The node serves a little later, once it also
-    /// hears of every change: see `node/ready.rs`.
+    /// Whether it holds everything that the others hold, so that it may write. The node serves a
+    /// little later, once it also hears of every change: see `node/ready.rs`.
     pub(crate) is_ready: bool,
     /// The uptime until which other nodes may hold sessions of which this one has not heard.
     pub(crate) unsure_until: Duration,
@@ -152,7 +152,8 @@ impl Replica {
         peer == self.me() || self.gone.contains(&peer)
     }
 
-    /// Makes the replica ready although it has learned from nobody: no other node holds any session.
+    /// Makes the replica ready although it has learned from nobody: no other node holds any
+    /// session.
     pub(crate) fn cold_start(&mut self, effects: &mut Effects) {
         self.become_ready(effects);
     }
@@ -242,8 +243,8 @@ impl Replica {
             .or_else(|| linked().next())
     }
 
-    /// Finds the time up to which all operations have reached every node, and drops everything that was
-    /// kept for peers that now have it.
+    /// Finds the time up to which all operations have reached every node, and drops everything that
+    /// was kept for peers that now have it.
     fn update_stability(&mut self, now: Now) {
         let me = self.me();
         self.own_reports
@@ -273,7 +274,8 @@ impl Replica {
                 is_spread &= self.known.get(origin) == Some(seq);
             }
         }
-        // Operations are numbered, tombstones have times: the reports of the origins tell which time a number stands for.
+        // Operations are numbered, tombstones have times: the reports of the origins tell which
+        // time a number stands for.
         let floor_of = |origin: &Incarnation| floors.get(origin).copied().unwrap_or_default();
         self.own_reports.settle(floor_of(&me));
         let mut stable = self.own_reports.stable;
@@ -289,7 +291,8 @@ impl Replica {
         }
     }
 
-    /// Returns the time up to which all operations have reached every node. Without peers that is any time.
+    /// Returns the time up to which all operations have reached every node. Without peers that is
+    /// any time.
     pub(super) fn settled(&self) -> u64 {
         if self.members.is_empty() && self.is_ready {
             u64::MAX

@@ -62,8 +62,8 @@ impl Lookups {
         LookupId(self.last)
     }
 
-    /// Waits for the answers of these peers, until `until` at the latest. `is_certain` is false if another peer
-    /// cannot be asked.
+    /// Waits for the answers of these peers, until `until` at the latest. `is_certain` is false if
+    /// another peer cannot be asked.
     pub(crate) fn wait(
         &mut self,
         until: Duration,

@@ -8,8 +8,8 @@ use session_core::store::{Bounds, Sharding};
 
 use crate::state::Incarnation;
 
-/// The number of buckets into which the upper bits of a session's shard divide all sessions, for comparing
-/// them between nodes.
+/// The number of buckets into which the upper bits of a session's shard divide all sessions, for
+/// comparing them between nodes.
 pub(crate) const BUCKETS: u16 = 256;
 
 /// The settings of a replica. All but the incarnation and the sizes must be the same on every node.
@@ -25,11 +25,11 @@ pub(crate) struct ReplicaOptions {
     pub(crate) max_skew: Duration,
     pub(crate) max_sessions: usize,
     pub(crate) max_bytes: usize,
-    /// The size of the buffer of recent operations, in bytes. Peers that fall further behind are sent whole
-    /// states instead.
+    /// The size of the buffer of recent operations, in bytes. Peers that fall further behind are
+    /// sent whole states instead.
     pub(crate) ring_bytes: usize,
-    /// The number of changes in the log from which peers that are behind are brought up to date. Peers that
-    /// fall further behind are sent all sessions.
+    /// The number of changes in the log from which peers that are behind are brought up to date.
+    /// Peers that fall further behind are sent all sessions.
     pub(crate) log_len: usize,
     /// The maximum number of sessions in one frame of a sync.
     pub(crate) chunk_items: usize,
@@ -68,7 +68,8 @@ impl ReplicaOptions {
             lookup_limit: Duration::from_millis(250),
             lookups_per_second: 10_000,
             settle: Duration::from_secs(60),
-            // All buckets within ten minutes. With a million sessions, one takes a few milliseconds.
+            // All buckets within ten minutes. With a million sessions, one takes a few
+            // milliseconds.
             verify_every: Duration::from_millis(2_350),
             verify_buckets: 1,
         }

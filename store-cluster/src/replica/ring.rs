@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-/// Operations in the order of their numbers. Beyond the maximum size, the oldest are dropped, and a peer that
-/// still needs them is sent whole states instead. So the memory is limited, however many peers are slow.
+/// Operations in the order of their numbers. Beyond the maximum size, the oldest are dropped, and a
+/// peer that still needs them is sent whole states instead. So the memory is limited, however many
+/// peers are slow.
 #[derive(Debug)]
 pub(crate) struct Ring {
     ops: VecDeque<Bytes>,

@@ -1,5 +1,5 @@
-//! A session as it is stored: its packed record, from which calls are answered, and the stamps and registers
-//! that a record cannot hold.
+//! A session as it is stored: its packed record, from which calls are answered, and the stamps and
+//! registers that a record cannot hold.
 
 use session_core::store::record::Header;
 use session_core::store::{Ended, REMEMBERED, Record, Timestamp};
@@ -30,9 +30,9 @@ pub(crate) struct Packed {
 enum Extra {
     /// All registers have this stamp, because nobody has changed the session yet.
     One(Stamp),
-    /// The stamps of the header, the latest change, each secret and each entry, in the order of the record.
-    /// They are followed by the registers that a record cannot hold, in the wire format; mostly there are
-    /// none.
+    /// The stamps of the header, the latest change, each secret and each entry, in the order of the
+    /// record. They are followed by the registers that a record cannot hold, in the wire format;
+    /// mostly there are none.
     Packed(Box<[u8]>),
 }
 
@@ -88,7 +88,8 @@ impl Tombstone {
     }
 }
 
-/// Writes the distinct stamps, mostly one, and if there are several, the index of each register's stamp.
+/// Writes the distinct stamps, mostly one, and if there are several, the index of each register's
+/// stamp.
 fn write_stamps(stamps: &[Stamp], writer: &mut Writer) {
     let mut distinct = stamps.to_vec();
     distinct.sort_unstable();
@@ -143,8 +144,8 @@ impl Packed {
         Some(Self { record, extra })
     }
 
-    /// Returns the stamps, and the encoded registers that the record cannot hold. This replica has written
-    /// both, so decoding does not fail.
+    /// Returns the stamps, and the encoded registers that the record cannot hold. This replica has
+    /// written both, so decoding does not fail.
     fn extra(&self) -> (Vec<Stamp>, &[u8]) {
         let registers = 2 + self.record.slots().count() + self.record.entries().count();
         match &self.extra {
@@ -163,7 +164,8 @@ impl Packed {
         stamps.first().copied().unwrap_or_default()
     }
 
-    /// Returns the record without its entries, and with its predecessor even if that was settled since the sign-in.
+    /// Returns the record without its entries, and with its predecessor even if that was settled
+    /// since the sign-in.
     pub(crate) fn at_sign_in(&self) -> Record {
         let header = Header {
             predecessor: self.unpack().header.and_then(|header| header.predecessor),
@@ -214,7 +216,8 @@ impl Packed {
         {
             live.merge(&rest);
         }
-        // Mostly the latest change has produced the record as it is, and its revision is the record's.
+        // Mostly the latest change has produced the record as it is, and its revision is the
+        // record's.
         if live.change == LastChange::default() {
             live.change = LastChange {
                 stamp: changed,

@@ -1,4 +1,5 @@
-//! A map of rows in the order of their ids. It leaves a twentieth of its room free, where a `BTreeMap` leaves a third.
+//! A map of rows in the order of their ids. It leaves a twentieth of its room free, where a
+//! `BTreeMap` leaves a third.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ const GROWTH: usize = 8;
 /// The id before every other.
 const FIRST: SessionId = SessionId::from_bytes([0; 16]);
 
-/// Runs of adjacent rows, each sorted. The key of a run is at most its first id, and greater than all ids before it.
+/// Runs of adjacent rows, each sorted. The key of a run is at most its first id, and greater than
+/// all ids before it.
 #[derive(Debug, Default)]
 pub(crate) struct Rows(BTreeMap<SessionId, Vec<(SessionId, Row)>>);
 

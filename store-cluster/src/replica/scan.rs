@@ -45,8 +45,8 @@ impl Replica {
         let mut items = Vec::new();
         let mut bytes = 0;
         match scan {
-            // The states of what has changed since. The log has names only, so a session that changed often is sent as it
-            // is now.
+            // The states of what has changed since. The log has names only, so a session that
+            // changed often is sent as it is now.
             Scan::Since {
                 todo,
                 done,
@@ -124,8 +124,8 @@ impl Replica {
 
     /// Adds the whole state of a session or a fence, and returns its approximate size in bytes.
     ///
-    /// A fence follows the sessions of its subject: the fence may except one of them, and only that session
-    /// says so.
+    /// A fence follows the sessions of its subject: the fence may except one of them, and only that
+    /// session says so.
     fn collect(&self, key: &Key, items: &mut Vec<Item>) -> usize {
         match key {
             Key::Session(id) => {

@@ -52,7 +52,8 @@ impl Replica {
             Err(refusal) => return Ok(Written::nothing(refusal.into())),
         };
         new.check(&self.options.bounds)?;
-        // The limit travels with the session: a node that has others of the subject checks them against it.
+        // The limit travels with the session: a node that has others of the subject checks them
+        // against it.
         let stamp = self.clock.stamp(now.wall);
         let mut live = Live::new(&new.begin(Some(ticket), now.wall), stamp, seen);
         if let Some(limit) = limit {
@@ -107,7 +108,8 @@ impl Replica {
         self.check_ready()?;
         let revokes = Revokes::one(self.me(), self.last_seq() + 1);
         let mut items = Vec::new();
-        // The excepted session must be known here. Otherwise the revoke would end it when it arrives.
+        // The excepted session must be known here. Otherwise the revoke would end it when it
+        // arrives.
         if let Some(id) = except
             && let LoadOutcome::Live(record) = self.load(now, id, looked_up)?
             && record.subject() == Some(subject.as_str())

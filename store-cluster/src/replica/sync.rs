@@ -1,4 +1,5 @@
-//! Bringing replicas up to date: pushes of new operations, and syncs of everything that a replica has missed.
+//! Bringing replicas up to date: pushes of new operations, and syncs of everything that a replica
+//! has missed.
 
 use std::time::Duration;
 
@@ -12,13 +13,13 @@ use crate::wire::Message;
 
 /// The time after which a sync without progress is requested again, from this peer or another.
 const SYNC_LIMIT: Duration = Duration::from_secs(10);
-/// The maximum number of keys that a sync adds to the logs. If there are more, peers that lack the same are sent
-/// everything.
+/// The maximum number of keys that a sync adds to the logs. If there are more, peers that lack the
+/// same are sent everything.
 const MAX_RECORDED: usize = 1 << 16;
 
 impl Replica {
-    /// Sends this node's status to one peer, and requests what that peer, or any other, has and this node
-    /// lacks.
+    /// Sends this node's status to one peer, and requests what that peer, or any other, has and
+    /// this node lacks.
     pub(super) fn gossip(&mut self, now: Now, effects: &mut Effects) {
         let Some(peer) = self.next_peer() else { return };
         self.timers.last_peer = Some(peer);
@@ -34,7 +35,8 @@ impl Replica {
         }
     }
 
-    /// Requests what a peer has and this node lacks, except for the peer's own operations, which it pushes.
+    /// Requests what a peer has and this node lacks, except for the peer's own operations, which it
+    /// pushes.
     ///
     /// A node that is not ready lacks everything, and requests it from one peer at a time.
     fn request_sync(&mut self, now: Now, peer: Incarnation, effects: &mut Effects) {
@@ -90,8 +92,9 @@ impl Replica {
             }
             self.known.insert(peer, seq);
         }
-        // Once this is acknowledged, callers count on the limit. Nobody calls a node that is still joining: it can take one
-        // look at all sessions of a user instead of one for each that arrives.
+        // Once this is acknowledged, callers count on the limit. Nobody calls a node that is still
+        // joining: it can take one look at all sessions of a user instead of one for each that
+        // arrives.
         if self.is_ready {
             self.enforce_limits(now, effects);
         }
@@ -112,7 +115,8 @@ impl Replica {
         effects: &mut Effects,
     ) {
         let (me, last) = (self.me(), self.last_seq());
-        // Another node may have taken this one's incarnation. What was never done counts as acknowledged by nobody.
+        // Another node may have taken this one's incarnation. What was never done counts as
+        // acknowledged by nobody.
         let acked = known.get(&me).copied().unwrap_or_default();
         if acked > last {
             effects.push(Effect::Alarm(Alarm::UnknownOperations { peer }));
@@ -131,7 +135,8 @@ impl Replica {
                 *entry = (*entry).max(seq);
             }
         }
-        // Calls wait for the acknowledgements of nodes that hold all sessions, and from the first status on.
+        // Calls wait for the acknowledgements of nodes that hold all sessions, and from the first
+        // status on.
         let was_ready = std::mem::replace(&mut member.is_ready, is_ready);
         if let Some(link) = &mut member.link {
             if link.cursor.is_none() || is_ready != was_ready {

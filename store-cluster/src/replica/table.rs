@@ -46,8 +46,8 @@ impl Usage {
 
 /// The sessions of a replica.
 ///
-/// An id begins with its shard, and all sessions of a subject are in one shard. So they are found in a short
-/// range of ids, and no second index is needed.
+/// An id begins with its shard, and all sessions of a subject are in one shard. So they are found
+/// in a short range of ids, and no second index is needed.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     rows: Rows,

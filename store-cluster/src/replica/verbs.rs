@@ -116,8 +116,8 @@ impl Replica {
 
     /// Returns true if no session may be created under `id`.
     ///
-    /// An id is never reused while there are, or were, other nodes: what they still send about the old session
-    /// would be merged into the new one.
+    /// An id is never reused while there are, or were, other nodes: what they still send about the
+    /// old session would be merged into the new one.
     pub(super) fn is_taken(&mut self, now: Now, id: SessionId) -> bool {
         let is_over = match self.table.get(id) {
             None => return false,

@@ -1,5 +1,5 @@
-//! Comparing digests of the sessions of two nodes. A difference is not repaired but reported: only a bug can
-//! cause it.
+//! Comparing digests of the sessions of two nodes. A difference is not repaired but reported: only
+//! a bug can cause it.
 
 use session_core::Timestamp;
 
@@ -54,7 +54,8 @@ impl Replica {
             if is_equal {
                 member.differed.remove(&bucket);
             } else {
-                // The first difference may be due to a state that a sync sent ahead of its operations.
+                // The first difference may be due to a state that a sync sent ahead of its
+                // operations.
                 has_diverged |= !member.differed.insert(bucket);
             }
         }

@@ -63,8 +63,8 @@ impl World {
         Ok(())
     }
 
-    /// Checks that all nodes hold the same sessions, register by register. After a crash the last use may differ,
-    /// since touches are not acknowledged.
+    /// Checks that all nodes hold the same sessions, register by register. After a crash the last
+    /// use may differ, since touches are not acknowledged.
     fn equal(&self, replicas: &[&Replica]) -> Result<(), String> {
         // A session that has expired by some node's clock may be removed there.
         let over = Timestamp::from_millis(self.wall(0)).shifted(60_000);

@@ -230,7 +230,8 @@ impl World {
         let written = revoked?;
         let dot = Revokes::one(incarnation, written.seq.unwrap());
         if let Some(id) = except {
-            // An acknowledged session is excepted wherever it is, any other only if it is known here.
+            // An acknowledged session is excepted wherever it is, any other only if it is known
+            // here.
             let state = self.nodes[node].replica.as_ref();
             let state = state.and_then(|replica| replica.state_of(id));
             let stays = matches!(state, Some(State::Live(live)) if dot.is_within(&live.seen));

@@ -152,8 +152,8 @@ impl World {
         }
     }
 
-    /// Crashes a node, if all nodes have converged since the last crash. An acknowledged change has two copies, of
-    /// which only one may be lost at a time.
+    /// Crashes a node, if all nodes have converged since the last crash. An acknowledged change has
+    /// two copies, of which only one may be lost at a time.
     fn crash(&mut self, node: usize) {
         if self.nodes[node].paused_until > self.now || !std::mem::take(&mut self.may_crash) {
             return;

@@ -108,8 +108,8 @@ impl Ledger {
         is_outside(&self.acked_revokes, known)
     }
 
-    /// Checks the answer of a node to a load at the instant `at`. A node that is not ready may not know yet that a
-    /// session has ended.
+    /// Checks the answer of a node to a load at the instant `at`. A node that is not ready may not
+    /// know yet that a session has ended.
     pub(super) fn check(
         &mut self,
         node: Incarnation,
@@ -152,7 +152,8 @@ impl Ledger {
     }
 }
 
-/// Checks that a record belongs to its subject, has only its own secrets, and shows no half of a change.
+/// Checks that a record belongs to its subject, has only its own secrets, and shows no half of a
+/// change.
 pub(super) fn check_record(id: SessionId, known: &Known, record: &Record) -> Result<(), String> {
     if record.subject() != known.subject.as_ref().map(Subject::as_str) {
         return Err(format!("{id} has another's subject"));

@@ -73,8 +73,8 @@ impl World {
         }
     }
 
-    /// Delivers frames a second time, over the current connection. The receiver must refuse the first of them and
-    /// close the connection.
+    /// Delivers frames a second time, over the current connection. The receiver must refuse the
+    /// first of them and close the connection.
     pub(super) fn repeat(&mut self, from: usize, to: usize, bytes: &[u8]) {
         let is_linked = self.network.get(to, from).linked;
         match self.receive(from, to, bytes) {

@@ -1,9 +1,10 @@
-//! A whole cluster in simulated time. A seed determines everything: the calls of the clients, the delays of
-//! frames, and the faults.
+//! A whole cluster in simulated time. A seed determines everything: the calls of the clients, the
+//! delays of frames, and the faults.
 //!
-//! `CLUSTER_SEEDS` sets the number of seeds, `CLUSTER_SEED` runs a single one. The test reports the first
-//! seed that fails, with the smallest variant of its run that still does. `cargo xtask mutants` checks that the
-//! simulation detects bugs: it breaks one line of the replica at a time.
+//! `CLUSTER_SEEDS` sets the number of seeds, `CLUSTER_SEED` runs a single one. The test reports the
+//! first seed that fails, with the smallest variant of its run that still does.
+//! `cargo xtask mutants` checks that the simulation detects bugs: it breaks one line of the replica
+//! at a time.
 
 mod checks;
 mod clients;

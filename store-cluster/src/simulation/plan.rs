@@ -26,7 +26,8 @@ impl Plan {
         }
     }
 
-    /// Returns the plan that the variables `CLUSTER_SEED`, `CLUSTER_LASTS` and `CLUSTER_WITHOUT` describe.
+    /// Returns the plan that the variables `CLUSTER_SEED`, `CLUSTER_LASTS` and `CLUSTER_WITHOUT`
+    /// describe.
     pub(super) fn from_env() -> Option<Self> {
         let mut plan = Self::of(number("CLUSTER_SEED")?);
         if let Some(lasts) = number("CLUSTER_LASTS") {
@@ -38,8 +39,8 @@ impl Plan {
         Some(plan)
     }
 
-    /// Returns the smallest variant of this plan that still `fails`, with as few kinds of faults and as short as
-    /// possible.
+    /// Returns the smallest variant of this plan that still `fails`, with as few kinds of faults
+    /// and as short as possible.
     pub(super) fn minimised(mut self, fails: impl Fn(&Self) -> bool) -> Self {
         for fault in Fault::ALL {
             let mut less = self.clone();

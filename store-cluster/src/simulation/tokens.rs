@@ -1,4 +1,5 @@
-//! Refresh tokens in a cluster: a token is a one-time number of its session, which any node trades for the next.
+//! Refresh tokens in a cluster: a token is a one-time number of its session, which any node trades
+//! for the next.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,8 +130,9 @@ fn open(server: &Sessions, id: SessionId) -> SessionHandle {
     server.open(Presented::vouched(id))
 }
 
-/// A phone whose answers are lost at times is never signed out, and each number has one successor, whichever sides of
-/// a split give it. Somebody who has copied a token is found out once the cluster is whole.
+/// A phone whose answers are lost at times is never signed out, and each number has one successor,
+/// whichever sides of a split give it. Somebody who has copied a token is found out once the
+/// cluster is whole.
 async fn run(seed: u64) {
     let site = Site::new(seed).await;
     site.world.lock().at(0, Event::Fault);

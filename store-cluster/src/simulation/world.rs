@@ -351,8 +351,8 @@ impl World {
         self.nodes.iter().position(is_it)
     }
 
-    /// Finds the operations that now have enough acknowledgements. Nodes that are still fetching sessions are not
-    /// waited for.
+    /// Finds the operations that now have enough acknowledgements. Nodes that are still fetching
+    /// sessions are not waited for.
     pub(super) fn acknowledged(&mut self, node: usize) {
         let Some(replica) = &self.nodes[node].replica else {
             return;

@@ -1,7 +1,8 @@
-//! A digest that is the same on every node and in every release: FNV-1a of 64 bits, mixed at the end.
+//! A digest that is the same on every node and in every release: FNV-1a of 64 bits, mixed at the
+//! end.
 //!
-//! It detects different states. It is no protection against forgery, since members of a cluster trust each
-//! other.
+//! It detects different states. It is no protection against forgery, since members of a cluster
+//! trust each other.
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Digest(u64);

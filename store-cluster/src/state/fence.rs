@@ -6,8 +6,8 @@ use session_core::Timestamp;
 
 use super::stamp::Incarnation;
 
-/// A set of revokes: for each node, the number of the last operation by which it revoked. That number
-/// stands for all earlier ones, since a node's operations arrive in order.
+/// A set of revokes: for each node, the number of the last operation by which it revoked. That
+/// number stands for all earlier ones, since a node's operations arrive in order.
 ///
 /// No clock takes part: a sign-in is later than a revoke if its ticket had seen it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,7 +8,8 @@ use super::fence::Fence;
 use super::session::{Live, State};
 use super::stamp::Incarnation;
 
-/// The state of a session, or of a subject's fence, or a part of it. An operation is a list of items.
+/// The state of a session, or of a subject's fence, or a part of it. An operation is a list of
+/// items.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Item {
     Session(SessionId, State),
@@ -22,6 +23,6 @@ impl Item {
     }
 }
 
-/// A version vector: for each node, the number of its last operation that is known. All operations before
-/// that one are known, too.
+/// A version vector: for each node, the number of its last operation that is known. All operations
+/// before that one are known, too.
 pub(crate) type VersionVector = BTreeMap<Incarnation, u64>;

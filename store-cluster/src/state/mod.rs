@@ -1,8 +1,10 @@
-//! The data that nodes replicate: plain types that merge, without I/O, clocks or knowledge of other nodes.
+//! The data that nodes replicate: plain types that merge, without I/O, clocks or knowledge of other
+//! nodes.
 //!
 //! A session is a set of registers, and merging two copies of it is commutative, associative and
-//! idempotent: nodes that have received the same changes hold the same session, in whatever order and
-//! however often the changes arrived. `wire` turns these types into bytes, `replica` stores them.
+//! idempotent: nodes that have received the same changes hold the same session, in whatever order
+//! and however often the changes arrived. `wire` turns these types into bytes, `replica` stores
+//! them.
 
 mod digest;
 mod fence;

@@ -1,4 +1,5 @@
-//! The secrets of a session as registers that merge: each moves from unpresented to current to former.
+//! The secrets of a session as registers that merge: each moves from unpresented to current to
+//! former.
 //!
 //! A renewal that revokes raises a floor, below which all secrets are dropped, whatever another
 //! node does with them at the same time. Stamps are chosen so that those which another node issues
@@ -47,8 +48,9 @@ pub(crate) const fn rank(state: SecretState) -> u8 {
 
 /// All known secrets of a session, and the stamps up to which secrets were dropped.
 ///
-/// A record holds at most four secrets. Dropping one raises a floor, so that no late copy restores it. There
-/// are two floors, because a secret that is unpresented here may have become current on another node.
+/// A record holds at most four secrets. Dropping one raises a floor, so that no late copy restores
+/// it. There are two floors, because a secret that is unpresented here may have become current on
+/// another node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Secrets {
     /// The secrets, in the order of their issue.
@@ -81,7 +83,8 @@ impl Secrets {
         });
     }
 
-    /// Returns the secrets that a record holds: at most four, current ones before others, newer before older.
+    /// Returns the secrets that a record holds: at most four, current ones before others, newer
+    /// before older.
     pub(crate) fn shown(&self) -> Vec<Secret> {
         let is_current = |secret: &&Secret| secret.slot.state == SecretState::Current;
         let current = self.list.iter().filter(is_current).count();

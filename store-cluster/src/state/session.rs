@@ -28,8 +28,8 @@ pub(crate) struct Dead {
     /// The latest instant at which some copy of the session could still live. The end is remembered
     /// until then.
     pub(crate) until: Timestamp,
-    /// True if a newer cookie of the same client has replaced the session. For a minute, late requests
-    /// with the old cookie are recognised by this. Never becomes false again.
+    /// True if a newer cookie of the same client has replaced the session. For a minute, late
+    /// requests with the old cookie are recognised by this. Never becomes false again.
     pub(crate) is_replaced: bool,
 }
 
@@ -55,8 +55,8 @@ pub(crate) struct Live {
     pub(crate) secrets: Secrets,
     /// The latest change. The later wins.
     pub(crate) change: LastChange,
-    /// Registers that only a later release understands, by field number. The greater bytes win, so this
-    /// release can store and forward them.
+    /// Registers that only a later release understands, by field number. The greater bytes win, so
+    /// this release can store and forward them.
     pub(crate) opaque: BTreeMap<u8, Box<[u8]>>,
 }
 
@@ -89,8 +89,8 @@ impl fmt::Debug for Register {
     }
 }
 
-/// The latest change other than a touch. Its revision is valid for the content that it produced, and for no
-/// other.
+/// The latest change other than a touch. Its revision is valid for the content that it produced,
+/// and for no other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LastChange {
     pub(crate) stamp: Stamp,
@@ -234,8 +234,8 @@ impl Live {
         Record::from_entries(&header, &entries).ok()
     }
 
-    /// Returns the revision of the latest change if the content is still the one that it produced, and
-    /// otherwise a revision derived from the content.
+    /// Returns the revision of the latest change if the content is still the one that it produced,
+    /// and otherwise a revision derived from the content.
     fn revision(&self) -> Revision {
         let content = self.content();
         Revision::from_u64(if content == self.change.content {
@@ -270,8 +270,8 @@ impl Live {
         digest.finish()
     }
 
-    /// Returns a digest of everything but the last use. Nodes with the same knowledge of the session have
-    /// the same digest.
+    /// Returns a digest of everything but the last use. Nodes with the same knowledge of the
+    /// session have the same digest.
     pub(crate) fn digest(&self) -> u64 {
         let mut digest = Digest::new()
             .number(self.content())
@@ -357,8 +357,8 @@ impl Live {
 }
 
 impl SessionHeader {
-    /// A total order. No two nodes write different headers for one session; if they did, all nodes would
-    /// still keep the same one.
+    /// A total order. No two nodes write different headers for one session; if they did, all nodes
+    /// would still keep the same one.
     fn order(&self) -> impl Ord {
         let owner = self.owner.as_ref().map(|owner| {
             let subject = owner.subject.as_str().to_owned();

@@ -1,7 +1,7 @@
 //! The frames of every released version, byte for byte, so that later releases can still read them.
 //!
-//! `golden/v1.txt` has a line for each message: its name, and its frame in hexadecimal digits. A new version
-//! adds a file and leaves the old ones unchanged.
+//! `golden/v1.txt` has a line for each message: its name, and its frame in hexadecimal digits. A
+//! new version adds a file and leaves the old ones unchanged.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -40,7 +40,8 @@ pub(crate) fn write_op(items: &[Item], writer: &mut Writer) {
     }
 }
 
-/// Reads the items of one operation. An unknown kind of item is an error, since it could not be forwarded.
+/// Reads the items of one operation. An unknown kind of item is an error, since it could not be
+/// forwarded.
 pub(crate) fn read_op(reader: &mut Reader<'_>) -> Result<Vec<Item>, WireError> {
     let mut items = Vec::new();
     while !reader.is_empty() {
@@ -120,8 +121,8 @@ pub(crate) fn read_live(reader: &mut Reader<'_>) -> Result<Live, WireError> {
 }
 
 pub(crate) fn write_live(live: &Live, writer: &mut Writer) {
-    // Each field has its number and its length, and is left out if it is empty: a change of one entry sends little more
-    // than that entry.
+    // Each field has its number and its length, and is left out if it is empty: a change of one
+    // entry sends little more than that entry.
     writer.instant(live.until);
     let mut put = |field: u8, write: &dyn Fn(&mut Writer)| {
         writer.byte(field);

@@ -105,7 +105,8 @@ impl Message {
         match self {
             Self::Push { first, ops } => {
                 writer.number(*first);
-                // Each with its length, so that a node encodes an operation once for all peers: see `append_push`.
+                // Each with its length, so that a node encodes an operation once for all peers: see
+                // `append_push`.
                 for op in ops {
                     let mut items = Writer::default();
                     write_op(op, &mut items);
@@ -182,8 +183,8 @@ impl Message {
         }
     }
 
-    /// Decodes the body of a frame, and returns the frame's number with the message. `None` if the kind is
-    /// unknown.
+    /// Decodes the body of a frame, and returns the frame's number with the message. `None` if the
+    /// kind is unknown.
     pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Option<(u64, Self)>, WireError> {
         if body.len() > MAX_FRAME {
             return Err(WireError::TooLong(body.len()));

@@ -4,7 +4,8 @@ use session_core::{SessionId, Timestamp};
 
 use crate::state::{Incarnation, Stamp};
 
-/// The greatest number of an operation. It would take 100,000 years at a million operations a second.
+/// The greatest number of an operation. It would take 100,000 years at a million operations a
+/// second.
 const MAX_SEQ: u64 = 1 << 62;
 
 /// The reason why a frame cannot be decoded.
@@ -110,7 +111,8 @@ impl<'a> Reader<'a> {
         Err(WireError::Invalid("a number over 64 bits"))
     }
 
-    /// Reads the number of an operation. Nobody makes so many that another one could not be counted.
+    /// Reads the number of an operation. Nobody makes so many that another one could not be
+    /// counted.
     pub(crate) fn seq(&mut self) -> Result<u64, WireError> {
         let seq = self.number()?;
         if seq > MAX_SEQ {

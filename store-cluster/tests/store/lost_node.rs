@@ -1,7 +1,8 @@
-//! Three servers of a cluster, one of which is killed and never comes back: for an hour nobody who visits the
-//! other two is refused a page, a sign-in or a sign-out, and who is signed in stays so.
+//! Three servers of a cluster, one of which is killed and never comes back: for an hour nobody who
+//! visits the other two is refused a page, a sign-in or a sign-out, and who is signed in stays so.
 //!
-//! The hour passes on an injected clock. `CLUSTER_VISITORS_SEED` has the same people do the same again.
+//! The hour passes on an injected clock. `CLUSTER_VISITORS_SEED` has the same people do the same
+//! again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Nodes that fail, return or hang: no acknowledged change is lost, no ended session comes back, and no node says
-//! that a session does not exist unless it can know.
+//! Nodes that fail, return or hang: no acknowledged change is lost, no ended session comes back,
+//! and no node says that a session does not exist unless it can know.
 
 use std::sync::mpsc;
 use std::thread::JoinHandle;
@@ -231,7 +231,8 @@ impl Hanging {
         }
     }
 
-    /// Stops everything that the node does, and returns a sender that lets it go on once it is dropped.
+    /// Stops everything that the node does, and returns a sender that lets it go on once it is
+    /// dropped.
     async fn hang(&self) -> mpsc::Sender<()> {
         let (go_on, goes_on) = mpsc::channel::<()>();
         let (hangs, does_hang) = oneshot::channel();

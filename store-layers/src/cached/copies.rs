@@ -108,8 +108,8 @@ impl Copies {
     }
 }
 
-/// A change under way. When it ends, earlier copies of the session are invalid, whatever its outcome, and even
-/// if its future was dropped.
+/// A change under way. When it ends, earlier copies of the session are invalid, whatever its
+/// outcome, and even if its future was dropped.
 #[derive(Debug)]
 #[must_use = "the session is invalidated when this is dropped"]
 pub(crate) struct Write<'a> {
@@ -119,7 +119,8 @@ pub(crate) struct Write<'a> {
 }
 
 impl Write<'_> {
-    /// Keeps the record that the change returned, unless something else happened to the session meanwhile.
+    /// Keeps the record that the change returned, unless something else happened to the session
+    /// meanwhile.
     pub(crate) fn finish(self, record: &Record) {
         let Self { copies, id, began } = self;
         // The rest of this function replaces the drop.

@@ -12,8 +12,8 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::tier::Tier;
 
-/// The number of nonces that are sent within the bound. The lease holds as long as each comes back within the
-/// other two thirds.
+/// The number of nonces that are sent within the bound. The lease holds as long as each comes back
+/// within the other two thirds.
 pub(crate) const NONCES: u32 = 3;
 
 /// The tasks, which end with this value.
@@ -41,8 +41,8 @@ impl Drop for Tasks {
     }
 }
 
-/// Invalidates the sessions that the feed reports. They are handled in order, so everything before a nonce is
-/// done when it arrives.
+/// Invalidates the sessions that the feed reports. They are handled in order, so everything before
+/// a nonce is done when it arrives.
 async fn listen<S: SessionStore>(tier: Arc<Tier<S>>, mut feed: Feed) {
     while let Some(item) = feed.next().await {
         match item {
@@ -78,8 +78,8 @@ async fn send_nonces<S: SessionStore>(tier: Arc<Tier<S>>) {
             };
             let nonce = Revision::random().to_u64();
             tier.lease.sending(nonce, tier.clock.now());
-            // A failure needs no handling, because the nonce then does not come back. After the bound it would
-            // be useless.
+            // A failure needs no handling, because the nonce then does not come back. After the
+            // bound it would be useless.
             let _ = timeout(bound, watch.echo(nonce)).await;
         });
     }

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use session_core::SessionId;
 
-/// The number of counters for ids, of eight bytes each. Ids that share a counter are invalidated together,
-/// which costs a load. With fewer counters than writes within the age of a copy, most copies would be lost this
-/// way.
+/// The number of counters for ids, of eight bytes each. Ids that share a counter are invalidated
+/// together, which costs a load. With fewer counters than writes within the age of a copy, most
+/// copies would be lost this way.
 const PLACES: usize = 1 << 18;
 
 /// A position in the order. A load that began at it has seen every earlier invalidation.
@@ -15,8 +15,8 @@ pub(crate) struct Mark(u64);
 
 /// The numbers of the last invalidations, of all sessions and of single ids. They only grow.
 ///
-/// Each copy carries the number at which its load began, and is invalid if a later invalidation concerns it. So
-/// a late result is never used, whatever the interleaving.
+/// Each copy carries the number at which its load began, and is invalid if a later invalidation
+/// concerns it. So a late result is never used, whatever the interleaving.
 #[derive(Debug)]
 pub(crate) struct Invalidations {
     latest: AtomicU64,
@@ -54,9 +54,9 @@ impl Invalidations {
         self.all.fetch_max(self.next(), Ordering::SeqCst);
     }
 
-    /// Like [`invalidate`](Self::invalidate), after a change that began at `began`. Returns the position at
-    /// which the result of the change may be kept, or `None` if something else has invalidated the session
-    /// meanwhile.
+    /// Like [`invalidate`](Self::invalidate), after a change that began at `began`. Returns the
+    /// position at which the result of the change may be kept, or `None` if something else has
+    /// invalidated the session meanwhile.
     pub(crate) fn replace(&self, id: SessionId, began: Mark) -> Option<Mark> {
         let next = self.next();
         let before = self.last_of(id).fetch_max(next, Ordering::SeqCst);

@@ -14,13 +14,13 @@ const MAX_PENDING: usize = 16;
 
 /// The right to answer from memory. A nonce extends it when it comes back.
 ///
-/// It lasts for the bound, counted from the time at which the nonce was *sent*. Every end acknowledged before
-/// that time has been received, and every later one is younger than the bound.
+/// It lasts for the bound, counted from the time at which the nonce was *sent*. Every end
+/// acknowledged before that time has been received, and every later one is younger than the bound.
 #[derive(Debug)]
 pub(crate) struct Lease {
     bound: Duration,
-    /// The end of the lease by each clock, in microseconds and in milliseconds. A reader may see the old value
-    /// of one and the new value of the other, which is harmless.
+    /// The end of the lease by each clock, in microseconds and in milliseconds. A reader may see
+    /// the old value of one and the new value of the other, which is harmless.
     steady: AtomicU64,
     time: AtomicU64,
     pending: Mutex<VecDeque<(u64, SteadyTime)>>,
@@ -73,7 +73,8 @@ impl Lease {
         self.steady.store(micros, Ordering::SeqCst);
     }
 
-    /// Ends the lease, because messages may have been lost. Nonces that are under way no longer count.
+    /// Ends the lease, because messages may have been lost. Nonces that are under way no longer
+    /// count.
     pub(crate) fn lose(&self) {
         self.pending.lock().clear();
         self.steady.store(0, Ordering::SeqCst);

@@ -9,8 +9,8 @@ use tokio::sync::oneshot::{self, Receiver, Sender};
 
 pub(crate) type Answer = Result<LoadOutcome, StoreError>;
 
-/// The loads under way. Only one runs at a time for each id. Callers that arrive meanwhile share the next one,
-/// so each answer comes from a load that began after the call.
+/// The loads under way. Only one runs at a time for each id. Callers that arrive meanwhile share
+/// the next one, so each answer comes from a load that began after the call.
 #[derive(Debug, Default)]
 pub(crate) struct Loads {
     /// For each id with a running load, the callers that wait for the next one.
@@ -18,8 +18,8 @@ pub(crate) struct Loads {
 }
 
 impl Loads {
-    /// Waits for the next load of `id`. If none is running, also returns a turn, with which the caller must run
-    /// it.
+    /// Waits for the next load of `id`. If none is running, also returns a turn, with which the
+    /// caller must run it.
     pub(crate) fn ask(self: &Arc<Self>, id: SessionId) -> (Receiver<Answer>, Option<Turn>) {
         let (tell, answer) = oneshot::channel();
         let mut waiting = self.waiting.lock();
@@ -43,7 +43,8 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    /// Takes the callers that the next load will answer. Returns `None`, and ends the turn, if there are none.
+    /// Takes the callers that the next load will answer. Returns `None`, and ends the turn, if
+    /// there are none.
     pub(crate) fn next(&mut self) -> Option<Vec<Sender<Answer>>> {
         let mut waiting = self.loads.waiting.lock();
         let mut next = std::mem::take(waiting.get_mut(&self.id)?);

@@ -56,18 +56,19 @@ impl<S: SessionStore> CachedBuilder<S> {
         }
     }
 
-    /// Sets the longest time for which a copy is used, counted from the beginning of its load. The default is
-    /// the bound.
+    /// Sets the longest time for which a copy is used, counted from the beginning of its load. The
+    /// default is the bound.
     ///
-    /// Entries that another server changed may be stale for this time. Ends and renewals are reported by the
-    /// feed, so they do not depend on it. Choose a longer time than the bound if the source reports changed
-    /// entries as well, or if stale ones do not matter.
+    /// Entries that another server changed may be stale for this time. Ends and renewals are
+    /// reported by the feed, so they do not depend on it. Choose a longer time than the bound if
+    /// the source reports changed entries as well, or if stale ones do not matter.
     pub fn max_age(self, max_age: Duration) -> Self {
         Self { max_age, ..self }
     }
 
-    /// Limits the number of copies, 100,000 by default. Choose the number of sessions that are in use within
-    /// the bound. If there are more, some copies are dropped and have to be loaded again.
+    /// Limits the number of copies, 100,000 by default. Choose the number of sessions that are in
+    /// use within the bound. If there are more, some copies are dropped and have to be loaded
+    /// again.
     pub fn max_copies(self, max: usize) -> Self {
         Self {
             max_copies: max,
@@ -83,8 +84,8 @@ impl<S: SessionStore> CachedBuilder<S> {
         }
     }
 
-    /// Starts the cache on the current tokio runtime. It answers from memory once the first nonce has come
-    /// back.
+    /// Starts the cache on the current tokio runtime. It answers from memory once the first nonce
+    /// has come back.
     ///
     /// # Errors
     ///

@@ -16,37 +16,40 @@ use super::options::CachedBuilder;
 use super::tier::Tier;
 use super::usage::CachedUsage;
 
-/// A cache in front of any store that can [`Watch`](session_core::store::Watch). It answers loads of live
-/// sessions from memory. Clones share the copies.
+/// A cache in front of any store that can [`Watch`](session_core::store::Watch). It answers loads
+/// of live sessions from memory. Clones share the copies.
 ///
 /// # Guarantees
 ///
-/// The application chooses a *bound*. A session that ended on another server is refused here within that time
-/// after the end was acknowledged, even if the feed fails. A session that ended through this cache is refused
-/// at once.
+/// The application chooses a *bound*. A session that ended on another server is refused here within
+/// that time after the end was acknowledged, even if the feed fails. A session that ended through
+/// this cache is refused at once.
 ///
-/// - **Only the source says no.** The answer that a session is absent, ended or expired always comes from the
-///   source, by a load that began after the call. Concurrent calls for the same session share a load: one runs,
-///   and the others wait for the next one.
-/// - **The cache answers only while it holds a lease.** Three times within the bound, it publishes a nonce
-///   through the [feed](session_core::store::Watch::echo). When the nonce comes back, every end before it has
-///   been received, and the lease is extended to the time of sending plus the bound. So a feed that is cut,
-///   slow or stuck stops the cache. If messages may have been lost, all copies and the lease are dropped.
-/// - **A copy is never older than an event.** The result of a load or a change is only kept if the feed has
-///   reported nothing about the session since the call began.
-/// - **All changes go to the source,** and only the source refuses one. [`Freshness::Source`] always asks it.
+/// - **Only the source says no.** The answer that a session is absent, ended or expired always
+///   comes from the source, by a load that began after the call. Concurrent calls for the same
+///   session share a load: one runs, and the others wait for the next one.
+/// - **The cache answers only while it holds a lease.** Three times within the bound, it publishes
+///   a nonce through the [feed](session_core::store::Watch::echo). When the nonce comes back, every
+///   end before it has been received, and the lease is extended to the time of sending plus the
+///   bound. So a feed that is cut, slow or stuck stops the cache. If messages may have been lost,
+///   all copies and the lease are dropped.
+/// - **A copy is never older than an event.** The result of a load or a change is only kept if the
+///   feed has reported nothing about the session since the call began.
+/// - **All changes go to the source,** and only the source refuses one. [`Freshness::Source`]
+///   always asks it.
 ///
 /// # Stale data
 ///
 /// Entries, labels and times of use that *another* server changed may be stale for
-/// [`max_age`](CachedBuilder::max_age), which is the bound by default; or less, if the source reports
-/// [changes](session_core::store::feed::FeedItem::Changed). Changes through this cache are visible at once, and
-/// guarded changes and `update` never depend on a stale copy.
+/// [`max_age`](CachedBuilder::max_age), which is the bound by default; or less, if the source
+/// reports [changes](session_core::store::feed::FeedItem::Changed). Changes through this cache are
+/// visible at once, and guarded changes and `update` never depend on a stale copy.
 ///
 /// If several servers use a session within one `max_age`, each of them may record a touch.
 ///
-/// The expiry of a copy is judged by the source's clock, or by the operating system's if the source reads its
-/// server's. If these differ, a session may seem to live longer by the difference, but at most by `max_age`.
+/// The expiry of a copy is judged by the source's clock, or by the operating system's if the source
+/// reads its server's. If these differ, a session may seem to live longer by the difference, but at
+/// most by `max_age`.
 ///
 /// # Time limits
 ///
@@ -85,9 +88,10 @@ pub struct Cached<S> {
 impl<S: SessionStore> Cached<S> {
     /// Configures a cache in front of `source`.
     ///
-    /// `bound` is the longest time for which a session that ended on another server may still seem live:
-    /// usually some seconds, and at least 30 ms. Each server publishes three small messages within that time.
-    /// If the feed takes longer than two thirds of the bound, the cache asks the source instead.
+    /// `bound` is the longest time for which a session that ended on another server may still seem
+    /// live: usually some seconds, and at least 30 ms. Each server publishes three small messages
+    /// within that time. If the feed takes longer than two thirds of the bound, the cache asks the
+    /// source instead.
     pub fn builder(source: S, bound: Duration) -> CachedBuilder<S> {
         CachedBuilder::new(source, bound)
     }

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 /// An instant by both clocks.
 ///
-/// The monotonic clock limits a lease even if the wall clock is set back. But it may stand still while the
-/// machine sleeps; then the wall clock limits the lease.
+/// The monotonic clock limits a lease even if the wall clock is set back. But it may stand still
+/// while the machine sleeps; then the wall clock limits the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SteadyTime {
     /// The time since the cache was started, by the monotonic clock.

@@ -14,8 +14,8 @@ pub struct CachedUsage {
     pub loads: u64,
     /// The approximate number of copies.
     pub copies: u64,
-    /// Whether the cache may answer from memory now. If this stays `false`, the feed of the source is cut, slow
-    /// or stuck.
+    /// Whether the cache may answer from memory now. If this stays `false`, the feed of the source
+    /// is cut, slow or stuck.
     pub holds_lease: bool,
 }
 

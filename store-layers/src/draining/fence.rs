@@ -4,8 +4,8 @@ use session_core::store::{Fence, Ticket, Timestamp};
 
 use super::Side;
 
-/// Joins the tickets of both stores. The joint fence has the names of the stores, then each fence and its time
-/// of issue.
+/// Joins the tickets of both stores. The joint fence has the names of the stores, then each fence
+/// and its time of issue.
 pub(super) fn join(label: &str, new: &Ticket, old: &Ticket) -> Ticket {
     let mut bytes = Vec::new();
     write(&mut bytes, label.as_bytes());
@@ -21,7 +21,8 @@ pub(super) fn join(label: &str, new: &Ticket, old: &Ticket) -> Ticket {
 
 /// The part of a ticket for one of the stores; `None` if it has no fence of that store.
 ///
-/// A ticket that is not a joint one of these stores was issued by a server that only uses the old store.
+/// A ticket that is not a joint one of these stores was issued by a server that only uses the old
+/// store.
 pub(super) fn part(label: &str, ticket: &Ticket, side: Side) -> Option<Ticket> {
     let (fence, issued_at) = match read(label.as_bytes(), ticket.fence().as_bytes()) {
         Some([new, _]) if side == Side::New => new,
@@ -32,7 +33,8 @@ pub(super) fn part(label: &str, ticket: &Ticket, side: Side) -> Option<Ticket> {
     Some(ticket.at_fence(Fence::from_bytes(fence), issued_at))
 }
 
-/// Writes a part with its length. Fences have a few bytes, and joint ones of several stores some hundred.
+/// Writes a part with its length. Fences have a few bytes, and joint ones of several stores some
+/// hundred.
 fn write(bytes: &mut Vec<u8>, part: &[u8]) {
     let len = u16::try_from(part.len()).unwrap_or(u16::MAX);
     bytes.extend_from_slice(&len.to_be_bytes());

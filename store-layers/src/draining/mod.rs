@@ -2,9 +2,10 @@
 //!
 //! # Steps
 //!
-//! A session stays in the store in which it was created, until it ends. So nothing is copied, and a session
-//! that ended cannot come back. New sessions are created in the new store, and the old one is used until it is
-//! empty. The servers are changed one after the other, in three steps. Each step can last as long as you like.
+//! A session stays in the store in which it was created, until it ends. So nothing is copied, and a
+//! session that ended cannot come back. New sessions are created in the new store, and the old one
+//! is used until it is empty. The servers are changed one after the other, in three steps. Each
+//! step can last as long as you like.
 //!
 //! | step | change on every server | effect |
 //! |---|---|---|
@@ -12,26 +13,28 @@
 //! | 2 | call [`Draining::switch`] | reads both stores and creates in the new one; works beside servers in step 1 |
 //! | 3 | use only the new store | possible once [`Draining::left`] returns 0 |
 //!
-//! All servers must have taken step 1 before the first takes step 2, because a server that only uses the old
-//! store does not find sessions in the new one. A store that is draining can itself be drained.
+//! All servers must have taken step 1 before the first takes step 2, because a server that only
+//! uses the old store does not find sessions in the new one. A store that is draining can itself be
+//! drained.
 //!
 //! # Guarantees
 //!
-//! - **A session is in one store**, so a call on it takes effect at one instant. Both stores are searched,
-//!   first the one in which the last session was found. If one of them is out of reach, the other can only
-//!   confirm that it has the session: a "no" needs both.
+//! - **A session is in one store**, so a call on it takes effect at one instant. Both stores are
+//!   searched, first the one in which the last session was found. If one of them is unreachable,
+//!   the other can only confirm that it has the session: a "no" needs both.
 //! - **A list contains the sessions of both stores.** Each of them was live at some time during the
 //!   call.
-//! - **A ticket carries the fences of both stores.** A revoke takes effect in the new store first, because
-//!   sessions are created there, and then in the old one. If the second step fails, the outcome is unknown, and
-//!   the call can be repeated. A ticket whose fence a store cannot read is `Revoked` there.
-//! - **The limit on sign-ins holds in each store.** Until its old sessions end, a subject may have as many in
-//!   the new store as well.
+//! - **A ticket carries the fences of both stores.** A revoke takes effect in the new store first,
+//!   because sessions are created there, and then in the old one. If the second step fails, the
+//!   outcome is unknown, and the call can be repeated. A ticket whose fence a store cannot read is
+//!   `Revoked` there.
+//! - **The limit on sign-ins holds in each store.** Until its old sessions end, a subject may have
+//!   as many in the new store as well.
 //! - **Each session is judged by the clock of its store.**
-//! - **Facts:** the weaker consistency, at best [`Consistency::PerSession`]; the smaller bounds; the shorter
-//!   lifetime of tickets; a server's clock if either store reads one.
-//! - **Abilities:** expired sessions are purged if either store needs it; the feed and scans work if both
-//!   stores have them.
+//! - **Facts:** the weaker consistency, at best [`Consistency::PerSession`]; the smaller bounds;
+//!   the shorter lifetime of tickets; a server's clock if either store reads one.
+//! - **Abilities:** expired sessions are purged if either store needs it; the feed and scans work
+//!   if both stores have them.
 
 mod abilities;
 mod fence;
@@ -138,7 +141,8 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         })))
     }
 
-    /// Creates sessions in the new store from now on. Call this only when every server reads both stores.
+    /// Creates sessions in the new store from now on. Call this only when every server reads both
+    /// stores.
     ///
     /// Calls that are under way may still create sessions in the old store.
     pub fn switch(&self) {
@@ -151,8 +155,8 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         self.0.has_switched.load(Ordering::SeqCst)
     }
 
-    /// Counts the live sessions in the old store, up to `at_most`: 1 is enough to know whether it is empty.
-    /// Returns `None` if the old store has no [`Scan`](session_core::store::Scan).
+    /// Counts the live sessions in the old store, up to `at_most`: 1 is enough to know whether it
+    /// is empty. Returns `None` if the old store has no [`Scan`](session_core::store::Scan).
     ///
     /// Once every server has switched, an empty old store stays empty.
     ///
@@ -197,8 +201,8 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         }
     }
 
-    /// Asks the store that probably has the session, then the other one if the answer is "no" or an error.
-    /// Returns the error unless the other store has the session.
+    /// Asks the store that probably has the session, then the other one if the answer is "no" or an
+    /// error. Returns the error unless the other store has the session.
     async fn ask<'a, T>(
         &'a self,
         is_no: impl Fn(&T) -> bool + Send + 'a,
@@ -229,7 +233,8 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         }
     }
 
-    /// Returns whether `id` is in use in this store, so that no session can be created with it in the other one.
+    /// Returns whether `id` is in use in this store, so that no session can be created with it in
+    /// the other one.
     async fn is_taken(&self, side: Side, id: SessionId) -> Result<bool, StoreError> {
         let loaded = self.at(side).load(id, Freshness::Source).await?;
         Ok(!matches!(loaded, LoadOutcome::Absent))
@@ -318,7 +323,8 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
         {
             return new;
         }
-        // A cluster that misses an acknowledgement has revoked all the same, so the old store follows.
+        // A cluster that misses an acknowledgement has revoked all the same, so the old store
+        // follows.
         let old = self.0.old.revoke(subject, except).await;
         let mut ended = new?;
         ended.extend(old.map_err(StoreError::unknown)?);

@@ -31,7 +31,8 @@ impl<S: SessionStore> PurgeExpired for Encrypted<S> {
             let expired = purge.purge_expired(batch).await?;
             let is_over = expired.is_empty();
             let opened = self.opened_list(expired)?;
-            // None means that no other session has expired, so a batch that nobody can read is not the last one.
+            // None means that no other session has expired, so a batch that nobody can read is not
+            // the last one.
             if is_over || !opened.is_empty() {
                 return Ok(opened);
             }
@@ -51,7 +52,8 @@ impl<S: SessionStore> Scan for Encrypted<S> {
         };
         self.require_key().await?;
         let (mut found, mut after) = (Vec::new(), after);
-        // Fewer than `limit` means that there are no more, so those that cannot be read are made up for.
+        // Fewer than `limit` means that there are no more, so those that cannot be read are made up
+        // for.
         while found.len() < limit {
             let wanted = limit - found.len();
             let page = scan.scan(after, wanted).await?;

@@ -15,8 +15,8 @@ use super::store::Encrypted;
 const TRIES: usize = 64;
 
 impl<S: SessionStore> Encrypted<S> {
-    /// A new session as the store gets it. One that is too large stays so: the store first sees whether there is another
-    /// reason to refuse it.
+    /// A new session as the store gets it. One that is too large stays so: the store first sees
+    /// whether there is another reason to refuse it.
     pub(super) fn sealed_new(
         &self,
         id: SessionId,
@@ -38,8 +38,8 @@ impl<S: SessionStore> Encrypted<S> {
         let (source, cipher) = (&self.0.source, &self.0.cipher);
         let bounds = &self.0.facts.bounds;
         let sealed = cipher.seal_change(id, change);
-        // How large the session gets cannot be seen from what is stored, so near the bound it is judged here, and the
-        // change is then only applied to the record that was judged.
+        // How large the session gets cannot be seen from what is stored, so near the bound it is
+        // judged here, and the change is then only applied to the record that was judged.
         if is_far_from(bounds, change, seen) {
             let seen = seen.and_then(|seen| cipher.seal_seen(id, seen));
             let applied = source.apply(id, &sealed, seen.as_ref()).await?;
@@ -56,8 +56,8 @@ impl<S: SessionStore> Encrypted<S> {
                 return self.opened_outcome(id, applied);
             }
             let attempt = if !fits(bounds, change, &record) {
-                // Make the store refuse the change, rather than refusing it here: only the store knows whether a conflict or
-                // the end of the session takes precedence.
+                // Make the store refuse the change, rather than refusing it here: only the store
+                // knows whether a conflict or the end of the session takes precedence.
                 let too_long = self.too_long().into_iter();
                 too_long.fold(sealed.clone(), |change, (name, text)| {
                     change.set(name, text)
@@ -70,7 +70,8 @@ impl<S: SessionStore> Encrypted<S> {
             let applied = source.apply(id, &attempt, Some(&stored)).await?;
             let is_same = judged.replace(stored.revision()) == Some(stored.revision());
             match applied {
-                // Unless the record is still the same, only the guard of this attempt has refused it.
+                // Unless the record is still the same, only the guard of this attempt has refused
+                // it.
                 ApplyOutcome::Conflict if sealed.guard().is_none() && !is_same => {}
                 applied => return self.opened_outcome(id, applied),
             }
@@ -108,7 +109,8 @@ fn bytes_of(entries: &BTreeMap<&str, usize>) -> usize {
     entries.iter().map(|(name, value)| name.len() + value).sum()
 }
 
-/// Returns whether a change certainly keeps within the bounds: it only removes entries, or leaves half of the room free.
+/// Returns whether a change certainly keeps within the bounds: it only removes entries, or leaves
+/// half of the room free.
 fn is_far_from(bounds: &Bounds, change: &Change, seen: Option<&Record>) -> bool {
     let values = change.edits().values().flatten();
     let mut longest = 0;

@@ -49,7 +49,8 @@ impl Cipher {
         self.keys.iter().any(|key| key.id() == id)
     }
 
-    /// The JSON text that the store gets for a value: `"~`, the id of the key, the encrypted text in base64url, `"`.
+    /// The JSON text that the store gets for a value: `"~`, the id of the key, the encrypted text
+    /// in base64url, `"`.
     fn seal(&self, id: SessionId, name: &str, text: &str) -> String {
         let Some(key) = self.key_in_use() else {
             return text.to_owned();
@@ -76,8 +77,8 @@ impl Cipher {
         text: &'a str,
         plain: Plain,
     ) -> Option<(String, Option<&'a str>)> {
-        // A user's text may look encrypted. A reserved one never does, and every session has some: so
-        // these still show that a session's key was removed.
+        // A user's text may look encrypted. A reserved one never does, and every session has some:
+        // so these still show that a session's key was removed.
         let sealed = split(text).filter(|(key, _)| self.has_key(key) || is_reserved(name));
         let Some((key_id, sealed)) = sealed else {
             return (plain != Plain::Refused).then(|| (text.to_owned(), None));
@@ -110,7 +111,8 @@ impl Cipher {
         }
         let mut header = record.header();
         if let Some(Owner { subject, .. }) = &mut header.owner {
-            // An alias is made with the key that encrypts the user's name, so keys were compared above.
+            // An alias is made with the key that encrypts the user's name, so keys were compared
+            // above.
             is_foreign |= Sharding::is_alias(subject) != self.hides(subject);
             if Sharding::is_alias(subject) {
                 let name = user.and_then(|text| JsonText::parse(text).ok()?.decode().ok());
@@ -122,7 +124,8 @@ impl Cipher {
         record_of(&header, entries).map_err(|reason| StoreError::corrupt(self.store, reason))
     }
 
-    /// The caller's copy of a record as the store has it, byte for byte; `None` if that is not known.
+    /// The caller's copy of a record as the store has it, byte for byte; `None` if that is not
+    /// known.
     pub(super) fn seal_seen(&self, id: SessionId, record: &Record) -> Option<Record> {
         if record.get(FOREIGN).is_some() {
             return None;
@@ -180,7 +183,8 @@ impl Cipher {
         alias.flatten().unwrap_or_else(|| subject.clone())
     }
 
-    /// The aliases of a user, one for each key. Another server may use them although this one does not.
+    /// The aliases of a user, one for each key. Another server may use them although this one does
+    /// not.
     pub(super) fn aliases(&self, subject: &Subject) -> impl Iterator<Item = Subject> {
         let keys = self.keys.iter().filter(|_| !is_reserved(subject.as_str()));
         keys.filter_map(|key| self.sharding.alias(subject, &key.alias(subject)))

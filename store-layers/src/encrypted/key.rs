@@ -9,7 +9,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use session_core::store::encryption::KEY_ID;
 use session_core::store::{SessionId, Subject};
 
-/// A key of 32 random bytes that all servers of an application share, and that its store must not have.
+/// A key of 32 random bytes that all servers of an application share, and that its store must not
+/// have.
 ///
 /// ```
 /// use store_layers::{EncryptionKey, InvalidEncryptionKey};
@@ -35,8 +36,8 @@ pub struct EncryptionKey {
 pub struct InvalidEncryptionKey;
 
 impl EncryptionKey {
-    /// Reads 64 hexadecimal digits, as `openssl rand -hex 32` prints them. A byte order mark, spaces
-    /// and quotes around them are ignored.
+    /// Reads 64 hexadecimal digits, as `openssl rand -hex 32` prints them. A byte order mark,
+    /// spaces and quotes around them are ignored.
     ///
     /// # Errors
     ///
@@ -75,7 +76,8 @@ impl EncryptionKey {
         &self.id
     }
 
-    /// Encrypts the text of an entry. `None` if the library fails, which it does for no input of a session's size.
+    /// Encrypts the text of an entry. `None` if the library fails, which it does for no input of a
+    /// session's size.
     pub(super) fn seal(&self, id: SessionId, name: &str, text: &str) -> Option<Vec<u8>> {
         let mut bytes = text.as_bytes().to_vec();
         let place = Aad::from(place(id, name));
@@ -85,8 +87,8 @@ impl EncryptionKey {
         sealed.ok().map(|()| bytes)
     }
 
-    /// Decrypts the text of an entry. `None` if it was encrypted with another key, for another session or under another
-    /// name, or if it was changed.
+    /// Decrypts the text of an entry. `None` if it was encrypted with another key, for another
+    /// session or under another name, or if it was changed.
     pub(super) fn open(&self, id: SessionId, name: &str, mut bytes: Vec<u8>) -> Option<String> {
         let place = Aad::from(place(id, name));
         let opened = self.entries.open_in_place(nonce(id), place, &mut bytes);
@@ -95,15 +97,17 @@ impl EncryptionKey {
         String::from_utf8(bytes).ok()
     }
 
-    /// The text that stands for a user's name: always the same one, because sessions are found by it.
+    /// The text that stands for a user's name: always the same one, because sessions are found by
+    /// it.
     pub(super) fn alias(&self, subject: &Subject) -> String {
         let mac = hmac::sign(&self.users, subject.as_str().as_bytes());
         URL_SAFE_NO_PAD.encode(mac.as_ref().get(..24).unwrap_or_default())
     }
 }
 
-/// The same for all entries of a session. With AES-GCM-SIV (RFC 8452), that tells nobody more than whether an entry
-/// has the value that it had at another time, and it lets the same record always be stored as the same bytes.
+/// The same for all entries of a session. With AES-GCM-SIV (RFC 8452), that tells nobody more than
+/// whether an entry has the value that it had at another time, and it lets the same record always
+/// be stored as the same bytes.
 fn nonce(id: SessionId) -> Nonce {
     let [_, _, _, _, nonce @ ..] = *id.as_bytes();
     Nonce::assume_unique_for_key(nonce)

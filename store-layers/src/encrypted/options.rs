@@ -37,15 +37,16 @@ impl<S: SessionStore> EncryptedBuilder<S> {
         self
     }
 
-    /// Also reads entries that are not encrypted. Anyone who can write to the store can then plant entries, so use this
-    /// only during the change.
+    /// Also reads entries that are not encrypted. Anyone who can write to the store can then plant
+    /// entries, so use this only during the change.
     #[must_use]
     pub fn read_plain(self) -> Self {
         self.with_plain(Plain::Read)
     }
 
     /// Encrypts nothing yet, but reads entries of both kinds. This is the step before
-    /// [`read_plain`](Self::read_plain): if both are called, the later one counts, and the log says so.
+    /// [`read_plain`](Self::read_plain): if both are called, the later one counts, and the log says
+    /// so.
     #[must_use]
     pub fn write_plain(self) -> Self {
         self.with_plain(Plain::Written)
@@ -65,8 +66,9 @@ impl<S: SessionStore> EncryptedBuilder<S> {
 
     /// Also hides users' names. It can be added and removed while people are signed in.
     ///
-    /// Give the store a [keyed sharding](session_core::store::Sharding::keyed) as well. Otherwise the id
-    /// of each session begins with 16 bits of a hash of the name, which is enough to tell who is signed in.
+    /// Give the store a [keyed sharding](session_core::store::Sharding::keyed) as well. Otherwise
+    /// the id of each session begins with 16 bits of a hash of the name, which is enough to tell
+    /// who is signed in.
     #[must_use]
     pub fn hide_users(mut self) -> Self {
         self.cipher.hides_users = true;

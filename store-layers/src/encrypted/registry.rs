@@ -72,8 +72,8 @@ impl Registry {
         self.all_hide_users.load(Ordering::Relaxed)
     }
 
-    /// Warns of a key that was dropped early, or mistyped. It is also true during the last step of a
-    /// change, so it is no reason to refuse the server.
+    /// Warns of a key that was dropped early, or mistyped. It is also true during the last step of
+    /// a change, so it is no reason to refuse the server.
     pub(super) fn warning(&self) -> Option<String> {
         let lacks_older = self.lacks_older.load(Ordering::Relaxed);
         lacks_older.then(|| LACKS_OLDER.to_owned())

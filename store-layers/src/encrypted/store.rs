@@ -21,8 +21,8 @@ use super::options::EncryptedBuilder;
 use super::registry::Registry;
 use super::size;
 
-/// Encrypts the values of all entries before the store behind it sees them, and users' names if you want. A dump of
-/// the database then does not reveal what sessions hold. Clones share everything.
+/// Encrypts the values of all entries before the store behind it sees them, and users' names if you
+/// want. A dump of the database then does not reveal what sessions hold. Clones share everything.
 ///
 /// ```
 /// use session_core::Sessions;
@@ -38,29 +38,33 @@ use super::size;
 ///
 /// # What is protected
 ///
-/// Each value is encrypted with AES-256-GCM-SIV, and bound to its session and its name. One that was changed, or moved to
-/// another session or name, makes the session unreadable ([`ErrorKind::Corrupt`](session_core::ErrorKind::Corrupt)).
-/// Anyone who can write to the store can still sign in as any user, by storing the hash of a secret of their own.
+/// Each value is encrypted with AES-256-GCM-SIV, and bound to its session and its name. One that
+/// was changed, or moved to another session or name, makes the session unreadable
+/// ([`ErrorKind::Corrupt`](session_core::ErrorKind::Corrupt)). Anyone who can write to the store
+/// can still sign in as any user, by storing the hash of a secret of their own.
 ///
-/// What the store still sees: the ids of sessions, their times, the hashes of their secrets, the names and lengths of
-/// entries, and whether an entry has the value that it had before. Users' names, unless they are
-/// [hidden](EncryptedBuilder::hide_users).
+/// What the store still sees: the ids of sessions, their times, the hashes of their secrets, the
+/// names and lengths of entries, and whether an entry has the value that it had before. Users'
+/// names, unless they are [hidden](EncryptedBuilder::hide_users).
 ///
 /// # A wrong key
 ///
-/// The store keeps a list of the keys in use. On a server that lacks the newest of them, every call fails with
-/// [`Config`](session_core::ErrorKind::Config), and [`health`](session_core::Sessions::health) says why. The same holds
-/// for a server without this layer.
+/// The store keeps a list of the keys in use. On a server that lacks the newest of them, every call
+/// fails with [`Config`](session_core::ErrorKind::Config), and
+/// [`health`](session_core::Sessions::health) says why. The same holds for a server without this
+/// layer.
 ///
 /// # Sizes
 ///
-/// An encrypted value takes up four thirds of its length, and 30 bytes. The [bounds](Bounds) of the layer follow from
-/// those of the store, so by default a value can have 768 KiB. [`Encrypted::stored`] gives the store's bounds for more.
+/// An encrypted value takes up four thirds of its length, and 30 bytes. The [bounds](Bounds) of the
+/// layer follow from those of the store, so by default a value can have 768 KiB.
+/// [`Encrypted::stored`] gives the store's bounds for more.
 ///
 /// # Switch it on, or replace a key, while people are signed in
 ///
-/// Take each step on all servers before the next one. Between the last two, wait for as long as a session can live.
-/// With hidden users, also wait between the first two, for as long as a ticket is valid.
+/// Take each step on all servers before the next one. Between the last two, wait for as long as a
+/// session can live. With hidden users, also wait between the first two, for as long as a ticket is
+/// valid.
 ///
 /// | | to switch it on | to replace a key |
 /// |---|---|---|
@@ -68,7 +72,8 @@ use super::size;
 /// | 2 | [`read_plain`](EncryptedBuilder::read_plain) | the new key, and `accept` the old one |
 /// | 3 | neither | the new key |
 ///
-/// Until the last step, the store may know a hidden user by two names. A limit on sessions then holds for each of them.
+/// Until the last step, the store may know a hidden user by two names. A limit on sessions then
+/// holds for each of them.
 pub struct Encrypted<S>(pub(super) Arc<Shared<S>>);
 
 pub(super) struct Shared<S> {

@@ -1,4 +1,5 @@
-//! What a store sees of encrypted sessions, and how encryption is switched on and its keys are replaced.
+//! What a store sees of encrypted sessions, and how encryption is switched on and its keys are
+//! replaced.
 
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
 use session_core::store::encryption::KEYS;

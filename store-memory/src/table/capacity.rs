@@ -13,18 +13,20 @@ use crate::error::full;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Usage {
-    /// The number of sessions. Expired ones count until they are removed. A full store removes them before it refuses
-    /// a session.
+    /// The number of sessions. Expired ones count until they are removed. A full store removes them
+    /// before it refuses a session.
     pub sessions: usize,
-    /// The number of sessions that ended less than 60 s ago, whose ids and hashes of secrets are kept.
+    /// The number of sessions that ended less than 60 s ago, whose ids and hashes of secrets are
+    /// kept.
     pub ended: usize,
-    /// The bytes of both, rounded up: every session counts as if it had four secrets. Fences are not counted. There is
-    /// one for each subject that was revoked in the last minutes, and never more than half a million.
+    /// The bytes of both, rounded up: every session counts as if it had four secrets. Fences are
+    /// not counted. There is one for each subject that was revoked in the last minutes, and never
+    /// more than half a million.
     pub bytes: usize,
 }
 
-/// The bytes of a session besides its subject and its entries: the record's header with four secrets, its allocation,
-/// its slot, and its places in the indices and in the queue.
+/// The bytes of a session besides its subject and its entries: the record's header with four
+/// secrets, its allocation, its slot, and its places in the indices and in the queue.
 const SESSION: usize = 400;
 /// The largest number of bytes kept of an ended session, always fewer than the session had.
 const ENDED: usize = 272;
@@ -37,8 +39,8 @@ impl Usage {
         bytes: ENDED,
     };
 
-    /// The room for a session. It only changes with the session's entries, so a renewal never fails because the store
-    /// is full.
+    /// The room for a session. It only changes with the session's entries, so a renewal never fails
+    /// because the store is full.
     pub(crate) fn of(record: &Record) -> Self {
         let subject = record.subject().map_or(0, str::len);
         Self {
@@ -70,8 +72,8 @@ impl Usage {
 pub(crate) struct Capacity {
     max_sessions: usize,
     max_bytes: usize,
-    /// Locked inside a stripe's lock, never around one. Sessions and bytes change together, so that no step is refused
-    /// because of another one that is refused in the end.
+    /// Locked inside a stripe's lock, never around one. Sessions and bytes change together, so that
+    /// no step is refused because of another one that is refused in the end.
     used: Mutex<Usage>,
     /// The number of times that room was released.
     releases: AtomicU64,
@@ -103,8 +105,9 @@ impl Capacity {
         bytes.max(StoreStatus::share(used.sessions, self.max_sessions))
     }
 
-    /// The limit on a subject's sessions. Once the store is half full, it is lowered to the subject's share, and the
-    /// subject's oldest sessions make room. So a single account cannot fill the store.
+    /// The limit on a subject's sessions. Once the store is half full, it is lowered to the
+    /// subject's share, and the subject's oldest sessions make room. So a single account cannot
+    /// fill the store.
     pub(crate) fn limit(&self, limit: Option<SignInLimit>) -> Option<SignInLimit> {
         if !self.is_half_full.load(Ordering::Relaxed) {
             return limit;
@@ -137,15 +140,16 @@ impl Capacity {
         self.is_half_full.store(is_half_full, Ordering::Relaxed);
     }
 
-    /// Replaces `before` with `after` on behalf of `record`, unless a number grows beyond its limit. Sessions of visitors
-    /// may only use four fifths of the store.
+    /// Replaces `before` with `after` on behalf of `record`, unless a number grows beyond its
+    /// limit. Sessions of visitors may only use four fifths of the store.
     pub(crate) fn replace(
         &self,
         before: Usage,
         after: Usage,
         record: &Record,
     ) -> Result<(), StoreError> {
-        // Most changes replace a value with one of the same length, and need not wait for those in other stripes.
+        // Most changes replace a value with one of the same length, and need not wait for those in
+        // other stripes.
         if after == before {
             return Ok(());
         }
@@ -175,7 +179,8 @@ impl Capacity {
         self.releases.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// The number of times that room was released. When it changes, a step that found the store full may try again.
+    /// The number of times that room was released. When it changes, a step that found the store
+    /// full may try again.
     pub(crate) fn releases(&self) -> u64 {
         self.releases.load(Ordering::SeqCst)
     }

@@ -4,8 +4,9 @@ use session_core::Timestamp;
 
 /// A binary heap of slots, ordered by the time before which a slot need not be checked.
 ///
-/// Slots are numbered from zero without gaps, and each is in the queue exactly once. A session that is used
-/// keeps its place; its time is corrected when its turn comes. So a touch costs nothing here.
+/// Slots are numbered from zero without gaps, and each is in the queue exactly once. A session that
+/// is used keeps its place; its time is corrected when its turn comes. So a touch costs nothing
+/// here.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     heap: Vec<Entry>,
@@ -13,8 +14,8 @@ pub(crate) struct Queue {
     places: Vec<u32>,
 }
 
-/// An entry of the heap. There is one for each session, and aligned to eight bytes it would take a third more
-/// memory.
+/// An entry of the heap. There is one for each session, and aligned to eight bytes it would take a
+/// third more memory.
 #[derive(Clone, Copy, Debug)]
 #[repr(Rust, packed(4))]
 struct Entry {
@@ -139,8 +140,8 @@ impl Queue {
     }
 }
 
-/// Grows a full vector by a sixteenth, and at least by 64 items. Larger steps would leave more memory unused,
-/// smaller ones would fragment it.
+/// Grows a full vector by a sixteenth, and at least by 64 items. Larger steps would leave more
+/// memory unused, smaller ones would fragment it.
 pub(crate) fn grow<T>(items: &mut Vec<T>) {
     if items.len() == items.capacity() {
         items.reserve_exact((items.len() / 16).max(64));

@@ -5,17 +5,20 @@ use std::time::Duration;
 
 use session_core::store::{Fence, Subject, Ticket, Timestamp};
 
-/// The largest number of fences in one stripe. If there are more, the oldest is forgotten early, and all
-/// tickets older than it are refused.
+/// The largest number of fences in one stripe. If there are more, the oldest is forgotten early,
+/// and all tickets older than it are refused.
 const REMEMBERED_AT_MOST: usize = 1024;
 
 /// The fences of one stripe's subjects.
 ///
-/// Each revoke gets the next number, and a ticket carries a number that was given before it was issued. So the
-/// numbers tell which came first, even if the clock jumps. A fence is forgotten in three steps:
+/// Each revoke gets the next number, and a ticket carries a number that was given before it was
+/// issued. So the numbers tell which came first, even if the clock jumps. A fence is forgotten in
+/// three steps:
 ///
-/// 1. When it is older than the life of a ticket, new tickets start to carry its number or a later one.
-/// 2. After another life of a ticket, no valid ticket carries an earlier number, so such tickets are refused.
+/// 1. When it is older than the life of a ticket, new tickets start to carry its number or a later
+///    one.
+/// 2. After another life of a ticket, no valid ticket carries an earlier number, so such tickets
+///    are refused.
 /// 3. Now no fence up to that number makes a difference, and they are removed.
 ///
 /// A clock that jumps can only delay this, or refuse a ticket that was still valid.

@@ -16,15 +16,17 @@ pub(crate) enum State {
     Ended(Box<Ended>),
 }
 
-/// The sessions of one stripe, in slots without gaps. Two indices and the expiry queue refer to the slots.
+/// The sessions of one stripe, in slots without gaps. Two indices and the expiry queue refer to the
+/// slots.
 ///
-/// The index of subjects only holds numbers of slots, and reads the subjects from the records. So the two
-/// cannot disagree.
+/// The index of subjects only holds numbers of slots, and reads the subjects from the records. So
+/// the two cannot disagree.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     slots: Vec<Slot>,
     by_id: HashTable<u32>,
-    /// The slots of signed-in sessions, by the hash of their subject. A subject has an entry for each session.
+    /// The slots of signed-in sessions, by the hash of their subject. A subject has an entry for
+    /// each session.
     by_subject: HashTable<u32>,
     queue: Queue,
     /// The hash of subjects is keyed, because users can choose their names.
@@ -46,8 +48,8 @@ impl Slot {
     }
 }
 
-/// The hash of an id: eight of its random bytes. It needs no key, because only ids that the server generated
-/// are inserted.
+/// The hash of an id: eight of its random bytes. It needs no key, because only ids that the server
+/// generated are inserted.
 fn hash(id: &SessionId) -> u64 {
     let [.., a, b, c, d, e, f, g, h] = *id.as_bytes();
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
@@ -115,8 +117,8 @@ impl Sessions {
             return;
         };
         let before = std::mem::replace(&mut slot.state, State::Live(record));
-        // The queue may hold an earlier time than the session's expiry, but never a later one. So it only needs
-        // an update if the session now expires earlier than before.
+        // The queue may hold an earlier time than the session's expiry, but never a later one. So
+        // it only needs an update if the session now expires earlier than before.
         let comes_sooner = match &before {
             State::Live(before) => due < before.expires_at(),
             State::Ended(_) => true,
@@ -162,7 +164,8 @@ impl Sessions {
         Some((due, slot.id, &slot.state))
     }
 
-    /// Corrects the time at which `id` may expire. For a session, it must not be later than its expiry.
+    /// Corrects the time at which `id` may expire. For a session, it must not be later than its
+    /// expiry.
     pub(crate) fn postpone(&mut self, id: SessionId, due: Timestamp) {
         if let Some(at) = self.find(id) {
             self.queue.set(at, due);
@@ -259,7 +262,8 @@ mod tests {
         Ended::of(record, at(0), session_core::store::Remember::Secrets)
     }
 
-    /// The expected state of an id: its subject, whether the session is live, and its time in the queue.
+    /// The expected state of an id: its subject, whether the session is live, and its time in the
+    /// queue.
     type Model = BTreeMap<SessionId, (Option<&'static str>, bool, Timestamp)>;
 
     fn assert_agrees(table: &Sessions, model: &Model) {

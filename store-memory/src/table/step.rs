@@ -12,7 +12,8 @@ use crate::table::capacity::Usage;
 use crate::table::sessions::State;
 use crate::table::stripe::{Context, Stripe};
 
-/// A stripe under its lock, at one instant. A write takes the room that it needs before it changes anything.
+/// A stripe under its lock, at one instant. A write takes the room that it needs before it changes
+/// anything.
 #[derive(Debug)]
 pub(crate) struct Step<'a> {
     pub(crate) stripe: &'a mut Stripe,
@@ -107,7 +108,8 @@ impl View for Step<'_> {
 }
 
 impl Step<'_> {
-    /// Takes the room of `after` for that of `before`, on behalf of `record`. Its subject may only use its share.
+    /// Takes the room of `after` for that of `before`, on behalf of `record`. Its subject may only
+    /// use its share.
     fn take_room(
         &mut self,
         record: &Record,

@@ -17,8 +17,8 @@ pub(crate) struct Context {
     pub(crate) feed: FeedPublisher,
 }
 
-/// The sessions and the fences of some shards. A session has its subject's shard, so each method of the store is one
-/// [step](crate::table::step) in one stripe.
+/// The sessions and the fences of some shards. A session has its subject's shard, so each method of
+/// the store is one [step](crate::table::step) in one stripe.
 #[derive(Debug, Default)]
 pub(crate) struct Stripe {
     pub(crate) sessions: Sessions,
@@ -72,8 +72,8 @@ impl Stripe {
             .unwrap_or(Timestamp::MAX)
     }
 
-    /// Checks at most `checks` sessions and fences that may have expired, and removes those that have. Returns
-    /// these sessions.
+    /// Checks at most `checks` sessions and fences that may have expired, and removes those that
+    /// have. Returns these sessions.
     pub(crate) fn remove_expired(
         &mut self,
         context: &Context,

@@ -10,7 +10,8 @@ use crate::table::capacity::Usage;
 use crate::table::step::Step;
 use crate::table::stripe::{Context, Stripe};
 
-/// The number of stripes. With more of them, calls wait less for each other, but an empty store takes more memory.
+/// The number of stripes. With more of them, calls wait less for each other, but an empty store
+/// takes more memory.
 const STRIPES: usize = 1 << STRIPE_BITS;
 const STRIPE_BITS: u32 = 9;
 /// The number of possibly expired sessions that are checked under one lock.
@@ -24,8 +25,9 @@ pub(crate) struct Stripes {
     clock: Arc<dyn Clock>,
     context: Context,
     stripes: Box<[RwLock<Stripe>]>,
-    /// For each stripe, the time in milliseconds before which nothing in it expires. Kept outside the stripes, so
-    /// that the search for expired sessions reads adjacent numbers and takes no lock.
+    /// For each stripe, the time in milliseconds before which nothing in it expires. Kept outside
+    /// the stripes, so that the search for expired sessions reads adjacent numbers and takes no
+    /// lock.
     due: Box<[AtomicU64]>,
 }
 
@@ -82,7 +84,8 @@ impl Stripes {
                 return answer;
             }
             self.purge(REMOVED_WHEN_FULL);
-            // Another call may have removed the last expired session just now, which counts as well.
+            // Another call may have removed the last expired session just now, which counts as
+            // well.
             if self.context.capacity.releases() == releases {
                 return answer;
             }

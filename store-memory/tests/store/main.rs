@@ -1,4 +1,5 @@
-//! Promises of this store that the conformance suite cannot see: its bounds, and memory that is given back.
+//! Promises of this store that the conformance suite cannot see: its bounds, and memory that is
+//! given back.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,7 +1,7 @@
 //! The verbs of a store in a database.
 //!
-//! What comes from outside is bound to a statement. Numbers and ids are written into it, so that several statements travel
-//! together.
+//! What comes from outside is bound to a statement. Numbers and ids are written into it, so that
+//! several statements travel together.
 //!
 //! The other methods of `Tables` are in `count` and `crate::feed`.
 
@@ -105,7 +105,8 @@ impl Database for Tables {
             swap = (0..size).fold(swap, |swap, at| swap.bind(rows.get(at).map(column)));
         }
         let swap = swap.bind(rows.iter().map(|it| it.before).min());
-        // The server says how many rows it changed, but not which. So several are changed in a transaction.
+        // The server says how many rows it changed, but not which. So several are changed in a
+        // transaction.
         work.in_transaction = rows.len() > 1;
         if work.in_transaction {
             work.run("START TRANSACTION").await.map_err(|_| Overtaken)?;
@@ -157,8 +158,9 @@ impl Transaction for Work {
     }
 
     async fn write(&mut self, rows: &[Row]) -> Result<(), Failure> {
-        // Rows are repeated to fill the batch up to one of a few sizes. The server keeps a statement for each size on each connection, and
-        // `max_prepared_stmt_count` limits them for all of its clients together.
+        // Rows are repeated to fill the batch up to one of a few sizes. The server keeps a
+        // statement for each size on each connection, and `max_prepared_stmt_count` limits them for
+        // all of its clients together.
         let size = batch_size(rows.len());
         let write = format!(
             "INSERT INTO {{records}} (id, subject, expires_at, data) VALUES {}
@@ -205,7 +207,8 @@ impl Transaction for Work {
 }
 
 impl Work {
-    /// Runs statements that hold nothing from outside but numbers and ids. Returns the rows of all of them.
+    /// Runs statements that hold nothing from outside but numbers and ids. Returns the rows of all
+    /// of them.
     pub(crate) async fn run(&mut self, statements: &str) -> Result<Vec<MySqlRow>, Failure> {
         let Some((beginning, shards)) = self.beginning.take() else {
             return self.send_text(statements).await;
@@ -306,7 +309,8 @@ fn by_ids(ids: &[[u8; 16]]) -> String {
     format!("{SELECT} FORCE INDEX (PRIMARY) WHERE id IN ({ids})")
 }
 
-/// The next power of two, three quarters of it, or the next multiple of eight: whichever is smallest.
+/// The next power of two, three quarters of it, or the next multiple of eight: whichever is
+/// smallest.
 fn batch_size(rows: usize) -> usize {
     let power = rows.next_power_of_two();
     let less = power / 4 * 3;

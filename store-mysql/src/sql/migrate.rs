@@ -1,9 +1,9 @@
 //! Creating the tables, adding to them, and checking that this release can use them.
 //!
-//! Servers of two releases share the tables while a site is updated, and an older one may start again at any time. So
-//! `meta` has two numbers. `version` is that of the oldest release that can use the tables; released servers refuse any
-//! other than their own. `additions` counts what later releases have added, and a server needs at least those that it
-//! knows.
+//! Servers of two releases share the tables while a site is updated, and an older one may start
+//! again at any time. So `meta` has two numbers. `version` is that of the oldest release that can
+//! use the tables; released servers refuse any other than their own. `additions` counts what later
+//! releases have added, and a server needs at least those that it knows.
 
 use session_core::store::Sharding;
 use session_core::store::database::Failure;
@@ -15,9 +15,10 @@ use crate::sql::names::Names;
 /// The version of the tables.
 const VERSION: i64 = 1;
 
-/// The additions to the tables since then, oldest first: a table, the name of a new column or index, and its definition, such
-/// as `("records", "place", "COLUMN place TEXT")`. Released servers go on using the tables, so nothing is renamed, changed or
-/// removed, and a column needs a default. Published additions are never edited.
+/// The additions to the tables since then, oldest first: a table, the name of a new column or
+/// index, and its definition, such as `("records", "place", "COLUMN place TEXT")`. Released servers
+/// go on using the tables, so nothing is renamed, changed or removed, and a column needs a default.
+/// Published additions are never edited.
 pub(crate) const ADDITIONS: &[Addition] = &[];
 
 pub(crate) type Addition = (&'static str, &'static str, &'static str);
@@ -25,9 +26,11 @@ pub(crate) type Addition = (&'static str, &'static str, &'static str);
 /// The smallest `max_allowed_packet` in which the largest session fits.
 const PACKET: i64 = 5 << 20;
 
-/// The SQL that creates the tables if they are missing, and adds what they lack. It can be run again at any time.
+/// The SQL that creates the tables if they are missing, and adds what they lack. It can be run
+/// again at any time.
 pub(crate) fn script(names: &Names, sharding: &Sharding, additions: &[Addition]) -> String {
-    // MySQL has no `ADD COLUMN IF NOT EXISTS`, and commits after each statement that changes a table.
+    // MySQL has no `ADD COLUMN IF NOT EXISTS`, and commits after each statement that changes a
+    // table.
     let steps = additions.iter().map(|(table, name, definition)| {
         let definition = definition.replace('\'', "''");
         format!(
@@ -69,7 +72,8 @@ pub(crate) async fn is_complete(work: &mut Work, additions: &[Addition]) -> bool
     work.run(&complete).await.is_ok_and(|rows| !rows.is_empty())
 }
 
-/// Checks the version of the tables, what was added to them, their sharding, and that the server takes all writes.
+/// Checks the version of the tables, what was added to them, their sharding, and that the server
+/// takes all writes.
 pub(crate) async fn check(
     work: &mut Work,
     sharding: &Sharding,

@@ -69,7 +69,8 @@ pub(crate) async fn add(
     matches!(outcome, ApplyOutcome::Applied { .. })
 }
 
-/// Adds 200 entries to a new session: half of them from a copy, and at the same time the others in transactions.
+/// Adds 200 entries to a new session: half of them from a copy, and at the same time the others in
+/// transactions.
 pub(crate) async fn add_side_by_side(stores: [&MySqlStore; 2]) -> SessionId {
     let id = visitor(stores[0], HOUR).await;
     let writers = stores.into_iter().zip([true, false]);

@@ -1,4 +1,5 @@
-//! Loads, new sessions and changes that arrive at the same time: one statement for all of a kind, over arrays.
+//! Loads, new sessions and changes that arrive at the same time: one statement for all of a kind,
+//! over arrays.
 
 use std::collections::HashMap;
 use std::marker::PhantomData;
@@ -157,8 +158,9 @@ fn tolerance(decision: &Decision, clock: &ServerClock) -> i64 {
     tolerance.map_or(i64::MAX, duration_millis)
 }
 
-/// Sends a statement over the operations of several callers. The last column of each row is the id of its session, and the row
-/// answers every operation with that id. An operation without a row is answered with `None`.
+/// Sends a statement over the operations of several callers. The last column of each row is the id
+/// of its session, and the row answers every operation with that id. An operation without a row is
+/// answered with `None`.
 pub(crate) struct Batched<P> {
     statement: SqlStr,
     connections: Connections,
@@ -203,7 +205,8 @@ impl<P: Operation> BatchSender for Batched<P> {
         (P::PURPOSE == Purpose::Change).then(|| operation.id())
     }
 
-    /// A statement costs the server as much as a dozen rows. A second one lets calls go on while the first is held up.
+    /// A statement costs the server as much as a dozen rows. A second one lets calls go on while
+    /// the first is held up.
     fn worth_sending(&self, under_way: usize) -> usize {
         12 * under_way.saturating_sub(1)
     }

@@ -18,7 +18,8 @@ pub(crate) const ROLE: &str =
 /// The reason to refuse a standby.
 pub(crate) const STANDBY: &str = "the server is a standby, where sessions that have ended may still be live: connect to the primary";
 
-/// Makes the server compress long entries with LZ4, if it can. Its older method takes longer than the rest of a write of 16 KiB.
+/// Makes the server compress long entries with LZ4, if it can. Its older method takes longer than
+/// the rest of a write of 16 KiB.
 const USE_LZ4: &str = "SELECT set_config(name, 'lz4', false) FROM pg_settings \
     WHERE name = 'default_toast_compression' AND 'lz4' = ANY (enumvals)";
 
@@ -80,17 +81,18 @@ pub(crate) fn role(row: &PgRow) -> Result<Role, sqlx::Error> {
 }
 
 impl PostgresDriver {
-    /// The settings of a new connection, and the question for its server's [`ROLE`]. The server gives up before the
-    /// caller does, so that a call that takes too long is usually known to have had no effect.
+    /// The settings of a new connection, and the question for its server's [`ROLE`]. The server
+    /// gives up before the caller does, so that a call that takes too long is usually known to have
+    /// had no effect.
     ///
-    /// The server keeps idle connections, and asks every 30 s whether the client is there. So firewalls do not forget
-    /// them, and the server closes those whose client is gone.
+    /// The server keeps idle connections, and asks every 30 s whether the client is there. So
+    /// firewalls do not forget them, and the server closes those whose client is gone.
     ///
     /// Rows that a policy hides are an error: a session that is not seen would sign its user out.
     ///
-    /// Sequential and bitmap scans are turned off. Plans are kept with the connection, so one that was made
-    /// while the table was empty would otherwise scan the whole table later; and bitmap scans are slower for
-    /// the few rows of a call.
+    /// Sequential and bitmap scans are turned off. Plans are kept with the connection, so one that
+    /// was made while the table was empty would otherwise scan the whole table later; and bitmap
+    /// scans are slower for the few rows of a call.
     fn settings(&self) -> sqlx::RawSql {
         if !self.prepares_sessions {
             return sqlx::raw_sql(SqlStr::from_static(ROLE));

@@ -1,9 +1,9 @@
 //! Creating the tables, adding to them, and checking that this release can use them.
 //!
-//! Servers of two releases share the tables while a site is updated, and an older one may start again at any time. So
-//! `meta` has two numbers. `version` is that of the oldest release that can use the tables; released servers refuse any
-//! other than their own. `additions` counts what later releases have added, and a server needs at least those that it
-//! knows.
+//! Servers of two releases share the tables while a site is updated, and an older one may start
+//! again at any time. So `meta` has two numbers. `version` is that of the oldest release that can
+//! use the tables; released servers refuse any other than their own. `additions` counts what later
+//! releases have added, and a server needs at least those that it knows.
 
 use std::time::Duration;
 
@@ -16,9 +16,10 @@ use crate::sql::names::Names;
 /// The version of the tables.
 const VERSION: i64 = 1;
 
-/// The additions to the tables since then, oldest first: statements that create a column with a default, an index or a
-/// function. Released servers go on using the tables, so nothing is renamed, changed or removed, and a function that
-/// has to change gets a new name, such as `revoke_2`. Published additions are never edited.
+/// The additions to the tables since then, oldest first: statements that create a column with a
+/// default, an index or a function. Released servers go on using the tables, so nothing is renamed,
+/// changed or removed, and a function that has to change gets a new name, such as `revoke_2`.
+/// Published additions are never edited.
 pub(crate) const ADDITIONS: &[&str] = &[include_str!("lock_subject.sql")];
 
 /// The longest time of a migration, including the wait for concurrent ones.
@@ -80,7 +81,8 @@ pub(crate) async fn migrate(connection: &mut PgConnection, script: &str) -> Resu
     running.await.map(drop).map_err(failed)
 }
 
-/// Checks the version of the tables, what was added to them, their sharding, and the encoding of the database.
+/// Checks the version of the tables, what was added to them, their sharding, and the encoding of
+/// the database.
 pub(crate) async fn check(
     connection: &mut PgConnection,
     names: &Names,
@@ -129,13 +131,15 @@ mod tests {
 
     use super::*;
 
-    /// Additions as a later release might make them: a column, and a changed function under a new name.
+    /// Additions as a later release might make them: a column, and a changed function under a new
+    /// name.
     const LATER: [&str; 2] = [
         "ALTER TABLE {records} ADD COLUMN place text",
         "CREATE FUNCTION {schema}.revoke_2() RETURNS bigint LANGUAGE sql AS 'SELECT 2::bigint'",
     ];
 
-    /// Released servers call these functions and read these columns. Put a change into [`ADDITIONS`].
+    /// Released servers call these functions and read these columns. Put a change into
+    /// [`ADDITIONS`].
     #[test]
     fn version_1_is_never_edited() {
         let names = Names::new("public", "session_").unwrap();

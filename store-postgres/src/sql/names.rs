@@ -5,7 +5,8 @@ use std::sync::Arc;
 use session_core::store::REMEMBERED;
 use sqlx::{AssertSqlSafe, SqlSafeStr, SqlStr};
 
-/// The longest name of a schema. Together with the prefix it names a channel, which may have 63 bytes.
+/// The longest name of a schema. Together with the prefix it names a channel, which may have 63
+/// bytes.
 const MAX_SCHEMA: usize = 40;
 /// The longest prefix of the tables' names.
 const MAX_PREFIX: usize = 20;
@@ -14,7 +15,8 @@ const MAX_PREFIX: usize = 20;
 const COLUMNS: &str = "created_at, last_seen_at, deadline, revision, idle, renewal, nonce, attempt, \
                        ended_at, predecessor, secrets, subject";
 
-/// The time at which a session expires unless it is used again. `LEAST` ignores an idle timeout of NULL.
+/// The time at which a session expires unless it is used again. `LEAST` ignores an idle timeout of
+/// NULL.
 const EXPIRY: &str = "LEAST(deadline, last_seen_at + idle)";
 /// A fingerprint of the ids and revisions of the selected sessions.
 const MARK: &str = "coalesce(md5(string_agg(id || int8send(revision), '' ORDER BY id)), '')";
@@ -53,7 +55,8 @@ impl Names {
         format!("{}.{}", self.schema, self.prefix)
     }
 
-    /// The beginning of every statement that a store sends while it is in use. The server's list of activities has it.
+    /// The beginning of every statement that a store sends while it is in use. The server's list of
+    /// activities has it.
     pub(crate) fn tag(&self) -> String {
         format!("/* sessions in {} */ ", self.channel())
     }
@@ -108,7 +111,8 @@ impl Names {
             "purge",
             "lock_subject",
         ] {
-            // Identifiers cannot be bound as parameters. Quoting is enough, because the schema and the prefix were checked.
+            // Identifiers cannot be bound as parameters. Quoting is enough, because the schema and
+            // the prefix were checked.
             let qualified = format!("\"{}\".\"{}{name}\"", self.schema, self.prefix);
             text = text.replace(&format!("{{{name}}}"), &qualified);
         }

@@ -12,8 +12,9 @@ const IS_KEPT: &str = "SELECT current_setting('session_store.is_kept', true) = '
 /// The codes of errors about prepared statements that are missing, or that another client created.
 const MIXED_UP: [&str; 2] = ["26000", "42P05"];
 
-/// Refuses a pooler that loses prepared statements between transactions. If the store changes settings of its
-/// connections, also refuses one that loses settings, because they would reach other clients' connections.
+/// Refuses a pooler that loses prepared statements between transactions. If the store changes
+/// settings of its connections, also refuses one that loses settings, because they would reach
+/// other clients' connections.
 pub(crate) async fn check(
     options: &PgConnectOptions,
     prepares_sessions: bool,
@@ -38,8 +39,8 @@ pub(crate) async fn check(
 
 /// Returns whether a connection keeps its settings between transactions.
 ///
-/// A pooler hands out the server connection that was used last. So a transaction on a second connection takes
-/// it away from the first one, if there is a pooler, and the settings are gone.
+/// A pooler hands out the server connection that was used last. So a transaction on a second
+/// connection takes it away from the first one, if there is a pooler, and the settings are gone.
 async fn keeps_settings(
     options: &PgConnectOptions,
     prepares_sessions: bool,

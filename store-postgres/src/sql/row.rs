@@ -71,8 +71,8 @@ pub(crate) fn stored(row: &PgRow) -> Result<Stored, StoreError> {
     Ok(Stored { state, now })
 }
 
-/// Reads the [summary](Record::summary) from a row that has only the beginning of the entries. Returns `None`
-/// if more of them are needed.
+/// Reads the [summary](Record::summary) from a row that has only the beginning of the entries.
+/// Returns `None` if more of them are needed.
 pub(crate) fn summary(row: &PgRow) -> Result<Option<Stored>, StoreError> {
     let summary = Record::summary_of_parts(&header(row)?, get(row, at::ENTRIES)?)
         .map_err(|reason| StoreError::corrupt(NAME, reason))?;

@@ -12,8 +12,8 @@ use crate::error::is_login_refused;
 
 /// A PostgreSQL server and its login: a URL, sqlx's options, or a pool of the application.
 ///
-/// From a pool, the store takes only the options, not the connections. It keeps its own connections,
-/// because sqlx's pool needs an additional round trip whenever one is returned.
+/// From a pool, the store takes only the options, not the connections. It keeps its own
+/// connections, because sqlx's pool needs an additional round trip whenever one is returned.
 ///
 /// ```
 /// use store_postgres::{PostgresServer, sqlx::postgres::PgConnectOptions};
@@ -73,14 +73,16 @@ enum Kind {
     Pool(PgPool),
 }
 
-/// A URL, and the options that were read from it. They are read once, because that also reads the file of passwords.
+/// A URL, and the options that were read from it. They are read once, because that also reads the
+/// file of passwords.
 struct Url {
     text: String,
     options: Mutex<Option<PgConnectOptions>>,
 }
 
-/// The number of prepared statements that a connection keeps: more than there are. Without any, sqlx prepares a statement
-/// in one round trip and executes it in the next, and a transaction pooler may serve somebody else in between.
+/// The number of prepared statements that a connection keeps: more than there are. Without any,
+/// sqlx prepares a statement in one round trip and executes it in the next, and a transaction
+/// pooler may serve somebody else in between.
 const STATEMENTS: usize = 100;
 
 impl PostgresServer {

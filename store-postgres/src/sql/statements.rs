@@ -35,7 +35,8 @@ pub(crate) struct Statements {
 impl Statements {
     /// `channel` is that of the feed, if there is one.
     pub(crate) fn new(names: &Names, channel: Option<&str>) -> Self {
-        // The statement that ends a session reports it, too: in one transaction, no news is lost or false.
+        // The statement that ends a session reports it, too: in one transaction, no news is lost or
+        // false.
         let report = |kind| match channel {
             Some(channel) => {
                 format!("pg_notify('{channel}', '{kind}' || encode(stored.id, 'hex'))")
@@ -57,7 +58,8 @@ impl Statements {
             load: tagged(include_str!("load.sql")),
             hold: tagged(include_str!("hold.sql")),
             create: insert("(SELECT {now}($2))", ""),
-            // Sign-ins take the subject's lock, so that two at once cannot both take the last place under the limit.
+            // Sign-ins take the subject's lock, so that two at once cannot both take the last place
+            // under the limit.
             sign_in: insert(
                 "{lock_subject}($2, subject, $16, $17)",
                 include_str!("make_room.sql"),

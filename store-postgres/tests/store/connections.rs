@@ -30,8 +30,8 @@ async fn named(schema: &Schema, url: &str) -> PostgresStoreBuilder {
     schema.builder_at(options).without_feed()
 }
 
-/// Visitors keep coming while the server's synchronous standby is away, so that no commit returns. Returns the largest
-/// number of the server's processes that waited for it.
+/// Visitors keep coming while the server's synchronous standby is away, so that no commit returns.
+/// Returns the largest number of the server's processes that waited for it.
 async fn while_commits_hang(schema: &Schema, store: &PostgresStore) -> i64 {
     let id = visitor(store).await.unwrap();
     schema
@@ -238,7 +238,8 @@ async fn sign_in(store: &dyn SessionStore, subject: &Subject) {
     assert!(matches!(outcome, SignInOutcome::Admitted { .. }));
 }
 
-/// sqlx #4393: a caller that goes away while a transaction begins leaves the connection in it, and later calls fail.
+/// sqlx #4393: a caller that goes away while a transaction begins leaves the connection in it, and
+/// later calls fail.
 #[tokio::test(flavor = "multi_thread")]
 async fn callers_that_go_away_leave_the_connections_as_they_were() {
     let server = PostgresServer::start(&[]);

@@ -64,8 +64,8 @@ impl Schema {
     }
 }
 
-/// Runs `step` on a session whose row is held until the session has expired, and gives what it answered.
-/// `end` is how the holder lets go.
+/// Runs `step` on a session whose row is held until the session has expired, and gives what it
+/// answered. `end` is how the holder lets go.
 async fn past_the_expiry<T: Send + 'static>(
     schema: &Schema,
     id: SessionId,
@@ -89,7 +89,8 @@ async fn past_the_expiry<T: Send + 'static>(
     waiting.await.unwrap()
 }
 
-/// The ends of a lock: without a change, or with one that makes the waiting statement judge its conditions again.
+/// The ends of a lock: without a change, or with one that makes the waiting statement judge its
+/// conditions again.
 const ENDS: [&str; 2] = [
     "ROLLBACK",
     "UPDATE {}.session_records SET nonce = 1 WHERE id = '\\x{id}'; COMMIT",
@@ -160,8 +161,8 @@ async fn a_delete_that_waited_past_the_expiry_ends_nothing() {
     .await;
 }
 
-/// A touch that is under way when the idle timeout passes is waited for before the session is said to be
-/// absent.
+/// A touch that is under way when the idle timeout passes is waited for before the session is said
+/// to be absent.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_load_waits_for_the_touch_that_keeps_the_session_alive() {
     let schema = Schema::new();

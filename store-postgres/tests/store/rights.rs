@@ -48,7 +48,8 @@ async fn a_login_or_a_right_that_is_refused_later_is_an_outage() {
     assert_eq!(error(&store, id).await, None);
 }
 
-/// Supabase advises to turn row-level security on for all tables. Without a policy, the role then sees empty ones.
+/// Supabase advises to turn row-level security on for all tables. Without a policy, the role then
+/// sees empty ones.
 #[tokio::test]
 async fn row_level_security_is_an_outage_and_signs_nobody_out() {
     let schema = Schema::new();
@@ -71,7 +72,8 @@ async fn row_level_security_is_an_outage_and_signs_nobody_out() {
     assert_eq!(loaded.unwrap_err().kind(), ErrorKind::Unavailable);
 }
 
-/// supabase #32689: a provider lets a database that fills its disk only be read, until there is room again.
+/// supabase #32689: a provider lets a database that fills its disk only be read, until there is
+/// room again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_that_can_only_be_read_signs_nobody_out() {
     let server = PostgresServer::start(&[]);

@@ -1,4 +1,5 @@
-//! The cost of the statements on Postgres: no scans of whole tables, and touches that no index sees.
+//! The cost of the statements on Postgres: no scans of whole tables, and touches that no index
+//! sees.
 //!
 //! `SESSION_TEST_ROWS` sets the number of sessions, 20,000 unless set.
 
@@ -59,8 +60,8 @@ fn new_record() -> NewRecord {
     NewRecord::new(secret(), Timeouts::default()).with_entries([entry])
 }
 
-/// The number of scans of each table from end to end, and by an index, once the store's connections have reported
-/// them.
+/// The number of scans of each table from end to end, and by an index, once the store's connections
+/// have reported them.
 async fn scans(schema: &Schema) -> Vec<(String, i64, i64)> {
     // Connections report when they are idle for a while, and at their end at the latest.
     let reported = "SELECT count(*) = 0 FROM pg_stat_activity
@@ -79,7 +80,8 @@ async fn scans(schema: &Schema) -> Vec<(String, i64, i64)> {
 }
 
 async fn exercise(store: &PostgresStore) {
-    // Each connection plans a statement anew for the first five times: both kinds of plan are tried.
+    // Each connection plans a statement anew for the first five times: both kinds of plan are
+    // tried.
     for round in 0..12 {
         let (visitor, first) = (SessionId::generate(Shard::random()), secret());
         let record = NewRecord::new(first, Timeouts::default());

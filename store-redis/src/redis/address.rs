@@ -34,7 +34,8 @@ const PORT: u16 = 6379;
 const SENTINEL_PORT: u16 = 26379;
 
 impl Location {
-    /// Parses a URL: `redis://`, `redis-sentinel://` or `redis-cluster://`, with `rediss` for TLS; or `unix://`.
+    /// Parses a URL: `redis://`, `redis-sentinel://` or `redis-cluster://`, with `rediss` for TLS;
+    /// or `unix://`.
     pub(crate) fn parse(url: &str) -> Result<Self, String> {
         let (scheme, rest) = url
             .split_once("://")
@@ -49,7 +50,8 @@ impl Location {
             "unix" | "redis+unix" | "valkey+unix" => ("unix", false),
             _ => return Err(format!("its scheme {scheme} is unknown")),
         };
-        // Such a character would end the part with the password, and the rest of it would show up in errors.
+        // Such a character would end the part with the password, and the rest of it would show up
+        // in errors.
         if rest
             .rsplit_once('@')
             .is_some_and(|(user, _)| user.contains(['/', '?', '#']))

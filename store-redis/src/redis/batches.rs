@@ -13,14 +13,16 @@ use crate::redis::line::Line;
 
 /// Sends batches on a connection.
 ///
-/// The server judges and answers each command by itself. So a whole batch only fails with its connection.
+/// The server judges and answers each command by itself. So a whole batch only fails with its
+/// connection.
 pub(crate) struct Batches {
     pub(crate) line: Line,
     /// The number of replicas that a write waits for, and the longest wait in milliseconds.
     pub(crate) replicas: Option<(u32, u64)>,
 }
 
-/// The command that waits until replicas have received everything that was written on the same connection before.
+/// The command that waits until replicas have received everything that was written on the same
+/// connection before.
 pub(crate) fn wait(replicas: u32, limit: u64) -> Cmd {
     Cmd::new().arg("WAIT").arg(replicas).arg(limit).take()
 }
@@ -64,7 +66,8 @@ impl BatchSender for Batches {
         let replicas = self.replicas.filter(|_| has_writes);
         let written_before = self.line.written();
         let lost = |error: RedisError| match self.line.written() == written_before {
-            // The connection was lost before anything was written to it, so no command has an effect.
+            // The connection was lost before anything was written to it, so no command has an
+            // effect.
             true => Err(BatchFailure::All(unavailable().because(error))),
             false => Ok(vec![Ok(Err(error)); operations.len()]),
         };

@@ -71,7 +71,7 @@ impl Client {
         let mut redirections = 0;
         while redirections < REDIRECTIONS {
             redirections += 1;
-            // If the node is out of reach, another one may have taken over its slots.
+            // If the node is unreachable, another one may have taken over its slots.
             let connection = match self.connection_by(by, &node).await {
                 Ok(connection) => connection,
                 Err(error) => {
@@ -96,7 +96,8 @@ impl Client {
                 }
                 Err(error) => return Err(error),
             };
-            // We go on only if the server says that it did nothing, or if the lost command changes no session.
+            // We go on only if the server says that it did nothing, or if the lost command changes
+            // no session.
             let was_asking = std::mem::take(&mut form.asking);
             match of_answer(error, command.writes()) {
                 Failure::NoScript => {
@@ -148,8 +149,8 @@ impl Client {
         Err(unavailable().because("too many redirections between nodes"))
     }
 
-    /// The node that serves a slot. Futures that are rarely needed are boxed, here and below, which keeps those
-    /// of ordinary calls small.
+    /// The node that serves a slot. Futures that are rarely needed are boxed, here and below, which
+    /// keeps those of ordinary calls small.
     async fn node_by(&self, by: Deadline, slot: u16) -> Result<Arc<Node>, StoreError> {
         match self.known_node_for(slot) {
             Some(node) => Ok(node),
@@ -199,7 +200,8 @@ impl Client {
         self.known_node_for(slot)?.last()
     }
 
-    /// Succeeds if the master of a slot did not answer, as this error says, but others of its cluster do.
+    /// Succeeds if the master of a slot did not answer, as this error says, but others of its
+    /// cluster do.
     pub(crate) async fn serves_without(
         &self,
         slot: u16,

@@ -101,8 +101,8 @@ impl Cluster {
         self.map.read().masters.get(usize::from(slot))?.clone()
     }
 
-    /// Updates the map, by asking one node after the other until one answers. If another call is doing so,
-    /// waits for it instead.
+    /// Updates the map, by asking one node after the other until one answers. If another call is
+    /// doing so, waits for it instead.
     async fn learn(&self, connector: &Connector) -> Result<(), StoreError> {
         let (map, connector) = (Arc::clone(&self.map), connector.clone());
         let mut known: Vec<_> = map.read().nodes.keys().cloned().collect();

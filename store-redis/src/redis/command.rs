@@ -25,7 +25,8 @@ pub(crate) struct Form {
     pub(crate) asking: bool,
 }
 
-/// The bytes that the call of a script is given at first: enough for a small session, so that it does not grow again and again.
+/// The bytes that the call of a script is given at first: enough for a small session, so that it
+/// does not grow again and again.
 const ROOM: usize = 768;
 
 impl Command {
@@ -59,7 +60,8 @@ impl Command {
         self
     }
 
-    /// Marks the command as one that can be sent again: it changes no session, though it may tidy an index.
+    /// Marks the command as one that can be sent again: it changes no session, though it may tidy
+    /// an index.
     pub(crate) fn idempotent(self) -> Self {
         Self {
             writes: false,
@@ -72,7 +74,8 @@ impl Command {
         self.writes
     }
 
-    /// Returns whether the server executes it even while it holds writes back. That is not so for scripts, whatever they do.
+    /// Returns whether the server executes it even while it holds writes back. That is not so for
+    /// scripts, whatever they do.
     pub(crate) const fn is_plain_read(&self) -> bool {
         !self.writes && self.script.is_none()
     }

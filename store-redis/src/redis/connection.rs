@@ -40,8 +40,8 @@ pub(crate) struct Connector {
     pub(crate) tls: Option<crate::redis::tls::Tls>,
     pub(crate) is_cluster: bool,
     pub(crate) in_use: Arc<InUse>,
-    /// The time limit of connecting. It is shorter than that of a call, so that the call can try another
-    /// server.
+    /// The time limit of connecting. It is shorter than that of a call, so that the call can try
+    /// another server.
     pub(crate) limit: Duration,
     /// The number of replicas that a write waits for, and the longest wait in milliseconds.
     pub(crate) acknowledged: Option<(u32, u64)>,
@@ -152,7 +152,8 @@ impl Connector {
 
     async fn line(&self, address: &Address) -> Result<Line, StoreError> {
         let stream = self.stream(address).await?;
-        // Connecting may take half of a call's time. A server that takes much longer hangs: the next call must not wait for it.
+        // Connecting may take half of a call's time. A server that takes much longer hangs: the
+        // next call must not wait for it.
         let patience = self.limit * 3 / 2;
         Line::open(&self.current_login().await?, stream, patience).await
     }
@@ -199,7 +200,8 @@ impl Connector {
 /// An open connection to a server, which concurrent calls share.
 pub(crate) struct Connection {
     address: Address,
-    /// For plain reads, which go on while the server holds writes back, as it does before a planned fail-over.
+    /// For plain reads, which go on while the server holds writes back, as it does before a planned
+    /// fail-over.
     reads: Batcher<Batches>,
     /// For everything else; `None` if the server grants only one connection.
     writes: Option<Batcher<Batches>>,
@@ -267,8 +269,8 @@ impl Connection {
         self.lines().all(|line| line.is_open(now)) && !self.is_retired.load(Ordering::Relaxed)
     }
 
-    /// Returns whether the next call may use the connection. While there are calls, both lines are pinged now and then, because
-    /// a firewall would forget the one that they do not use.
+    /// Returns whether the next call may use the connection. While there are calls, both lines are
+    /// pinged now and then, because a firewall would forget the one that they do not use.
     pub(crate) fn is_ready(&self) -> bool {
         let now = Deadline::after(Duration::ZERO);
         let is_open = self.is_open_at(now);
@@ -313,8 +315,8 @@ impl Connection {
         self.lines().for_each(Line::close);
     }
 
-    /// Sends a command and returns its answer. The outer error means that the command was not sent, or that its effect is
-    /// not known.
+    /// Sends a command and returns its answer. The outer error means that the command was not sent,
+    /// or that its effect is not known.
     pub(crate) async fn send(
         &self,
         command: &Arc<Command>,
@@ -332,7 +334,8 @@ impl Connection {
         })
     }
 
-    /// Returns whether more than four fifths of the server's memory is in use. The answer may be a second old.
+    /// Returns whether more than four fifths of the server's memory is in use. The answer may be a
+    /// second old.
     pub(crate) async fn is_nearly_full(&self) -> RedisResult<bool> {
         if let Some(known_nearly_full) = self.known_nearly_full() {
             return Ok(known_nearly_full);

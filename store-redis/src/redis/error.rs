@@ -19,9 +19,11 @@ pub(crate) enum Failure {
     Ask(Redirect),
     /// The slot is moving: try again. Nothing was executed.
     TryAgain,
-    /// The node knows no master for the slot: ask the others which one serves it. Nothing was executed.
+    /// The node knows no master for the slot: ask the others which one serves it. Nothing was
+    /// executed.
     Unserved(StoreError),
-    /// The server is no longer the master. The connection must not be used again. Nothing was executed.
+    /// The server is no longer the master. The connection must not be used again. Nothing was
+    /// executed.
     Demoted(StoreError),
     /// The connection is lost. The call fails, unless it only reads and can be sent again.
     Broken(StoreError),
@@ -49,8 +51,8 @@ impl Redirect {
 
 /// Errors that mean that nothing was executed.
 ///
-/// This also holds for errors within a script: Redis checks its own state at the first write of a script, and
-/// the scripts read everything that they need before they write.
+/// This also holds for errors within a script: Redis checks its own state at the first write of a
+/// script, and the scripts read everything that they need before they write.
 const REFUSALS: [(&str, ErrorKind); 13] = [
     ("OOM", ErrorKind::Full),
     ("READONLY", ErrorKind::Unavailable),
@@ -67,8 +69,8 @@ const REFUSALS: [(&str, ErrorKind); 13] = [
     ("WRONGTYPE", ErrorKind::Corrupt),
 ];
 
-/// Parts of the error for a script whose user lacks a permission, up to version 7.0 and since; and for one that reads keys
-/// which are not among its `KEYS`, on servers that are not Redis or Valkey.
+/// Parts of the error for a script whose user lacks a permission, up to version 7.0 and since; and
+/// for one that reads keys which are not among its `KEYS`, on servers that are not Redis or Valkey.
 const DENIALS: [&str; 3] = [
     "user executing the script",
     "ACL failure in script",
@@ -97,8 +99,8 @@ pub(crate) fn of_answer(error: RedisError, writes: bool) -> Failure {
     if detail.contains("non local key") {
         return Failure::TryAgain;
     }
-    // A script's user lacks a permission, which was probably removed since the store connected: that checks most of
-    // them.
+    // A script's user lacks a permission, which was probably removed since the store connected:
+    // that checks most of them.
     if DENIALS.iter().any(|denial| detail.contains(denial)) {
         let error = config().because(error);
         return Failure::Final(if writes { error.unknown() } else { error });
@@ -130,8 +132,8 @@ pub(crate) fn of_connecting(error: RedisError) -> StoreError {
     StoreError::new(NAME, kind).because(error)
 }
 
-/// Judges an error while logging in and choosing the database. A server that has too many clients says so as soon as a
-/// connection is accepted, so that it looks like the answer to `AUTH`.
+/// Judges an error while logging in and choosing the database. A server that has too many clients
+/// says so as soon as a connection is accepted, so that it looks like the answer to `AUTH`.
 pub(crate) fn of_login(error: RedisError) -> StoreError {
     let detail = error.detail().unwrap_or_default();
     let is_lost = matches!(error.kind(), DriverKind::Io | DriverKind::Parse);

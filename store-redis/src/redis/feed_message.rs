@@ -60,9 +60,9 @@ impl<'a> Echoes<'a> {
         }
     }
 
-    /// Records a nonce that was sent to the master `name` and received on the connection `line`. It only counts
-    /// on that master's own connection: on the others it may have overtaken messages. Returns the echo once all
-    /// masters have returned the nonce.
+    /// Records a nonce that was sent to the master `name` and received on the connection `line`. It
+    /// only counts on that master's own connection: on the others it may have overtaken messages.
+    /// Returns the echo once all masters have returned the nonce.
     pub(crate) fn received(&mut self, nonce: u64, name: &str, line: usize) -> Option<FeedItem> {
         if *self.masters.get(line)?.name != *name {
             return None;

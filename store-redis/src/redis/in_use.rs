@@ -9,8 +9,9 @@ use session_core::store::StoreError;
 use crate::redis::address::Address;
 use crate::redis::server_info::ServerInfo;
 
-/// Whoever connects a store is told about a server that cannot be used, and can correct that. Once the store has users,
-/// anything that a server refuses is an outage, and a server that was set to evict keys stays in use, with a warning.
+/// Whoever connects a store is told about a server that cannot be used, and can correct that. Once
+/// the store has users, anything that a server refuses is an outage, and a server that was set to
+/// evict keys stays in use, with a warning.
 #[derive(Debug, Default)]
 pub(crate) struct InUse {
     /// The eviction policies that are allowed.
@@ -44,7 +45,8 @@ impl InUse {
         }
     }
 
-    /// Returns what to do if the server drops sessions when its memory is full, and logs when that begins and ends.
+    /// Returns what to do if the server drops sessions when its memory is full, and logs when that
+    /// begins and ends.
     pub(crate) fn heed(&self, server: &Address, info: &ServerInfo<'_>) -> Option<String> {
         let warning = info.eviction(&self.evictions);
         let is_news = {

@@ -7,8 +7,8 @@
 //! | `{prefix}{beef}:f:{subject}` | a subject's fence |
 //! | `{prefix}{meta}:sharding` | the fingerprint of the sharding |
 //!
-//! `{beef}` is a shard in hexadecimal. A cluster places keys by the part in braces, so all keys of a subject
-//! are in the same slot. The channel of the feed is `{prefix}feed`.
+//! `{beef}` is a shard in hexadecimal. A cluster places keys by the part in braces, so all keys of
+//! a subject are in the same slot. The channel of the feed is `{prefix}feed`.
 
 use session_core::store::{SessionId, Shard, Subject};
 

@@ -1,4 +1,5 @@
-//! A connection of the driver that knows whether anything was sent, and whether the server still answers.
+//! A connection of the driver that knows whether anything was sent, and whether the server still
+//! answers.
 
 use std::io;
 use std::pin::Pin;
@@ -24,10 +25,12 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 /// The number of bytes that are read from a server at a time.
 const READ_AHEAD: usize = 64 << 10;
 
-/// A connection of the driver. Commands of concurrent callers follow each other on it without a pause.
+/// A connection of the driver. Commands of concurrent callers follow each other on it without a
+/// pause.
 ///
-/// If the connection is lost, the driver does not say whether it has sent a command; and if callers give up before the
-/// server answers, it does not notice that the server hangs. So the traffic is watched here.
+/// If the connection is lost, the driver does not say whether it has sent a command; and if callers
+/// give up before the server answers, it does not notice that the server hangs. So the traffic is
+/// watched here.
 pub(crate) struct Line {
     driver: MultiplexedConnection,
     traffic: Arc<Traffic>,
@@ -131,8 +134,9 @@ struct Usable {
     waits: bool,
 }
 
-/// The longest time for which an idle connection is kept for further calls. Firewalls and load balancers forget quiet
-/// connections after a minute or more, and many tell neither end, so that the next call would wait in vain.
+/// The longest time for which an idle connection is kept for further calls. Firewalls and load
+/// balancers forget quiet connections after a minute or more, and many tell neither end, so that
+/// the next call would wait in vain.
 pub(crate) const MAX_IDLE: Duration = Duration::from_secs(30);
 
 impl Usable {

@@ -3,8 +3,10 @@
 //! The path of a call:
 //!
 //! 1. `store.rs` or `commit.rs` writes a [`command`] on [`keys`], usually a [`script`].
-//! 2. [`client`] finds the [`node`] of its [`slot`], follows redirections, and decides what may be sent again.
-//! 3. The node has one [`connection`]. Its [`batches`] send together what is waiting, on one [`line`] of the driver.
+//! 2. [`client`] finds the [`node`] of its [`slot`], follows redirections, and decides what may be
+//!    sent again.
+//! 3. The node has one [`connection`]. Its [`batches`] send together what is waiting, on one
+//!    [`line`] of the driver.
 //! 4. [`error`] and [`reply`] read the answer.
 //!
 //! [`cluster`] and [`sentinel`] know which nodes there are.

@@ -35,7 +35,8 @@ struct Current(Mutex<Option<Arc<Connection>>>);
 #[derive(Debug)]
 pub(crate) enum Locator {
     Address(Address),
-    /// The sentinels know its address. They are asked for each new connection, and while it is open.
+    /// The sentinels know its address. They are asked for each new connection, and while it is
+    /// open.
     Sentinels(Sentinels),
 }
 

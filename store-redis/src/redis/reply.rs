@@ -106,8 +106,8 @@ pub(crate) fn record(bytes: Vec<u8>) -> Result<Record, StoreError> {
 /// The first byte of the remains of an ended session. A record begins with its version instead.
 const ENDED: u8 = 0;
 
-/// Reads the value of a session's key as it is at `now`. Without a time the value cannot have expired, because the server
-/// removes expired keys.
+/// Reads the value of a session's key as it is at `now`. Without a time the value cannot have
+/// expired, because the server removes expired keys.
 pub(crate) fn loaded(value: Value, now: Option<Timestamp>) -> Result<LoadOutcome, StoreError> {
     let bytes = match value {
         Value::Nil => return Ok(LoadOutcome::Absent),

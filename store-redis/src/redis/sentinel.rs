@@ -31,7 +31,8 @@ impl Sentinels {
         }
     }
 
-    /// The address of the master: from the sentinel that answered last, or else the first that does.
+    /// The address of the master: from the sentinel that answered last, or else the first that
+    /// does.
     pub(crate) async fn master(&self) -> Result<Address, StoreError> {
         let known = self.last.lock().clone().filter(|it| it.is_open());
         let mut others = Vec::from_iter(self.addresses.iter().map(|address| (address, None)));

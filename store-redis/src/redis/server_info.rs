@@ -49,10 +49,12 @@ impl<'a> ServerInfo<'a> {
         Some((numbers.next()?, numbers.next().unwrap_or(0)))
     }
 
-    /// Returns whether the server can replace a value on the condition that it is still the same: `SET … IFEQ`.
+    /// Returns whether the server can replace a value on the condition that it is still the same:
+    /// `SET … IFEQ`.
     ///
-    /// The condition is also sent to the replicas, and older ones would skip the whole command. During an upgrade a
-    /// new master has older replicas. So this is `false` if the server has replicas, or has been one.
+    /// The condition is also sent to the replicas, and older ones would skip the whole command.
+    /// During an upgrade a new master has older replicas. So this is `false` if the server has
+    /// replicas, or has been one.
     pub(crate) fn has_ifeq(&self) -> bool {
         // Valkey also states the version of Redis that it is compatible with.
         let is_new = match self.version("valkey_version") {
@@ -70,7 +72,8 @@ impl<'a> ServerInfo<'a> {
         !was_replica && self.number("connected_slaves") == Some(0)
     }
 
-    /// The used share of `maxmemory`, if that is a limit: a server that evicts makes room on its own.
+    /// The used share of `maxmemory`, if that is a limit: a server that evicts makes room on its
+    /// own.
     pub(crate) fn fullness(&self) -> Option<f64> {
         let number = |name: &str| {
             self.number(name)
@@ -80,8 +83,8 @@ impl<'a> ServerInfo<'a> {
         Some(StoreStatus::share(number("used_memory")?, max))
     }
 
-    /// Returns whether more than four fifths of `maxmemory` are used. A server that evicts is always full, and makes room on
-    /// its own.
+    /// Returns whether more than four fifths of `maxmemory` are used. A server that evicts is
+    /// always full, and makes room on its own.
     pub(crate) fn is_nearly_full(&self) -> bool {
         if self.evicts() {
             return false;
@@ -118,7 +121,8 @@ impl<'a> ServerInfo<'a> {
         self.check_role()
     }
 
-    /// Returns what to do about the server's `maxmemory-policy`, unless that keeps all sessions or is allowed.
+    /// Returns what to do about the server's `maxmemory-policy`, unless that keeps all sessions or
+    /// is allowed.
     pub(crate) fn eviction(&self, allowed: &[Box<str>]) -> Option<String> {
         let policy = self.get("maxmemory_policy").unwrap_or("unknown");
         if policy == "noeviction" || allowed.iter().any(|allowed| **allowed == *policy) {

@@ -6,8 +6,8 @@ use tokio::sync::watch;
 
 use crate::redis::error::unavailable;
 
-/// Work that concurrent callers share, and its result. It goes on if they give up: under load, each of them may have
-/// less time left than the work takes.
+/// Work that concurrent callers share, and its result. It goes on if they give up: under load, each
+/// of them may have less time left than the work takes.
 #[derive(Debug)]
 pub(crate) struct SingleFlight<T>(Mutex<Option<Flight<T>>>);
 

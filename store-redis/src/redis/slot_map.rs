@@ -8,8 +8,8 @@ use crate::redis::connection::Connection;
 use crate::redis::error::unavailable;
 use crate::redis::slot::slot_of_shard;
 
-/// The assignment of slots to masters. Two are equal if the same masters serve the same slots, even at other
-/// addresses.
+/// The assignment of slots to masters. Two are equal if the same masters serve the same slots, even
+/// at other addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SlotMap {
     /// Sorted by slot.
@@ -94,8 +94,8 @@ impl SlotMap {
         })
     }
 
-    /// The index of the connection whose messages count for a shard: that of the shard's master, or the first
-    /// one if there is none.
+    /// The index of the connection whose messages count for a shard: that of the shard's master, or
+    /// the first one if there is none.
     pub(crate) fn line_of(&self, shard: Shard, lines: &[Master]) -> usize {
         let own = self.master_of(slot_of_shard(shard));
         let at = own.and_then(|own| lines.iter().position(|master| master == own));

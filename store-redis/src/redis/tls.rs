@@ -117,7 +117,8 @@ impl Tls {
     }
 }
 
-/// Accepts every certificate. Signatures are checked, so that the connection is encrypted for the holder of the key.
+/// Accepts every certificate. Signatures are checked, so that the connection is encrypted for the
+/// holder of the key.
 #[derive(Debug)]
 struct AnyCertificate(Arc<CryptoProvider>);
 

@@ -1,5 +1,5 @@
-//! Calls that are made at the same time follow each other without a pause, and what becomes of one is nothing to the
-//! others.
+//! Calls that are made at the same time follow each other without a pause, and what becomes of one
+//! is nothing to the others.
 
 use std::time::Duration;
 
@@ -159,7 +159,8 @@ async fn write_from(store: &RedisStore, id: SessionId, seen: &Record) -> bool {
     matches!(applied.unwrap(), ApplyOutcome::Applied { .. })
 }
 
-/// One key holds what no session is: the server refuses that operation, and takes the others, each once.
+/// One key holds what no session is: the server refuses that operation, and takes the others, each
+/// once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_poisoned_operation_fails_alone() {
     let server = RedisServer::start(&[]);
@@ -283,8 +284,8 @@ async fn a_caller_that_goes_away_disturbs_nobody() {
     }
 }
 
-/// More than may wait, at a server that does not answer: those beyond are refused while it still hangs, and
-/// the others are answered once it goes on.
+/// More than may wait, at a server that does not answer: those beyond are refused while it still
+/// hangs, and the others are answered once it goes on.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_queue_refuses_at_once() {
     const WAITING: usize = 1 << 14;

@@ -36,7 +36,8 @@ async fn relay(
     }
 }
 
-/// Starts a proxy to a server, whose new connections see a clock that may be ahead. Returns its port.
+/// Starts a proxy to a server, whose new connections see a clock that may be ahead. Returns its
+/// port.
 async fn proxy(port: u16, is_ahead: Arc<AtomicBool>) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let own = listener.local_addr().unwrap().port();

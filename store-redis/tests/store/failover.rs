@@ -102,7 +102,8 @@ async fn a_master_name_that_no_sentinel_knows_is_refused() {
     assert_eq!(error.kind(), ErrorKind::Config);
 }
 
-/// It is on one master of a cluster. Whoever connects while that is out of reach serves everybody who is signed in.
+/// It is on one master of a cluster. Whoever connects while that is unreachable serves everybody
+/// who is signed in.
 #[tokio::test]
 async fn the_sharding_is_agreed_on_before_anything_depends_on_it() {
     let kill = |master: &mut RedisServer| {

@@ -45,7 +45,8 @@ async fn an_estimate_and_a_screenful_of_users_need_few_of_the_keys() {
     assert!(scans(&server) > 150);
 }
 
-/// A sign-in under a limit is decided again if the user's sessions change meanwhile. Entries must not count.
+/// A sign-in under a limit is decided again if the user's sessions change meanwhile. Entries must
+/// not count.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_busy_session_does_not_make_its_users_sign_in_start_again() {
     let server = RedisServer::start(&[]);

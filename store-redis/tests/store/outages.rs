@@ -1,5 +1,5 @@
-//! The bad days of a single server: every call ends in time with the right answer or a typed error, and
-//! nothing that was acknowledged is missing afterwards.
+//! The bad days of a single server: every call ends in time with the right answer or a typed error,
+//! and nothing that was acknowledged is missing afterwards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -329,8 +329,8 @@ async fn a_touch_in_the_last_moment_leaves_no_key_behind() {
     assert_eq!(server.ask(&["KEYS", "*:s:*"]), "");
 }
 
-/// Clause 10: one session that cannot be read hides no other. Its first byte is its version, the others are in
-/// the part that says where its entries begin.
+/// Clause 10: one session that cannot be read hides no other. Its first byte is its version, the
+/// others are in the part that says where its entries begin.
 #[tokio::test]
 async fn what_is_not_readable_is_an_error_and_hides_no_other_and_can_be_ended() {
     let (newer, corrupt) = (ErrorKind::Newer, ErrorKind::Corrupt);
@@ -399,7 +399,8 @@ async fn staff_count_the_sessions_of_users_and_visitors_that_are_live() {
             visitor(&store).await;
             users.push(user(&store, &subject).await);
         }
-        // One has as many secrets as there may be. Records that session-core keeps for itself do not count.
+        // One has as many secrets as there may be. Records that session-core keeps for itself do
+        // not count.
         for _ in 0..3 {
             let loaded = live(&store, users[0]).await.unwrap();
             let renewal = Renewal {

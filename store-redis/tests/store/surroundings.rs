@@ -184,8 +184,8 @@ async fn a_master_that_was_demoted_is_not_read_from() {
     .await;
 }
 
-/// lettuce #2430, go-redis #1358: all nodes of a cluster come back at other addresses, and the client goes on asking those
-/// that it knew.
+/// lettuce #2430, go-redis #1358: all nodes of a cluster come back at other addresses, and the
+/// client goes on asking those that it knew.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_whose_nodes_have_all_moved_is_found_by_its_name() {
     let mut old = RedisCluster::start(false);

@@ -43,7 +43,8 @@ async fn a_key_expires_with_its_session_after_every_kind_of_change() {
     }
 }
 
-/// Spring Session #1715 and #3334: the list of a user's sessions grows for as long as the user never signs out.
+/// Spring Session #1715 and #3334: the list of a user's sessions grows for as long as the user
+/// never signs out.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_list_of_somebody_who_never_signs_out_does_not_grow() {
     let server = RedisServer::start(&[]);

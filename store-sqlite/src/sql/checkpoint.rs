@@ -88,8 +88,8 @@ fn copy_log(connection: &Connection, statement: &str) {
     }
 }
 
-/// Returns whether this version of SQLite may lose changes, or damage the file, if a connection copies
-/// the log while another one writes: <https://www.sqlite.org/wal.html#walresetbug>.
+/// Returns whether this version of SQLite may lose changes, or damage the file, if a connection
+/// copies the log while another one writes: <https://www.sqlite.org/wal.html#walresetbug>.
 pub(crate) const fn is_fragile(version: i32) -> bool {
     !matches!(
         version,

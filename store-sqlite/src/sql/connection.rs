@@ -29,8 +29,8 @@ const STATEMENTS: usize = 32;
 /// itself: 64 MB.
 const MOST_PAGES: i64 = 16_000;
 
-/// The size, in bytes, to which a log shrinks that could not be emptied for a while, because a program was reading
-/// for a long time.
+/// The size, in bytes, to which a log shrinks that could not be emptied for a while, because a
+/// program was reading for a long time.
 const KEPT_LOG: i64 = 64 << 20;
 
 /// Makes SQLite wait for the disk only at checkpoints.

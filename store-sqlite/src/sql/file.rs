@@ -10,8 +10,9 @@ use session_core::store::server_url::FRAGMENT;
 /// The path of a file in memory.
 const IN_MEMORY: &str = ":memory:";
 
-/// Reads `sqlite:app.db` and `sqlite://app.db` as the usual `DATABASE_URL` means them: a file in the current folder. An
-/// absolute path has three slashes. Every other path is what it is, and so is one under whose full name there is a file.
+/// Reads `sqlite:app.db` and `sqlite://app.db` as the usual `DATABASE_URL` means them: a file in
+/// the current folder. An absolute path has three slashes. Every other path is what it is, and so
+/// is one under whose full name there is a file.
 pub(crate) fn resolve(path: &Path) -> PathBuf {
     let url = path.to_str().and_then(|path| path.strip_prefix("sqlite:"));
     let Some(url) = url.filter(|_| !path.exists()) else {
@@ -48,8 +49,8 @@ pub(crate) fn check_options(path: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// Creates a file that only its owner may read, because it has the names and data of users. An existing one is left as it
-/// is. If this fails, SQLite says what is wrong.
+/// Creates a file that only its owner may read, because it has the names and data of users. An
+/// existing one is left as it is. If this fails, SQLite says what is wrong.
 pub(crate) fn create_private(path: &Path) {
     let is_special = path.to_str().is_some_and(|path| {
         path.is_empty() || path.starts_with(IN_MEMORY) || path.starts_with("file:")
@@ -63,8 +64,8 @@ pub(crate) fn create_private(path: &Path) {
     }
 }
 
-/// Returns whether a file holds the tables of a store, without changing it. One that cannot be read may hold them: opening
-/// it shows what is wrong.
+/// Returns whether a file holds the tables of a store, without changing it. One that cannot be read
+/// may hold them: opening it shows what is wrong.
 pub(crate) fn has_tables(path: &Path) -> bool {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI;
     let tables = "SELECT count(*) FROM sqlite_master WHERE name = 'session_meta'";
@@ -73,8 +74,8 @@ pub(crate) fn has_tables(path: &Path) -> bool {
     found.unwrap_or(1) > 0
 }
 
-/// An open file. SQLite goes on with it after somebody has deleted or replaced it, and all that it writes from then on is
-/// lost when the program ends.
+/// An open file. SQLite goes on with it after somebody has deleted or replaced it, and all that it
+/// writes from then on is lost when the program ends.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenFile {
     path: Arc<Path>,
@@ -100,7 +101,8 @@ impl OpenFile {
     }
 }
 
-/// The device and the number of a file. It must not be opened for this: closing it would release SQLite's locks.
+/// The device and the number of a file. It must not be opened for this: closing it would release
+/// SQLite's locks.
 #[cfg(unix)]
 fn identity(path: &Path) -> io::Result<(u64, u64)> {
     use std::os::unix::fs::MetadataExt as _;

@@ -1,9 +1,10 @@
 //! Creating the tables, adding to them, and checking that this release can use them.
 //!
-//! Processes of two releases may share the file, and an older one may start again at any time. So there are two numbers.
-//! `version`, in `session_meta`, is that of the oldest release that can use the tables; released ones refuse any that
-//! they do not know. `session_additions` counts what later releases have added. It is a table of its own because released
-//! processes replace the row of `session_meta` whenever they start.
+//! Processes of two releases may share the file, and an older one may start again at any time. So
+//! there are two numbers. `version`, in `session_meta`, is that of the oldest release that can use
+//! the tables; released ones refuse any that they do not know. `session_additions` counts what
+//! later releases have added. It is a table of its own because released processes replace the row
+//! of `session_meta` whenever they start.
 
 use rusqlite::{Connection, OptionalExtension as _};
 use session_core::store::{ErrorKind, Sharding, StoreError};
@@ -17,9 +18,9 @@ const VERSION: i64 = 1;
 /// The tables of version 1. Released, and therefore never edited.
 const VERSION_1: &str = include_str!("schema_1.sql");
 
-/// The additions to the tables since then, oldest first: statements that create a column with a default, or an index.
-/// Released processes go on using the tables, so nothing is renamed, changed or removed. Published additions are never
-/// edited.
+/// The additions to the tables since then, oldest first: statements that create a column with a
+/// default, or an index. Released processes go on using the tables, so nothing is renamed, changed
+/// or removed. Published additions are never edited.
 pub(crate) const ADDITIONS: &[&str] = &[];
 
 const META: &str = "CREATE TABLE IF NOT EXISTS session_meta (

@@ -99,8 +99,8 @@ impl<'a> Step<'a> {
         Ok(sessions)
     }
 
-    /// Counts the live sessions in the next part of the table, without those that are reserved. Also returns where that part
-    /// ends, if there is one.
+    /// Counts the live sessions in the next part of the table, without those that are reserved.
+    /// Also returns where that part ends, if there is one.
     pub(crate) fn count(&self, after: i64) -> Result<(u64, Option<i64>), Failure> {
         let mut query = self.statement(sql::COUNT)?;
         let counted = query.query_row((after, millis(self.now)), |row| {

@@ -1,4 +1,5 @@
-//! Transactions by prepared statements. Those of rusqlite parse `BEGIN` and `COMMIT` each time, which takes about as long as a load.
+//! Transactions by prepared statements. Those of rusqlite parse `BEGIN` and `COMMIT` each time,
+//! which takes about as long as a load.
 
 use rusqlite::{Connection, Result};
 

@@ -48,7 +48,8 @@ async fn a_copy_of_the_file_alone_has_the_orders_of_a_moment_ago() {
             .execute("INSERT INTO orders VALUES (?1)", [number])
             .unwrap();
     }
-    // The store's ten seconds begin when its task first runs, and nothing above had to wait for that.
+    // The store's ten seconds begin when its task first runs, and nothing above had to wait for
+    // that.
     tokio::task::yield_now().await;
     skip(Duration::from_secs(10)).await;
     let copy = file.path().with_extension("copy");
@@ -64,8 +65,8 @@ async fn a_copy_of_the_file_alone_has_the_orders_of_a_moment_ago() {
     assert!(matches!(loaded, LoadOutcome::Live(_)));
 }
 
-/// As the documentation tells applications to do it: `BEGIN IMMEDIATE`, and backups with `VACUUM INTO`.
-/// `SESSION_TEST_SECONDS=600` lets it run for ten minutes, at less load.
+/// As the documentation tells applications to do it: `BEGIN IMMEDIATE`, and backups with
+/// `VACUUM INTO`. `SESSION_TEST_SECONDS=600` lets it run for ten minutes, at less load.
 #[tokio::test(flavor = "multi_thread")]
 async fn beside_busy_sessions_the_applications_transactions_never_fail_and_a_backup_has_all() {
     let seconds = std::env::var("SESSION_TEST_SECONDS").ok();
@@ -183,7 +184,8 @@ async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
     assert!(matches!(loaded, LoadOutcome::Live(_)));
 }
 
-/// openrun #100: while a program reads for long, SQLite cannot empty its log, which then stays as large.
+/// openrun #100: while a program reads for long, SQLite cannot empty its log, which then stays as
+/// large.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_a_file_shrinks_again_after_a_long_read() {
     let file = File::new();

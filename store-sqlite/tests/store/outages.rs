@@ -1,5 +1,5 @@
-//! A SQLite file that is locked, read-only, damaged or on a full disk: each call ends in time with an error that says so,
-//! and nothing acknowledged is lost.
+//! A SQLite file that is locked, read-only, damaged or on a full disk: each call ends in time with
+//! an error that says so, and nothing acknowledged is lost.
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;

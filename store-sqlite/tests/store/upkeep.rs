@@ -23,8 +23,8 @@ async fn visitor(store: &SqliteStore) -> SessionId {
     id
 }
 
-/// There is one connection that writes. A purge of 5,000 rows takes it some eighty times, and a change that arrives
-/// meanwhile has its turn next.
+/// There is one connection that writes. A purge of 5,000 rows takes it some eighty times, and a
+/// change that arrives meanwhile has its turn next.
 #[tokio::test]
 async fn while_a_purge_removes_thousands_of_sessions_changes_go_on() {
     let file = File::new();

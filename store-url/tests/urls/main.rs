@@ -1,4 +1,5 @@
-//! URLs as people have them: they open a store, or the error names the part that is wrong, and never shows a password.
+//! URLs as people have them: they open a store, or the error names the part that is wrong, and
+//! never shows a password.
 #![cfg(all(
     feature = "cluster",
     feature = "mysql",

@@ -14,8 +14,8 @@ use test_servers::images::first_there;
 
 use crate::watchdog::Watchdog;
 
-/// The image of a server: the one that a variable names, which is fetched if need be; else the first of some that the
-/// engine already has.
+/// The image of a server: the one that a variable names, which is fetched if need be; else the
+/// first of some that the engine already has.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Image {
     pub(crate) variable: &'static str,

@@ -1,8 +1,8 @@
-//! Starts servers for tests in containers: `cargo run -p test-containers redis postgres` prints their URLs, one a line,
-//! and removes them when its input ends or it is interrupted.
+//! Starts servers for tests in containers: `cargo run -p test-containers redis postgres` prints
+//! their URLs, one a line, and removes them when its input ends or it is interrupted.
 //!
-//! `test-servers` runs this program where a test is to use a Docker engine. It is a package of its own because
-//! `testcontainers` takes long to compile.
+//! `test-servers` runs this program where a test is to use a Docker engine. It is a package of its
+//! own because `testcontainers` takes long to compile.
 
 mod container;
 mod servers;

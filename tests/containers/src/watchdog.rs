@@ -5,8 +5,9 @@ use std::process::{Child, Command, Stdio};
 
 use test_servers::until;
 
-/// First removes what is overdue: containers whose watchdog was killed, too. Then waits for the end of its
-/// input, which the system closes when the process is gone, and removes the container of this name.
+/// First removes what is overdue: containers whose watchdog was killed, too. Then waits for the end
+/// of its input, which the system closes when the process is gone, and removes the container of
+/// this name.
 const WATCH: &str = r#"
 docker ps --all --filter label=session-test.until --format '{{.ID}} {{.Label "session-test.until"}}' |
     while read -r id until; do
@@ -16,8 +17,9 @@ cat
 docker rm --force --volumes "$1"
 "#;
 
-/// A shell that outlives this process by as long as it takes to remove a container. It is started before
-/// the container is, so that there is no moment at which being killed leaves one behind running.
+/// A shell that outlives this process by as long as it takes to remove a container. It is started
+/// before the container is, so that there is no moment at which being killed leaves one behind
+/// running.
 #[derive(Debug)]
 pub(crate) struct Watchdog(Child);
 

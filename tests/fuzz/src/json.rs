@@ -1,4 +1,5 @@
-//! Texts that applications and their users hand over: values, names, and the way back after a sign-in.
+//! Texts that applications and their users hand over: values, names, and the way back after a
+//! sign-in.
 
 use session_core::store::record::EntryName;
 use session_core::{JsonText, SessionId, Subject, Timestamp, TokenFormat};

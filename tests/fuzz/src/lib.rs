@@ -1,7 +1,9 @@
-//! The project's parsers as functions of any bytes. Each checks a few laws besides: it panics if one is broken.
+//! The project's parsers as functions of any bytes. Each checks a few laws besides: it panics if
+//! one is broken.
 //!
-//! A test runs them on the inputs in `fuzz/kept`, and `cargo xtask fuzz` on those that it makes up. The parsers of
-//! `store-redis` and `store-cluster` are private, so their functions are in these crates.
+//! A test runs them on the inputs in `fuzz/kept`, and `cargo xtask fuzz` on those that it makes up.
+//! The parsers of `store-redis` and `store-cluster` are private, so their functions are in these
+//! crates.
 
 #![allow(
     unexpected_cfgs,

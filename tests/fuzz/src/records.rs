@@ -10,7 +10,8 @@ use session_core::store::{Bounds, Change, Record, Timestamp};
 ///
 /// # Panics
 ///
-/// If what was read is packed otherwise, or if the beginning of a record has another summary than the whole.
+/// If what was read is packed otherwise, or if the beginning of a record has another summary than
+/// the whole.
 pub fn records(input: &[u8]) {
     if let Ok(secrets) = unpack_secrets(input) {
         assert_eq!(pack_secrets(&secrets), input);

@@ -5,12 +5,13 @@ use session_http::{OriginVerdict, RequestHead, SameOrigin, Transport};
 
 use crate::{Application, wait};
 
-/// A request: the method and the target in the first line, then a header in each line. `{cookie}` and `{token}` stand for
-/// those of somebody who is signed in.
+/// A request: the method and the target in the first line, then a header in each line. `{cookie}`
+/// and `{token}` stand for those of somebody who is signed in.
 ///
 /// # Panics
 ///
-/// If somebody is signed in without having sent either, or if a page of another host passes for the application's own.
+/// If somebody is signed in without having sent either, or if a page of another host passes for the
+/// application's own.
 pub fn requests(input: &[u8]) {
     wait(async {
         let application = Application::start().await;

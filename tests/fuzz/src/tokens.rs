@@ -4,12 +4,13 @@ use session_token::{Algorithm, Verifier, VerifyingKey};
 
 use crate::{Application, ISSUER, wait};
 
-/// A form that asks for new tokens, a form that revokes one, or an access token; the first byte says which.
-/// `{refresh}` and `{token}` stand for those of somebody who is signed in.
+/// A form that asks for new tokens, a form that revokes one, or an access token; the first byte
+/// says which. `{refresh}` and `{token}` stand for those of somebody who is signed in.
 ///
 /// # Panics
 ///
-/// If a token is refused that was just accepted, or if an access token is accepted whose claims cannot be read.
+/// If a token is refused that was just accepted, or if an access token is accepted whose claims
+/// cannot be read.
 pub fn tokens(input: &[u8]) {
     let Some((kind, text)) = input.split_first() else {
         return;

@@ -20,7 +20,8 @@ impl Generator {
         Call::Apply { id, plan, seen }
     }
 
-    /// A copy of a record that the store gave: the latest; or any, or the first of the latest revision.
+    /// A copy of a record that the store gave: the latest; or any, or the first of the latest
+    /// revision.
     pub(crate) fn copy(&mut self, id: SessionId, latest: bool) -> Option<Record> {
         let copies = self.copies.get(&id)?;
         let (earlier, same) = (

@@ -44,7 +44,8 @@ pub struct NotLinearizable {
     longest: Vec<usize>,
 }
 
-/// Checks concurrent histories. The seed of each follows from `seed`, the first being `seed` itself.
+/// Checks concurrent histories. The seed of each follows from `seed`, the first being `seed`
+/// itself.
 ///
 /// # Errors
 ///

@@ -114,8 +114,8 @@ impl Counts {
         }
     }
 
-    /// Lists the shortfalls of the run: too few calls on one id, an outcome below 1 % of the answers. `large` says
-    /// whether anything can be too large.
+    /// Lists the shortfalls of the run: too few calls on one id, an outcome below 1 % of the
+    /// answers. `large` says whether anything can be too large.
     #[must_use]
     pub fn shortfalls(&self, large: bool) -> Vec<String> {
         let mut short = self.overlap_shortfall();
@@ -129,7 +129,8 @@ impl Counts {
         short
     }
 
-    /// Lists the details that a long run did not come across once in 5,000 calls, if the clock moved.
+    /// Lists the details that a long run did not come across once in 5,000 calls, if the clock
+    /// moved.
     #[must_use]
     pub fn missed_details(&self) -> Vec<String> {
         let mut short = Vec::new();

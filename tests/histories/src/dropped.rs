@@ -1,5 +1,5 @@
-//! Dropped calls: the future of each verb is dropped after each of its polls, and what is seen afterwards
-//! must be explained by the call having happened whole, then or later, or not at all.
+//! Dropped calls: the future of each verb is dropped after each of its polls, and what is seen
+//! afterwards must be explained by the call having happened whole, then or later, or not at all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -34,7 +34,8 @@ impl Functions {
         }
     }
 
-    /// Takes a step and returns the expected answer. Where the contract leaves a choice, `heard` makes it.
+    /// Takes a step and returns the expected answer. Where the contract leaves a choice, `heard`
+    /// makes it.
     pub(crate) fn step(&mut self, call: &Call, heard: &Answer<Record>) -> Answer<Record> {
         match call {
             Call::Create { id, draft } => {

@@ -1,5 +1,5 @@
-//! The generator: calls that follow from a seed and from what the oracle knows, so that every answer
-//! comes up often. (Calls drawn blindly find dead sessions nearly always.)
+//! The generator: calls that follow from a seed and from what the oracle knows, so that every
+//! answer comes up often. (Calls drawn blindly find dead sessions nearly always.)
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;

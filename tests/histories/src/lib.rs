@@ -1,13 +1,14 @@
-//! Random histories: calls to a store, one after another or at the same time, judged by models of the contract.
+//! Random histories: calls to a store, one after another or at the same time, judged by models of
+//! the contract.
 //!
-//! - [`sequential`]: each answer is compared with a naive oracle, written from the words of the contract without
-//!   any of session-core's functions, and with the result of those functions.
-//! - [`concurrent`]: calls of several tasks overlap, and a search decides whether the naive oracle could have given
-//!   their answers one after another (Wing and Gong 1993; Lowe 2017).
+//! - [`sequential`]: each answer is compared with a naive oracle, written from the words of the
+//!   contract without any of session-core's functions, and with the result of those functions.
+//! - [`concurrent`]: calls of several tasks overlap, and a search decides whether the naive oracle
+//!   could have given their answers one after another (Wing and Gong 1993; Lowe 2017).
 //! - [`dropped`]: calls whose future is dropped at each of its steps happen whole or not at all.
 //!
-//! [`with_histories`] adds them to the conformance suite. [`ReferenceStore`] is the plain store that the suite and
-//! the histories are tested with.
+//! [`with_histories`] adds them to the conformance suite. [`ReferenceStore`] is the plain store
+//! that the suite and the histories are tested with.
 
 #![allow(missing_docs, reason = "only the tests of this workspace use it")]
 #![allow(

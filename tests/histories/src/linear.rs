@@ -1,9 +1,9 @@
 //! The search for an order: could the oracle have given these answers one after another?
 //!
-//! The algorithm of Wing and Gong (1993) with the memory that Lowe (2017) added: of the calls that had
-//! begun before any other that is left ended, try each as the next one; never try the same state of the
-//! oracle after the same calls twice. A call whose answer is unknown may stand anywhere after it began,
-//! or nowhere.
+//! The algorithm of Wing and Gong (1993) with the memory that Lowe (2017) added: of the calls that
+//! had begun before any other that is left ended, try each as the next one; never try the same
+//! state of the oracle after the same calls twice. A call whose answer is unknown may stand
+//! anywhere after it began, or nowhere.
 
 use std::collections::HashSet;
 use std::fmt;

@@ -59,7 +59,8 @@ impl Oracle {
         }
     }
 
-    /// Takes a step and returns the answer that the contract asks for. Where it leaves a choice, `heard` makes it.
+    /// Takes a step and returns the answer that the contract asks for. Where it leaves a choice,
+    /// `heard` makes it.
     pub(crate) fn step(&mut self, call: &Call, heard: Option<&Answer<Record>>) -> Answer<Session> {
         match call {
             Call::Create { id, draft } => self.create(*id, draft, heard),

@@ -7,8 +7,8 @@ use crate::call::Call;
 use crate::counts::Counts;
 use crate::linear::Event;
 
-/// The races that a run must have seen, won by each side. Where both sides are of one kind, the sides
-/// are the tasks that made the calls.
+/// The races that a run must have seen, won by each side. Where both sides are of one kind, the
+/// sides are the tasks that made the calls.
 pub const RACES: [&str; 12] = [
     "a create : another of the same id",
     "a create : a sign-in of the same id",
@@ -24,8 +24,8 @@ pub const RACES: [&str; 12] = [
     "a try to sign in : a later one",
 ];
 
-/// Counts what overlaps in a history, and who won. Task 0 sets the stage and looks at the end: nothing
-/// runs at the same time.
+/// Counts what overlaps in a history, and who won. Task 0 sets the stage and looks at the end:
+/// nothing runs at the same time.
 pub(crate) fn count(events: &[Event], counts: &mut Counts) {
     let events: Vec<_> = events.iter().filter(|event| event.task > 0).collect();
     for (at, event) in events.iter().enumerate() {

@@ -52,8 +52,8 @@ impl Reading {
         }
     }
 
-    /// Compares the expectation of a model with an answer. By a running clock the instant of an end is not known: no
-    /// answer told it.
+    /// Compares the expectation of a model with an answer. By a running clock the instant of an end
+    /// is not known: no answer told it.
     pub(crate) fn same(&self, expected: &Answer<Session>, answer: &Answer<Session>) -> bool {
         match (self, expected, answer) {
             (Self::Running(_), Answer::Ended(expected), Answer::Ended(answer)) => {
@@ -63,8 +63,8 @@ impl Reading {
         }
     }
 
-    /// Returns `Ok` if the oracle can have given `answer`; it then has taken the step. Otherwise returns its
-    /// expectation.
+    /// Returns `Ok` if the oracle can have given `answer`; it then has taken the step. Otherwise
+    /// returns its expectation.
     pub(crate) fn explain(
         &mut self,
         oracle: &mut Oracle,

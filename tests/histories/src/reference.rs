@@ -16,8 +16,8 @@ const NAME: &str = "reference";
 
 /// A store as plain as can be: one lock around maps, every verb one look at the clock and one step.
 ///
-/// It passes the suite, and nothing in it is made to be fast. Clones share their sessions. Of what ended
-/// it forgets only what [`PurgeExpired`] is asked to remove.
+/// It passes the suite, and nothing in it is made to be fast. Clones share their sessions. Of what
+/// ended it forgets only what [`PurgeExpired`] is asked to remove.
 #[derive(Clone, Debug)]
 pub struct ReferenceStore {
     facts: Arc<StoreFacts>,

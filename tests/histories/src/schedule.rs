@@ -1,5 +1,5 @@
-//! Schedules: tasks that are polled in an order which follows from a seed, and futures that are dropped after so
-//! many polls.
+//! Schedules: tasks that are polled in an order which follows from a seed, and futures that are
+//! dropped after so many polls.
 
 use std::future::poll_fn;
 use std::pin::Pin;

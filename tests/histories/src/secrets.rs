@@ -5,8 +5,8 @@ use session_core::store::record::Renewal;
 use crate::plain::{Secret, Stands};
 use crate::state::{FOREVER, GRACE, OVERLAP, after};
 
-/// A secret is presented for the first time: it becomes a current one, and the overlap of all issued
-/// before it begins.
+/// A secret is presented for the first time: it becomes a current one, and the overlap of all
+/// issued before it begins.
 pub(crate) fn promote(secrets: &mut [Secret], hash: &[u8; 32], now: u64) {
     let Some(first) = secrets.iter().position(|secret| {
         secret.hash == *hash && secret.state == Stands::Unpresented && now < secret.accepted_until

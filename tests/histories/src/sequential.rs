@@ -25,8 +25,9 @@ pub struct UnderTest {
     pub clock: Option<ManualClock>,
     /// True if a load that takes a copy may be answered with an earlier state of the session.
     pub reads_copies: bool,
-    /// True if the clock may move while a call is under way. A store that writes to a disk reads the time before others
-    /// can see the change, so no order of the calls would explain what they see.
+    /// True if the clock may move while a call is under way. A store that writes to a disk reads
+    /// the time before others can see the change, so no order of the calls would explain what they
+    /// see.
     pub moves_clock_during_calls: bool,
 }
 

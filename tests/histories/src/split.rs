@@ -1,5 +1,5 @@
-//! Stores that take two steps where the contract asks for one: faults that the checks of concurrent histories and of
-//! dropped calls are shown to catch.
+//! Stores that take two steps where the contract asks for one: faults that the checks of concurrent
+//! histories and of dropped calls are shown to catch.
 
 use async_trait::async_trait;
 use session_core::store::{

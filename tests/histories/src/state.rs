@@ -97,7 +97,8 @@ impl State {
         true
     }
 
-    /// The sessions that a sign-in ends, in the order of their ids; `None` if there is no room to make.
+    /// The sessions that a sign-in ends, in the order of their ids; `None` if there is no room to
+    /// make.
     pub(crate) fn make_room(
         &self,
         owner: &Owner,

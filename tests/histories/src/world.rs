@@ -1,5 +1,5 @@
-//! The material of a history: ids, subjects, secrets and values that follow from its seed, but that no other history
-//! on the same server has.
+//! The material of a history: ids, subjects, secrets and values that follow from its seed, but that
+//! no other history on the same server has.
 
 use std::time::Duration;
 
@@ -107,8 +107,8 @@ impl World {
         }
     }
 
-    /// An id in the shard of `subject`, or in a shard of its own. Where it stands among others of its
-    /// shard follows from the seed.
+    /// An id in the shard of `subject`, or in a shard of its own. Where it stands among others of
+    /// its shard follows from the seed.
     pub(crate) fn id(&mut self, subject: Option<&Subject>) -> SessionId {
         let shard = subject
             .and_then(|subject| self.shard(subject))

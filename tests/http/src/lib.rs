@@ -1,7 +1,8 @@
 //! The HTTP suite: how sessions behave over HTTP, in the adapter of any framework.
 //!
-//! An adapter serves one small application in a test program of its own, and gets all cases, over real sockets, with
-//! sessions in memory and, encrypted, on Redis. `session-tower/tests/http.rs` and `session-actix/tests/http.rs` show what it takes:
+//! An adapter serves one small application in a test program of its own, and gets all cases, over
+//! real sockets, with sessions in memory and, encrypted, on Redis. `session-tower/tests/http.rs`
+//! and `session-actix/tests/http.rs` show what it takes:
 //!
 //! ```no_run
 //! fn main() -> std::process::ExitCode {
@@ -13,7 +14,8 @@
 //! }
 //! ```
 //!
-//! The application is inside the adapter's middleware, with the sessions and the transport of the [`Site`]:
+//! The application is inside the adapter's middleware, with the sessions and the transport of the
+//! [`Site`]:
 //!
 //! | route | handler |
 //! |---|---|
@@ -33,10 +35,12 @@
 //! | any method, `/guarded` | as all others, inside a second middleware with the settings `guarded` |
 //! | any method, all others | takes `Session`; the answer of [`Site::play`] |
 //!
-//! Under `/admin` there is a second middleware inside the first, with the sessions `admin_sessions` and the settings
-//! `admin`. It has `GET /admin/me`, `GET /admin/bearer`, and `/admin` for any method, as above.
+//! Under `/admin` there is a second middleware inside the first, with the sessions `admin_sessions`
+//! and the settings `admin`. It has `GET /admin/me`, `GET /admin/bearer`, and `/admin` for any
+//! method, as above.
 //!
-//! And outside the middleware, with the [`Site`]'s tokens and verifier as the framework's shared data:
+//! And outside the middleware, with the [`Site`]'s tokens and verifier as the framework's shared
+//! data:
 //!
 //! | route | handler |
 //! |---|---|

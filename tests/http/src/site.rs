@@ -83,8 +83,8 @@ impl std::fmt::Debug for Answer {
 }
 
 impl Site {
-    /// Runs the handler that a case brought along with its request: `play` is the request's header of this name. A
-    /// request without one reads the session.
+    /// Runs the handler that a case brought along with its request: `play` is the request's header
+    /// of this name. A request without one reads the session.
     ///
     /// # Errors
     ///

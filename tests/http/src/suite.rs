@@ -47,8 +47,9 @@ macro_rules! cases {
     };
 }
 
-/// Runs the cases that the program's arguments choose, each as a test of its own. `serve` serves the application that the
-/// [crate's documentation](crate) describes, on a listener that does not block, until it is dropped.
+/// Runs the cases that the program's arguments choose, each as a test of its own. `serve` serves
+/// the application that the [crate's documentation](crate) describes, on a listener that does not
+/// block, until it is dropped.
 pub fn main<F, Fut>(serve: F) -> ExitCode
 where
     F: Fn(TcpListener, Site) -> Fut + Send + Sync + 'static,

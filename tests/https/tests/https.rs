@@ -1,7 +1,8 @@
 //! An application that serves HTTPS keeps its sessions in each of our stores.
 //!
-//! rustls panics when an application relies on the default cryptography, `aws-lc-rs`, while another provider is compiled in
-//! as well. So a store that enables another one breaks every such application that adds the store.
+//! rustls panics when an application relies on the default cryptography, `aws-lc-rs`, while another
+//! provider is compiled in as well. So a store that enables another one breaks every such
+//! application that adds the store.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 #![allow(

@@ -13,8 +13,8 @@ use session_core::store::{
 
 use crate::interceptor::{Interceptor, Verb};
 
-/// A store in front of another, whose calls go through an [`Interceptor`]. Clones share the interceptor, which is
-/// reached by dereference.
+/// A store in front of another, whose calls go through an [`Interceptor`]. Clones share the
+/// interceptor, which is reached by dereference.
 #[derive(Debug)]
 pub struct Intercept<S, I> {
     /// The store behind, for calls that are not intercepted.

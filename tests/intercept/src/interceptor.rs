@@ -46,7 +46,8 @@ impl Verb {
     ];
 }
 
-/// Code that runs around calls to a store, or in their place. Without an override, every call is passed on.
+/// Code that runs around calls to a store, or in their place. Without an override, every call is
+/// passed on.
 #[async_trait]
 pub trait Interceptor<S: SessionStore>: fmt::Debug + Send + Sync + 'static {
     /// Runs around every verb. `call` is the call itself, which may also be dropped.

@@ -1,8 +1,8 @@
 //! A session store in front of another, for tests.
 //!
-//! [`Intercept`] passes every call on to the store behind it. Its [`Interceptor`] may do something else first,
-//! afterwards or instead. [`Script`] is the one for most tests: it fails calls, loses answers, lets other tasks
-//! run, holds calls back until the test lets them go, and records them.
+//! [`Intercept`] passes every call on to the store behind it. Its [`Interceptor`] may do something
+//! else first, afterwards or instead. [`Script`] is the one for most tests: it fails calls, loses
+//! answers, lets other tasks run, holds calls back until the test lets them go, and records them.
 //!
 //! ```
 //! use session_core::Sessions;

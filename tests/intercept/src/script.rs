@@ -83,8 +83,8 @@ impl Pause {
 }
 
 impl Script {
-    /// A script that lets other tasks run before and after each call takes effect, up to three times, as follows
-    /// from `seed`.
+    /// A script that lets other tasks run before and after each call takes effect, up to three
+    /// times, as follows from `seed`.
     #[must_use]
     pub fn yielding(seed: u64) -> Self {
         let script = Self::default();
@@ -120,8 +120,8 @@ impl Script {
         self.plan(verbs, fault, true);
     }
 
-    /// Fails this share of the calls in one of three ways: refused, call lost, answer lost. For scripts that yield
-    /// by a seed, from which the choice follows.
+    /// Fails this share of the calls in one of three ways: refused, call lost, answer lost. For
+    /// scripts that yield by a seed, from which the choice follows.
     pub fn fail_thousandths(&self, share: u32) {
         self.0.lock().failing = share;
     }

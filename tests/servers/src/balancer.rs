@@ -41,8 +41,8 @@ http {
 ";
 
 impl Balancer {
-    /// Starts HAProxy with this configuration of frontends and backends, and waits until it listens on
-    /// `address`.
+    /// Starts HAProxy with this configuration of frontends and backends, and waits until it listens
+    /// on `address`.
     ///
     /// # Panics
     ///
@@ -92,7 +92,8 @@ impl Balancer {
         }
     }
 
-    /// Gives HAProxy an order of its runtime API, such as `set server app/b state drain`, and returns the answer.
+    /// Gives HAProxy an order of its runtime API, such as `set server app/b state drain`, and
+    /// returns the answer.
     ///
     /// # Panics
     ///

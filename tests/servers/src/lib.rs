@@ -2,23 +2,26 @@
 //!
 //! 1. the one that a variable names: `SESSION_TEST_REDIS_URL`, `SESSION_TEST_REDIS_CLUSTER_URL`,
 //!    `SESSION_TEST_REDIS_SENTINEL_URL`, `SESSION_TEST_POSTGRES_URL`, `SESSION_TEST_MYSQL_URL`;
-//! 2. the server's program on this machine, in a temporary directory, on a free port; for Redis the one that
-//!    `SESSION_TEST_REDIS_SERVER` names, of another version or Valkey's, if it is set, and for MySQL that of
-//!    `SESSION_TEST_MYSQL_SERVER`, by default MariaDB;
-//! 3. a container, where a Docker engine has an image: one that `cargo xtask images` made of this machine's own programs,
-//!    or an official one.
+//! 2. the server's program on this machine, in a temporary directory, on a free port; for Redis the
+//!    one that `SESSION_TEST_REDIS_SERVER` names, of another version or Valkey's, if it is set, and
+//!    for MySQL that of `SESSION_TEST_MYSQL_SERVER`, by default MariaDB;
+//! 3. a container, where a Docker engine has an image: one that `cargo xtask images` made of this
+//!    machine's own programs, or an official one.
 //!
-//! `SESSION_TEST_SERVERS=local` rules out containers. `SESSION_TEST_SERVERS=docker` leaves only them, of the image that
-//! `SESSION_TEST_REDIS_IMAGE` or `SESSION_TEST_POSTGRES_IMAGE` names, if one is set. The package `test-containers` starts them.
+//! `SESSION_TEST_SERVERS=local` rules out containers. `SESSION_TEST_SERVERS=docker` leaves only
+//! them, of the image that `SESSION_TEST_REDIS_IMAGE` or `SESSION_TEST_POSTGRES_IMAGE` names, if
+//! one is set. The package `test-containers` starts them.
 //!
 //! Where there is none of them the test fails, and says what would help. Nothing is installed.
 //!
-//! A [`Balancer`], a [`Pooler`] and [`mysql`] are always this machine's programs. An
-//! [`Authority`] issues certificates, for these servers and for the nodes of a cluster, and a [`Provider`] signs people out. A
-//! [`SmallDisk`] can be full, and [`nodes`] are processes that do what a test tells them.
+//! A [`Balancer`], a [`Pooler`] and [`mysql`] are always this machine's programs. An [`Authority`]
+//! issues certificates, for these servers and for the nodes of a cluster, and a [`Provider`] signs
+//! people out. A [`SmallDisk`] can be full, and [`nodes`] are processes that do what a test tells
+//! them.
 //!
-//! [`redis`], [`redis_cluster`], [`redis_sentinel`], [`postgres`] and [`mysql`] are one each for all tests of a process, which keep apart by prefix
-//! or schema. Whatever was started here ends with the process, also when that is killed.
+//! [`redis`], [`redis_cluster`], [`redis_sentinel`], [`postgres`] and [`mysql`] are one each for
+//! all tests of a process, which keep apart by prefix or schema. Whatever was started here ends
+//! with the process, also when that is killed.
 //!
 //! ```no_run
 //! let url = test_servers::postgres().url();

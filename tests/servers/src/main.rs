@@ -1,5 +1,5 @@
-//! Runs servers for tests by hand: `cargo run -p test-servers redis postgres` prints where they are, and
-//! ends them when its input ends or it is interrupted.
+//! Runs servers for tests by hand: `cargo run -p test-servers redis postgres` prints where they
+//! are, and ends them when its input ends or it is interrupted.
 
 use std::process::ExitCode;
 

@@ -23,8 +23,8 @@ const KIND: Kind = Kind {
     },
 };
 
-/// The server that all tests of this process share, as its superuser. Found or started when it is first asked for, which may
-/// take seconds and keeps the caller's thread.
+/// The server that all tests of this process share, as its superuser. Found or started when it is
+/// first asked for, which may take seconds and keeps the caller's thread.
 ///
 /// # Panics
 ///
@@ -59,8 +59,8 @@ fi
 exec "$server" --no-defaults --datadir="$PWD/data" --socket="$PWD/socket" --init-file="$PWD/init.sql" "$@"
 "#;
 
-/// A server of one's own on this machine, for tests that pause, kill and restart it. Dropped, it ends and its data are
-/// removed.
+/// A server of one's own on this machine, for tests that pause, kill and restart it. Dropped, it
+/// ends and its data are removed.
 #[derive(Debug)]
 pub struct MySqlServer {
     process: Process,
@@ -80,7 +80,8 @@ impl MySqlServer {
         })
     }
 
-    /// Starts two nodes of a Galera cluster, always of `MariaDB`. The second has two votes, so that it goes on without the first.
+    /// Starts two nodes of a Galera cluster, always of `MariaDB`. The second has two votes, so that
+    /// it goes on without the first.
     ///
     /// # Panics
     ///

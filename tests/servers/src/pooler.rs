@@ -6,8 +6,8 @@ use std::process::Command;
 use crate::debian;
 use crate::process::{Directory, Process, on_free_port, until};
 
-/// A PgBouncer of one's own on this machine, in front of a Postgres of this machine. Dropped, it ends and its files
-/// are removed.
+/// A PgBouncer of one's own on this machine, in front of a Postgres of this machine. Dropped, it
+/// ends and its files are removed.
 #[derive(Debug)]
 pub struct Pooler {
     _process: Process,
@@ -15,8 +15,8 @@ pub struct Pooler {
 }
 
 impl Pooler {
-    /// Starts one in front of the Postgres on port `server`, with these settings (`name = value`) besides the
-    /// defaults. Whoever connects is the superuser.
+    /// Starts one in front of the Postgres on port `server`, with these settings (`name = value`)
+    /// besides the defaults. Whoever connects is the superuser.
     ///
     /// # Panics
     ///

@@ -25,7 +25,8 @@ const KIND: Kind = Kind {
 /// The Postgres that all tests of this process share, as its superuser. Found or started when it is
 /// first asked for, which may take seconds and keeps the caller's thread.
 ///
-/// It may be started with `fsync=off`: whoever tests what a crash leaves starts a [`PostgresServer`].
+/// It may be started with `fsync=off`: whoever tests what a crash leaves starts a
+/// [`PostgresServer`].
 ///
 /// # Panics
 ///
@@ -52,8 +53,8 @@ fi
 exec "$postgres" -D data "$@"
 "#;
 
-/// A Postgres of one's own on this machine, for tests that pause, kill and restart it, as its superuser.
-/// Dropped, it ends and its data are removed.
+/// A Postgres of one's own on this machine, for tests that pause, kill and restart it, as its
+/// superuser. Dropped, it ends and its data are removed.
 #[derive(Debug)]
 pub struct PostgresServer {
     process: Process,

@@ -11,18 +11,18 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
-/// Runs the program and obeys orders, one a line. When there are no more to come, because the pipe was
-/// closed or whoever held it is gone, it ends the program and removes the directory.
+/// Runs the program and obeys orders, one a line. When there are no more to come, because the pipe
+/// was closed or whoever held it is gone, it ends the program and removes the directory.
 ///
-/// A paused program has stopped when the order is done: on a busy machine its threads can still answer a moment
-/// after the signal.
+/// A paused program has stopped when the order is done: on a busy machine its threads can still
+/// answer a moment after the signal.
 ///
-/// What is killed has closed its sockets when the order is done: a stopped program makes no children that
-/// nobody knows of, and they are waited for, too. What still runs is not started a second time, however
-/// long it takes to be ready.
+/// What is killed has closed its sockets when the order is done: a stopped program makes no
+/// children that nobody knows of, and they are waited for, too. What still runs is not started a
+/// second time, however long it takes to be ready.
 ///
-/// Everything that would end this shell with a terminal's whole process group does not reach it: it has
-/// a group of its own.
+/// Everything that would end this shell with a terminal's whole process group does not reach it: it
+/// has a group of its own.
 const SUPERVISOR: &str = r#"
 directory=$1 signal=$2
 shift 2
@@ -94,8 +94,8 @@ pub(crate) struct User {
 }
 
 impl Directory {
-    /// A new one. If this process is root's, it is given to `user` when there is one of that name, else
-    /// to nobody; without a name it stays root's.
+    /// A new one. If this process is root's, it is given to `user` when there is one of that name,
+    /// else to nobody; without a name it stays root's.
     pub(crate) fn new(user: Option<&str>) -> Result<Self, String> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
@@ -248,7 +248,8 @@ pub(crate) fn free_port() -> Result<u16, String> {
     Err("no free port".to_owned())
 }
 
-/// Starts something on a free port, in three tries: another process may take the port before it is used.
+/// Starts something on a free port, in three tries: another process may take the port before it is
+/// used.
 pub(crate) fn on_free_port<T>(start: impl Fn(u16) -> Result<T, String>) -> Result<T, String> {
     let mut last = String::new();
     for _ in 0..3 {

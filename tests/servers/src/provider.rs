@@ -34,8 +34,8 @@ impl Provider {
         format!("{header}.{claims}.{signature}")
     }
 
-    /// The form that it posts when it has ended its session `sid`. `now` is in seconds since 1970. The key must be known
-    /// by the name `1`.
+    /// The form that it posts when it has ended its session `sid`. `now` is in seconds since 1970.
+    /// The key must be known by the name `1`.
     #[must_use]
     pub fn logout_form(&self, issuer: &str, client: &str, sid: &str, now: u64) -> String {
         let claims = format!(

@@ -26,8 +26,8 @@ const KIND: Kind = Kind {
     },
 };
 
-/// The Redis that all tests of this process share. Found or started when it is first asked for, which
-/// may take seconds and keeps the caller's thread.
+/// The Redis that all tests of this process share. Found or started when it is first asked for,
+/// which may take seconds and keeps the caller's thread.
 ///
 /// # Panics
 ///
@@ -37,8 +37,8 @@ pub fn redis() -> &'static Server {
     SHARED.get_or_init(|| Server::find(&KIND))
 }
 
-/// A Redis of one's own on this machine, for tests that pause, kill and restart it. Dropped, it ends and
-/// its data are removed.
+/// A Redis of one's own on this machine, for tests that pause, kill and restart it. Dropped, it
+/// ends and its data are removed.
 #[derive(Debug)]
 pub struct RedisServer {
     process: Process,
@@ -46,8 +46,8 @@ pub struct RedisServer {
 }
 
 impl RedisServer {
-    /// Starts one, with these arguments (`--name`, `value`) besides the defaults: no persistence, no
-    /// bound on memory.
+    /// Starts one, with these arguments (`--name`, `value`) besides the defaults: no persistence,
+    /// no bound on memory.
     ///
     /// # Panics
     ///

@@ -21,8 +21,8 @@ const KIND: Kind = Kind {
     },
 };
 
-/// The cluster of three masters that all tests of this process share. Found or started when it is first
-/// asked for, which may take seconds and keeps the caller's thread.
+/// The cluster of three masters that all tests of this process share. Found or started when it is
+/// first asked for, which may take seconds and keeps the caller's thread.
 ///
 /// # Panics
 ///
@@ -42,8 +42,8 @@ pub struct RedisCluster {
 const SLOTS: usize = 16384;
 
 impl RedisCluster {
-    /// Starts three masters, each with a replica or each without. A master that is gone is replaced by
-    /// its replica within about 2 s.
+    /// Starts three masters, each with a replica or each without. A master that is gone is replaced
+    /// by its replica within about 2 s.
     ///
     /// # Panics
     ///
@@ -59,7 +59,8 @@ impl RedisCluster {
         cluster
     }
 
-    /// Makes a cluster of running servers that know nothing of each other, waits until it is up, and returns its URL.
+    /// Makes a cluster of running servers that know nothing of each other, waits until it is up,
+    /// and returns its URL.
     ///
     /// # Panics
     ///

@@ -21,8 +21,8 @@ const KIND: Kind = Kind {
     },
 };
 
-/// The master with two replicas and three sentinels that all tests of this process share. Found or started
-/// when it is first asked for, which may take seconds and keeps the caller's thread.
+/// The master with two replicas and three sentinels that all tests of this process share. Found or
+/// started when it is first asked for, which may take seconds and keeps the caller's thread.
 ///
 /// # Panics
 ///
@@ -66,8 +66,8 @@ impl RedisSentinel {
         Self { servers, sentinels }
     }
 
-    /// Makes the first of these running servers the master, the others its replicas, has the sentinels watch over them,
-    /// and returns their URL.
+    /// Makes the first of these running servers the master, the others its replicas, has the
+    /// sentinels watch over them, and returns their URL.
     ///
     /// # Panics
     ///

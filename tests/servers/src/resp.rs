@@ -6,8 +6,8 @@ use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// Asks the server at this address. What is text is given as it is, one line for each element; an error
-/// begins with `-`, as on the wire.
+/// Asks the server at this address. What is text is given as it is, one line for each element; an
+/// error begins with `-`, as on the wire.
 pub(crate) fn ask(address: SocketAddr, words: &[&str]) -> Result<String> {
     let mut stream = TcpStream::connect_timeout(&address, LIMIT)?;
     stream.set_read_timeout(Some(LIMIT))?;

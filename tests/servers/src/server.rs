@@ -36,7 +36,8 @@ pub(crate) struct Kind {
     pub(crate) argument: &'static str,
     /// The variable that names a running one.
     pub(crate) variable: &'static str,
-    /// Images of it that a Docker engine may have. Without any, it is always this machine's program.
+    /// Images of it that a Docker engine may have. Without any, it is always this machine's
+    /// program.
     pub(crate) images: &'static [&'static str],
     /// Returns true if the server's program is on this machine.
     pub(crate) is_installed: fn() -> bool,

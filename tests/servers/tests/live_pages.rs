@@ -1,5 +1,5 @@
-//! Live pages behind HAProxy and nginx, with the configurations in `docs/balancers`: events arrive when they are sent, and
-//! a WebSocket stays open while nobody speaks.
+//! Live pages behind HAProxy and nginx, with the configurations in `docs/balancers`: events arrive
+//! when they are sent, and a WebSocket stays open while nobody speaks.
 
 #![allow(
     clippy::unwrap_used,
@@ -29,7 +29,8 @@ fn read_until(stream: &mut TcpStream, end: &str) -> String {
     text
 }
 
-/// Answers a WebSocket with what it says, and any other request with two events and a pause between them.
+/// Answers a WebSocket with what it says, and any other request with two events and a pause between
+/// them.
 fn answer(mut stream: TcpStream) {
     let head = read_until(&mut stream, "\r\n\r\n").to_ascii_lowercase();
     if head.contains("upgrade: websocket") && head.contains("connection: upgrade") {
@@ -58,7 +59,8 @@ fn application() -> String {
     address
 }
 
-/// Returns an address on which nobody listens, and the configuration with it and with the application's.
+/// Returns an address on which nobody listens, and the configuration with it and with the
+/// application's.
 fn addressed(configuration: &str) -> (String, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let front = listener.local_addr().unwrap().to_string();

@@ -116,7 +116,8 @@ impl Move {
         )
     }
 
-    /// Whether it happens around the servers, so that no [`Trouble`](crate::story::Trouble) applies.
+    /// Whether it happens around the servers, so that no [`Trouble`](crate::story::Trouble)
+    /// applies.
     pub(crate) const fn is_scenery(self) -> bool {
         self.lets_time_pass()
             || matches!(

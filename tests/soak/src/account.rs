@@ -105,8 +105,8 @@ impl Account {
                 }]
             });
             if is_acknowledged {
-                // What another node wrote counts as later if this one did not know it, and so may what this one was
-                // told and has not answered.
+                // What another node wrote counts as later if this one did not know it, and so may
+                // what this one was told and has not answered.
                 possible.retain(|write| {
                     let may_be_later = write.view != view || !write.is_acknowledged;
                     let is_known = overwritten.is_some() && write.number == overwritten;

@@ -29,8 +29,8 @@ impl TryFrom<String> for Id {
     }
 }
 
-/// The time from the beginning of a call to its answer. Without an answer its outcome is unknown, and it may take
-/// effect at any later time.
+/// The time from the beginning of a call to its answer. Without an answer its outcome is unknown,
+/// and it may take effect at any later time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     /// The beginning.
@@ -81,8 +81,8 @@ pub enum Event {
         id: Id,
         /// The entries.
         entries: Vec<(String, Option<u64>)>,
-        /// The numbers that this node of a cluster held before, if the answer says so. They are overwritten on every
-        /// node.
+        /// The numbers that this node of a cluster held before, if the answer says so. They are
+        /// overwritten on every node.
         before: BTreeMap<String, u64>,
         /// The time of the call.
         span: Span,

@@ -24,8 +24,8 @@ const LIMIT: Duration = Duration::from_secs(5);
 /// The share of calls that fail in memory, in thousandths.
 const FAILING: u32 = 20;
 
-/// Runs a load on each of two handles to the same sessions, as on two servers, while something happens to them.
-/// Then looks at all sessions through `sound`.
+/// Runs a load on each of two handles to the same sessions, as on two servers, while something
+/// happens to them. Then looks at all sessions through `sound`.
 ///
 /// # Errors
 ///
@@ -85,8 +85,8 @@ pub(crate) async fn memory(plan: Plan) -> Result<Findings, String> {
 
 type Move = Draining<SharedStore, SharedStore>;
 
-/// Two servers that move from memory to Redis, and on to Postgres. Sessions live for a sixth of the time, so that
-/// each store empties.
+/// Two servers that move from memory to Redis, and on to Postgres. Sessions live for a sixth of the
+/// time, so that each store empties.
 pub(crate) async fn draining(plan: Plan) -> Result<Findings, String> {
     let machines =
         [Kind::Redis, Kind::Postgres].map(|kind| Machine::start(kind, Durability::Lossless));

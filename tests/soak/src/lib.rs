@@ -1,8 +1,10 @@
-//! Stores that have a bad day: what was acknowledged is there, what ended stays ended, and every call ends in time.
+//! Stores that have a bad day: what was acknowledged is there, what ended stays ended, and every
+//! call ends in time.
 //!
-//! [`worker`] is a mixed load, as from the users of one server of an application. It calls a store through
-//! [`Recorded`], which writes down what was acknowledged, what was not, and what is unknown. A [`Ledger`] adds that
-//! up, looks at the store when all is over, and gives its [`Findings`].
+//! [`worker`] is a mixed load, as from the users of one server of an application. It calls a store
+//! through [`Recorded`], which writes down what was acknowledged, what was not, and what is
+//! unknown. A [`Ledger`] adds that up, looks at the store when all is over, and gives its
+//! [`Findings`].
 //!
 //! The program `soak` runs such a load on one [`Target`] or on all:
 //!
@@ -13,9 +15,10 @@
 //! | draining | sessions move from memory to Redis, and on to Postgres |
 //! | cluster | five nodes are killed, stopped, slowed down and cut off from each other: [`cluster`] |
 //!
-//! Faults of servers are of two kinds. *Lossless* ones leave the server with all that it acknowledged: then nothing
-//! may be lost and nothing may come back to life. After *lossy* ones (a server without its log, a commit that did not
-//! wait for the disk) the server itself lacks what it had acknowledged: the ledger must see that.
+//! Faults of servers are of two kinds. *Lossless* ones leave the server with all that it
+//! acknowledged: then nothing may be lost and nothing may come back to life. After *lossy* ones (a
+//! server without its log, a commit that did not wait for the disk) the server itself lacks what it
+//! had acknowledged: the ledger must see that.
 
 #![allow(
     clippy::panic,

@@ -95,7 +95,8 @@ impl Recorded {
         }
     }
 
-    /// Sets entries, or removes those without a number, by one change. `false` if the session is not there.
+    /// Sets entries, or removes those without a number, by one change. `false` if the session is
+    /// not there.
     ///
     /// # Errors
     ///
@@ -342,7 +343,8 @@ impl Recorded {
         Ok(listed.into_iter().map(|(id, _)| id).collect())
     }
 
-    /// Writes down that a session that its maker knows of was in no list, by a call that began at `begun`.
+    /// Writes down that a session that its maker knows of was in no list, by a call that began at
+    /// `begun`.
     pub fn missed(&self, id: SessionId, begun: Timestamp) {
         self.saw(id, begun, Found::Nothing);
     }

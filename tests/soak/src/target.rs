@@ -32,8 +32,8 @@ pub struct Plan {
 }
 
 impl Target {
-    /// Runs this target with `program`, which is `soak` itself, for its processes. Prints the reports, and returns
-    /// whether all is as it must be.
+    /// Runs this target with `program`, which is `soak` itself, for its processes. Prints the
+    /// reports, and returns whether all is as it must be.
     ///
     /// # Errors
     ///
@@ -77,7 +77,8 @@ pub(crate) async fn on_cluster(
     Ok(told(Target::Cluster, &report, report.is_good()))
 }
 
-/// Nine tenths of the time on a server that keeps what it acknowledged, one on a server that does not.
+/// Nine tenths of the time on a server that keeps what it acknowledged, one on a server that does
+/// not.
 async fn on_server(kind: Kind, plan: Plan, program: &Path) -> Result<bool, String> {
     let mut is_good = true;
     for (durability, tenths) in [(Durability::Lossless, 9), (Durability::Lossy, 1)] {

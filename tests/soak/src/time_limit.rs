@@ -10,8 +10,8 @@ use test_intercept::{Intercept, Interceptor, Verb};
 
 use crate::event::{Event, Journal};
 
-/// Cuts off each call that does not end within its time limit and some grace for a busy machine, and reports it as
-/// hung.
+/// Cuts off each call that does not end within its time limit and some grace for a busy machine,
+/// and reports it as hung.
 pub struct TimeLimit {
     limit: Duration,
     journal: Journal,

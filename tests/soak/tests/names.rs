@@ -1,6 +1,8 @@
-//! Nodes of a cluster that find each other by a DNS name, while the DNS is silent or does not name them yet.
+//! Nodes of a cluster that find each other by a DNS name, while the DNS is silent or does not name
+//! them yet.
 //!
-//! The test runs itself once more, in a network and with a `resolv.conf` of its own, where it answers DNS questions.
+//! The test runs itself once more, in a network and with a `resolv.conf` of its own, where it
+//! answers DNS questions.
 
 #![allow(
     clippy::unwrap_used,
@@ -98,7 +100,8 @@ fn answer(socket: &UdpSocket, answers: &Answers) {
         let Some(addrs) = answers.lock().clone() else {
             continue;
         };
-        // The name begins after the header, ends with a zero, and is followed by a type and a class of two bytes each.
+        // The name begins after the header, ends with a zero, and is followed by a type and a class
+        // of two bytes each.
         let name = question[12..len].iter().position(|byte| *byte == 0);
         let end = 12 + name.unwrap() + 5;
         let is_v4 = question[end - 3] == 1;

@@ -1,4 +1,5 @@
-//! Clause 13: `delete` works on every kind of record, is idempotent, and says whether it ended something.
+//! Clause 13: `delete` works on every kind of record, is idempotent, and says whether it ended
+//! something.
 
 use session_core::Timeouts;
 use session_core::store::{Change, NewRecord, Remember};

@@ -268,7 +268,8 @@ async fn clause_08_no_use_outlives_the_deadline_by_a_clock_that_runs(given: Cont
     given.load(id).await.dead();
 }
 
-/// The time of a database may be that of a time zone. It is hours away, and all idle sessions expire in spring.
+/// The time of a database may be that of a time zone. It is hours away, and all idle sessions
+/// expire in spring.
 async fn clause_08_a_clock_that_runs_tells_the_time(given: Context) {
     let there = given.visitor().await.record.last_seen_at();
     let here = SystemClock.now();

@@ -1,5 +1,6 @@
-//! Sessions that end with other ones, above every store: of staff who act as a user, of web views that a phone opened, and
-//! those that an identity provider ends. Each step goes to another handle, as to another server.
+//! Sessions that end with other ones, above every store: of staff who act as a user, of web views
+//! that a phone opened, and those that an identity provider ends. Each step goes to another handle,
+//! as to another server.
 
 use futures_util::future::join_all;
 use session_core::{ProviderSession, SessionHandle, Sessions};

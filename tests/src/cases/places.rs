@@ -145,7 +145,8 @@ async fn clause_11_only_as_many_of_those_never_presented_go_as_are_needed(given:
     assert_eq!(sign_in(&given, &subject, refuse(2)).await.1, []);
 }
 
-/// A client that signed in again and got no answer goes on with the session before; another device cannot end it.
+/// A client that signed in again and got no answer goes on with the session before; another device
+/// cannot end it.
 async fn clause_11_a_lost_sign_in_costs_the_one_before_it_nothing(given: Context) {
     let subject = fresh_subject();
     let used = presented(&given, &subject, None).await;

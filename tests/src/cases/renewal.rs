@@ -1,5 +1,5 @@
-//! Clause 9: an automatic renewal adds a secret, and the one before it stays accepted until the new one is
-//! presented; a renewal that the application asks for refuses all before it at once.
+//! Clause 9: an automatic renewal adds a secret, and the one before it stays accepted until the new
+//! one is presented; a renewal that the application asks for refuses all before it at once.
 
 use session_core::Timeouts;
 use session_core::store::REMEMBERED;

@@ -161,7 +161,8 @@ async fn clause_07_an_edit_moves_the_last_use_only_if_it_touches(given: Context)
     assert_eq!(given.load(id).await.live(), touched);
 }
 
-/// A touch leaves the revision, so a store that compares nothing else would write the old last use again.
+/// A touch leaves the revision, so a store that compares nothing else would write the old last use
+/// again.
 async fn clause_07_an_edit_from_a_copy_before_a_touch_keeps_the_last_use(given: Context) {
     for wait in [1, 256, 65_536] {
         let Session { id, record, .. } = given.visitor().await;

@@ -62,7 +62,8 @@ async fn ends(feed: &mut Feed, ids: impl IntoIterator<Item = SessionId>) {
     assert_eq!(sorted(told), expected);
 }
 
-/// A feed that has told everything that came before: what an earlier case did may still be on its way.
+/// A feed that has told everything that came before: what an earlier case did may still be on its
+/// way.
 pub(super) async fn watch(store: &SharedStore, rng: &mut Rng) -> Feed {
     let watch = store.abilities().watch.unwrap();
     let mut feed = watch.watch();

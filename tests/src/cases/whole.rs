@@ -249,8 +249,8 @@ async fn clause_06_a_dropped_revoke_ends_all_or_none(given: Context) {
             ids.push(given.user(&subject).await.id);
         }
         dropped_after(round % 6, given.store().revoke(&subject, None)).await;
-        // The fence and the ends are one step: an older ticket is refused exactly if all have ended,
-        // and what it made before that ends with them.
+        // The fence and the ends are one step: an older ticket is refused exactly if all have
+        // ended, and what it made before that ends with them.
         let (id, new) = (given.id_of(&subject), new_record());
         let answer = given.store().sign_in(&ticket, id, &new, None).await;
         if let SignInOutcome::Admitted { .. } = answer.unwrap() {

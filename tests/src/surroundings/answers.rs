@@ -8,7 +8,8 @@ use session_core::ErrorKind;
 /// The answer to a request of somebody who is signed in, signs in or signs out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// The status of the response: 200; 401 if the user is not signed in any more; or that of an error, such as 503.
+    /// The status of the response: 200; 401 if the user is not signed in any more; or that of an
+    /// error, such as 503.
     pub status: u16,
     /// The time until the response, beyond what a sign-in takes here when all is well.
     pub waited: Duration,

@@ -1,8 +1,8 @@
-//! Sessions that end with other ones, while the answers of the server are lost: staff who act as a user, web views that a
-//! phone opens, and users whom their identity provider signs out.
+//! Sessions that end with other ones, while the answers of the server are lost: staff who act as a
+//! user, web views that a phone opens, and users whom their identity provider signs out.
 //!
-//! Each function prepares somebody on a healthy server, lets one request go over the `broken` way, and judges by what a
-//! healthy server has: nothing may be left half done.
+//! Each function prepares somebody on a healthy server, lets one request go over the `broken` way,
+//! and judges by what a healthy server has: nothing may be left half done.
 
 use session_core::{ProviderSession, SessionError, SessionHandle, Sessions};
 
@@ -15,8 +15,8 @@ fn fresh_name() -> String {
     fresh_subject().as_str().to_owned()
 }
 
-/// Whoever sees a user's pages is the user, or acts as the user and is marked so. Until the answer arrives, the member of
-/// staff is signed in as before.
+/// Whoever sees a user's pages is the user, or acts as the user and is marked so. Until the answer
+/// arrives, the member of staff is signed in as before.
 pub(super) async fn staff_act(broken: &Sessions, healthy: &Sessions) -> Outcome {
     let [bob, carol] = [fresh_name(), fresh_name()];
     let mut browser = Browser::signed_in(healthy, &bob, |it| it).await?;

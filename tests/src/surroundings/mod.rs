@@ -1,4 +1,5 @@
-//! Ordinary surroundings: what befalls servers and files where people run them, and what users then see.
+//! Ordinary surroundings: what befalls servers and files where people run them, and what users then
+//! see.
 
 mod answers;
 mod dependent;
@@ -19,12 +20,12 @@ pub use situations::Situation;
 
 /// The surroundings of a store: its server or its file, and what can be done to them.
 ///
-/// [`Suite::surroundings`](crate::Suite::surroundings) puts the store through all [situations](Situation), each in
-/// surroundings of its own. What has a default here can be left out; a situation that needs it is then ignored, with the
-/// reason.
+/// [`Suite::surroundings`](crate::Suite::surroundings) puts the store through all
+/// [situations](Situation), each in surroundings of its own. What has a default here can be left
+/// out; a situation that needs it is then ignored, with the reason.
 ///
-/// A store whose server listens on a port of this machine, and which opens a store at any port, already goes through all
-/// situations of the network: the suite puts a [`Proxy`] in between.
+/// A store whose server listens on a port of this machine, and which opens a store at any port,
+/// already goes through all situations of the network: the suite puts a [`Proxy`] in between.
 ///
 /// ```
 /// use async_trait::async_trait;
@@ -64,13 +65,14 @@ pub use situations::Situation;
 /// ```
 #[async_trait]
 pub trait Surroundings: Send + Sync {
-    /// The port of this machine on which the server listens. 0, the default, is that of a store without a server.
+    /// The port of this machine on which the server listens. 0, the default, is that of a store
+    /// without a server.
     fn port(&self) -> u16 {
         0
     }
 
-    /// Opens a store on the server, to be reached at `port`, as an application would open it. The store must go by a clock
-    /// that runs.
+    /// Opens a store on the server, to be reached at `port`, as an application would open it. The
+    /// store must go by a clock that runs.
     async fn open(&self, port: u16) -> Result<SharedStore, StoreError>;
 
     /// The time limit of the store's calls: 5 seconds by default. A request that takes five times
@@ -80,14 +82,16 @@ pub trait Surroundings: Send + Sync {
         Duration::from_secs(5)
     }
 
-    /// Lets so much time pass that firewalls forget connections: a minute. By default it waits for two seconds, which is
-    /// enough for a store that asks an idle connection before it uses it. A store that closes idle connections by tokio's
-    /// clock needs `tokio::time::pause`, `advance` and `resume` here. Each situation has a runtime with one thread.
+    /// Lets so much time pass that firewalls forget connections: a minute. By default it waits for
+    /// two seconds, which is enough for a store that asks an idle connection before it uses it. A
+    /// store that closes idle connections by tokio's clock needs `tokio::time::pause`, `advance`
+    /// and `resume` here. Each situation has a runtime with one thread.
     async fn quiet_minute(&mut self) {
         tokio::time::sleep(Duration::from_secs(2)).await;
     }
 
-    /// Lets an event happen or begin, and returns when it has. `false`, the default, says that it cannot be made here.
+    /// Lets an event happen or begin, and returns when it has. `false`, the default, says that it
+    /// cannot be made here.
     async fn begin(&mut self, event: Event) -> bool {
         let _ = event;
         false
@@ -104,8 +108,8 @@ pub trait Surroundings: Send + Sync {
         None
     }
 
-    /// Makes a stored session unreadable, such as by a bit more or less. `false`, the default, says that it cannot be done
-    /// here.
+    /// Makes a stored session unreadable, such as by a bit more or less. `false`, the default, says
+    /// that it cannot be done here.
     async fn spoil(&mut self, id: SessionId) -> bool {
         let _ = id;
         false
@@ -116,7 +120,8 @@ pub trait Surroundings: Send + Sync {
         None
     }
 
-    /// Makes a backup as the store's documentation says, while the store is in use, and opens a store on it.
+    /// Makes a backup as the store's documentation says, while the store is in use, and opens a
+    /// store on it.
     async fn open_backup(&mut self) -> Option<SharedStore> {
         None
     }
@@ -129,15 +134,18 @@ pub enum Event {
     // These happen:
     /// The server ends and starts again, with its data.
     Restart,
-    /// Another server takes over as planned, with all data, and [`Surroundings::port`] is its port from now on. The old one
-    /// goes on answering for as long as such servers do.
+    /// Another server takes over as planned, with all data, and [`Surroundings::port`] is its port
+    /// from now on. The old one goes on answering for as long as such servers do.
     FailOver,
-    /// The user of the store gets another password, as services replace them every few minutes, and the old one is refused.
+    /// The user of the store gets another password, as services replace them every few minutes, and
+    /// the old one is refused.
     NewPassword,
     // These last until they are ended:
-    /// The server stands still: it takes connections and answers nothing. Without this, the suite holds the traffic.
+    /// The server stands still: it takes connections and answers nothing. Without this, the suite
+    /// holds the traffic.
     Freeze,
-    /// Changes hang, and reads go on: a synchronous standby is away, or another program keeps the file locked.
+    /// Changes hang, and reads go on: a synchronous standby is away, or another program keeps the
+    /// file locked.
     HungChanges,
     /// There is no room, on the disk or in the memory.
     Full,
@@ -146,6 +154,7 @@ pub enum Event {
     /// Commits wait for a replica that is away, and go on waiting if their connections are closed.
     HungCommits,
     /// The first step of a switchover: the server becomes read-only, and has a replica. It is not
-    /// ended, but followed by [`FailOver`](Self::FailOver), after which the old server goes on answering.
+    /// ended, but followed by [`FailOver`](Self::FailOver), after which the old server goes on
+    /// answering.
     Demotion,
 }

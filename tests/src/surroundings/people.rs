@@ -119,7 +119,8 @@ impl Member {
         self.possible.iter().min().copied().unwrap_or_default()
     }
 
-    /// Returns whether a copy of the data has this session, with a value that is not older than `oldest`.
+    /// Returns whether a copy of the data has this session, with a value that is not older than
+    /// `oldest`.
     pub(super) async fn is_in(&self, copy: &Sessions, oldest: u32) -> bool {
         let stored = self.page(copy).await;
         matches!(stored, Ok(Some(value)) if (oldest..=self.last).contains(&value))

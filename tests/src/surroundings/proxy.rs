@@ -27,11 +27,13 @@ pub enum Traffic {
     Unanswered,
     /// Nothing arrives, either way, and it is lost.
     Swallowed,
-    /// The next piece that a client sends is cut off after so many bytes, and the connection with it.
+    /// The next piece that a client sends is cut off after so many bytes, and the connection with
+    /// it.
     RequestCut(usize),
     /// The next piece of an answer is cut off after so many bytes, and the connection with it.
     AnswerCut(usize),
-    /// Passes until so many pieces of answers have come back. The next one is lost, and the connection with it.
+    /// Passes until so many pieces of answers have come back. The next one is lost, and the
+    /// connection with it.
     AnswerLost(usize),
     /// Connections go on, and new ones are closed as soon as they are made.
     Crowded,
@@ -89,8 +91,8 @@ impl Proxy {
         Self::listening(server, None).await
     }
 
-    /// As [`start`](Self::start), for some connections alone: those on which a client has sent `word`. All
-    /// others pass.
+    /// As [`start`](Self::start), for some connections alone: those on which a client has sent
+    /// `word`. All others pass.
     ///
     /// # Panics
     ///
@@ -152,8 +154,8 @@ impl Proxy {
         self.befall(Fate::Reset);
     }
 
-    /// Forgets all connections that there are now, as firewalls do: nothing passes on them any more, and neither end is
-    /// told.
+    /// Forgets all connections that there are now, as firewalls do: nothing passes on them any
+    /// more, and neither end is told.
     pub fn forget(&self) {
         self.befall(Fate::Forgotten);
     }
@@ -208,8 +210,8 @@ async fn carry(mut client: TcpStream, shared: Arc<Shared>) {
         let both = async {
             let requests = pump(from_client, to_server, &line, Way::Request);
             let answers = pump(from_server, to_client, &line, Way::Answer);
-            // What a client sent before it went may still be on its way; with the server's end there
-            // is nobody left to bring it to.
+            // What a client sent before it went may still be on its way; with the server's end
+            // there is nobody left to bring it to.
             tokio::select! {
                 () = answers => {}
                 () = async { requests.await; std::future::pending().await } => {}
@@ -275,7 +277,8 @@ impl Line {
         }
         loop {
             let now = *self.shared.traffic.borrow();
-            // What is to befall one piece befalls one alone, on whichever connection it comes first.
+            // What is to befall one piece befalls one alone, on whichever connection it comes
+            // first.
             let next = match (now, way) {
                 (Traffic::RequestCut(_), Way::Request)
                 | (Traffic::AnswerCut(_) | Traffic::AnswerLost(0), Way::Answer) => Traffic::Passes,
@@ -293,7 +296,8 @@ impl Line {
                 (Traffic::Held | Traffic::HeldAfter(0), _) => {
                     let mut traffic = self.shared.traffic.subscribe();
                     let _ = traffic.wait_for(|now| *now != Traffic::Held).await;
-                    // The hold may have been replaced by another fault, which then applies to this piece.
+                    // The hold may have been replaced by another fault, which then applies to this
+                    // piece.
                     continue;
                 }
                 (Traffic::Unanswered, Way::Answer) | (Traffic::Swallowed, _) => {

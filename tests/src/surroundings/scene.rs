@@ -36,7 +36,8 @@ pub(super) struct Scene {
     members: Vec<Member>,
     /// Those who sign out before the situation, during it and afterwards.
     leavers: Vec<Leaver>,
-    /// The time that signing all of them in took, with new connections. A busy machine adds as much to every answer.
+    /// The time that signing all of them in took, with new connections. A busy machine adds as much
+    /// to every answer.
     usual: Duration,
 }
 

@@ -212,8 +212,9 @@ async fn answers_lost_to_dependent_sessions(scene: &mut Scene) -> Told {
     Ok(scene.afterwards().await)
 }
 
-/// The way to the server is blocked after each step of a change once, until the session has expired. Whoever reads the
-/// time before waiting for a lock then changes a session that others have seen expire.
+/// The way to the server is blocked after each step of a change once, until the session has
+/// expired. Whoever reads the time before waiting for a lock then changes a session that others
+/// have seen expire.
 async fn changes_held_past_the_expiry(scene: &mut Scene) -> Told {
     let other = scene.other().await;
     for answers in 0..STEPS {
@@ -279,7 +280,8 @@ async fn an_unreadable_session(scene: &mut Scene) -> Told {
     for _ in 0..if purge.is_some() { 3 } else { 0 } {
         expiring.push(visitor_for(&*store, Duration::from_secs(1)).await.0);
     }
-    // Two of Alice's sessions are damaged, so that `delete` and `revoke` each meet one. The third must stay visible.
+    // Two of Alice's sessions are damaged, so that `delete` and `revoke` each meet one. The third
+    // must stay visible.
     for id in ids[..2].iter().chain(expiring.first()) {
         if !scene.surroundings.spoil(*id).await {
             return Err(Missing(
@@ -357,8 +359,8 @@ impl Situation {
         self.title
     }
 
-    /// Puts a store into the situation, in surroundings of its own, and returns what people saw. It has a runtime of its
-    /// own, too, so it must not be called within another one.
+    /// Puts a store into the situation, in surroundings of its own, and returns what people saw. It
+    /// has a runtime of its own, too, so it must not be called within another one.
     ///
     /// Only outcomes are judged, so a busy machine does not make it fail. The waits are measured,
     /// and [`run_timed`](Self::run_timed) judges them.

@@ -1,4 +1,5 @@
-//! Backups that are restored with the commands of `docs/on-call.md`: whoever has signed out since stays signed out.
+//! Backups that are restored with the commands of `docs/on-call.md`: whoever has signed out since
+//! stays signed out.
 
 use std::process::Command;
 

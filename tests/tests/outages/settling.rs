@@ -1,5 +1,5 @@
-//! Changes whose answer never came, and that arrive when nobody expects them any more: session-core settles
-//! them, and does nothing twice.
+//! Changes whose answer never came, and that arrive when nobody expects them any more: session-core
+//! settles them, and does nothing twice.
 
 use std::collections::VecDeque;
 

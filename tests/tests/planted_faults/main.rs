@@ -1,5 +1,5 @@
-//! The suite is itself tested: each fault here is a store that breaks one thing, and is caught by the
-//! cases named for it. No case is left that catches nothing.
+//! The suite is itself tested: each fault here is a store that breaks one thing, and is caught by
+//! the cases named for it. No case is left that catches nothing.
 
 #![allow(
     clippy::unwrap_used,
@@ -72,8 +72,8 @@ fn planted() -> Vec<Planted> {
     planted
 }
 
-/// The number of runs of a case on a broken store. A fault that does harm only where calls overlap may be missed in
-/// one run on a busy machine.
+/// The number of runs of a case on a broken store. A fault that does harm only where calls overlap
+/// may be missed in one run on a busy machine.
 const RUNS: usize = 5;
 
 fn catches(case: &str, suite: fn() -> Suite) -> Result<(), Failed> {

@@ -1,5 +1,5 @@
-//! Mistakes of stores on servers, which only show when something befalls the server. They are planted in a store on
-//! PostgreSQL that was written from the documentation alone.
+//! Mistakes of stores on servers, which only show when something befalls the server. They are
+//! planted in a store on PostgreSQL that was written from the documentation alone.
 
 #[path = "../outages/surroundings/postgres.rs"]
 mod postgres;

@@ -15,8 +15,8 @@ use crate::support::sqlite::File;
 use crate::tier::Tier::{self, Ci, Quick, Release};
 use crate::{bounded, by_test_clock, cluster, opened};
 
-/// The time for which an end elsewhere may be missed: short, so that nonces come and go while a suite runs, and a
-/// lease that a moved clock took away is soon back.
+/// The time for which an end elsewhere may be missed: short, so that nonces come and go while a
+/// suite runs, and a lease that a moved clock took away is soon back.
 const BOUND: Duration = Duration::from_millis(300);
 
 pub(crate) fn suites(

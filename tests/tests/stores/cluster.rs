@@ -52,8 +52,8 @@ pub(crate) async fn one_within(clock: ManualClock, bounds: Bounds) -> ClusterSto
     started(builder(&fresh_name(), clock).bounds(bounds)).await
 }
 
-/// Three nodes, linked by TLS, of which each call goes to another than the one before, and returns once all have
-/// acknowledged it.
+/// Three nodes, linked by TLS, of which each call goes to another than the one before, and returns
+/// once all have acknowledged it.
 async fn three(
     authority: Arc<Authority>,
     max: usize,

@@ -1,6 +1,6 @@
-//! Two stores of which one is drained into the other, half way: one server has switched, the other has not, and the
-//! sessions of every case are in both. For every pair of memory, Redis and Postgres,
-//! from SQLite to Postgres, from there to MySQL, and back to memory.
+//! Two stores of which one is drained into the other, half way: one server has switched, the other
+//! has not, and the sessions of every case are in both. For every pair of memory, Redis and
+//! Postgres, from SQLite to Postgres, from there to MySQL, and back to memory.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -110,13 +110,16 @@ async fn open(old: Kind, new: Kind, clock: ManualClock) -> Opened {
 
 type Server = Draining<SharedStore, SharedStore>;
 
-/// Two servers behind a balancer, as one store. An id says which of them makes the session, so that of all sessions
-/// of a case half are in each store; everything else they do in turns, by the same id.
+/// Two servers behind a balancer, as one store. An id says which of them makes the session, so that
+/// of all sessions of a case half are in each store; everything else they do in turns, by the same
+/// id.
 #[derive(Debug)]
 struct HalfSwitched {
-    /// The server that still reads both stores and creates in the old one, and the one that has switched.
+    /// The server that still reads both stores and creates in the old one, and the one that has
+    /// switched.
     servers: [Server; 2],
-    /// The server that does half of what concerns a session; the one behind this handle does all else.
+    /// The server that does half of what concerns a session; the one behind this handle does all
+    /// else.
     other: Server,
 }
 

@@ -1,7 +1,7 @@
 //! The conformance suite, with random histories, on every store and on the layers in front of them.
 //!
-//! The name of a case begins with that of its store: `cargo test --test stores -- redis_cluster::` runs the suite on
-//! one, whatever its [tier].
+//! The name of a case begins with that of its store: `cargo test --test stores -- redis_cluster::`
+//! runs the suite on one, whatever its [tier].
 
 #![allow(
     clippy::unwrap_used,
@@ -37,7 +37,8 @@ use support::sqlite::File;
 use test_histories::{ReferenceStore, with_histories};
 use tier::Tier::{Ci, Quick, Release};
 
-/// The time limit of a case. Random histories make thousands of calls, here beside the cases of other stores.
+/// The time limit of a case. Random histories make thousands of calls, here beside the cases of
+/// other stores.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
 fn main() -> ExitCode {

@@ -7,8 +7,8 @@ use store_cluster::{ClusterStore, ClusterStoreBuilder};
 use super::authority::Authority;
 use super::time::TIME_LIMIT;
 
-/// A cluster of its own: nodes that were started one after the other, and are linked by TLS. `choose` makes their other
-/// settings.
+/// A cluster of its own: nodes that were started one after the other, and are linked by TLS.
+/// `choose` makes their other settings.
 pub(crate) async fn nodes<const N: usize>(
     authority: &Authority,
     choose: impl Fn(ClusterStoreBuilder) -> ClusterStoreBuilder,

@@ -73,7 +73,8 @@ struct Wrapper {
     after: String,
 }
 
-/// The examples of the README, of `docs/` and of the comments of the published crates, each in a module of its own.
+/// The examples of the README, of `docs/` and of the comments of the published crates, each in a
+/// module of its own.
 ///
 /// # Errors
 ///

@@ -1,8 +1,9 @@
-//! The signatures and examples that programs of a release rely on: recorded by `cargo xtask freeze`, checked by
-//! `cargo xtask test --ci`.
+//! The signatures and examples that programs of a release rely on: recorded by
+//! `cargo xtask freeze`, checked by `cargo xtask test --ci`.
 //!
-//! Each release has a folder among the tests of `compat-programs`, which is a test program: the examples that the
-//! release showed. In the same folder stand its public items ([`signatures`]), and a hash of each file.
+//! Each release has a folder among the tests of `compat-programs`, which is a test program: the
+//! examples that the release showed. In the same folder stand its public items ([`signatures`]),
+//! and a hash of each file.
 
 mod examples;
 mod signatures;
@@ -67,7 +68,8 @@ const RECORDERS: [&str; 3] = [":!xtask", ":!tests/compat", ":!Cargo.lock"];
 ///
 /// # Errors
 ///
-/// When it is not checked out, the release is recorded already, rustdoc fails, or the files cannot be written.
+/// When it is not checked out, the release is recorded already, rustdoc fails, or the files cannot
+/// be written.
 pub(crate) fn freeze(options: &Options) -> Result<(), String> {
     let context = Context::new(Workspace::load()?, Tier::Ci, 1);
     let mut diff = Command::new("git");

@@ -1,4 +1,5 @@
-//! The public items of the published crates, one a line. A program that uses one breaks if its line goes.
+//! The public items of the published crates, one a line. A program that uses one breaks if its line
+//! goes.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +15,8 @@ use crate::workspace::Workspace;
 ///
 /// # Errors
 ///
-/// When a crate does not compile, or this version of rustdoc writes another format than `public-api` reads.
+/// When a crate does not compile, or this version of rustdoc writes another format than
+/// `public-api` reads.
 pub(super) fn list(workspace: &Workspace) -> Result<BTreeSet<String>, String> {
     process::read(&mut super::rustdoc(workspace, "json"), |line| {
         println!("{line}");
@@ -83,8 +85,8 @@ fn item_lines(item: &str) -> Vec<String> {
     }
 }
 
-/// Leaves out the modules of all types that an item names. rustdoc knows them by where they are defined, which is not
-/// where programs find them.
+/// Leaves out the modules of all types that an item names. rustdoc knows them by where they are
+/// defined, which is not where programs find them.
 fn without_modules(item: &str) -> String {
     let mut own_name = !item.starts_with("impl");
     let pieces = item.split_inclusive(|c: char| !(c.is_alphanumeric() || "_:".contains(c)));
@@ -104,8 +106,8 @@ fn without_modules(item: &str) -> String {
     pieces.map(shorten).collect()
 }
 
-/// A line for what programs implement, match on or build whole, so that nothing can be added: the required items of a
-/// trait, the variants of an enum, and the fields of a struct or variant.
+/// A line for what programs implement, match on or build whole, so that nothing can be added: the
+/// required items of a trait, the variants of an enum, and the fields of a struct or variant.
 fn closed(item: &Value, index: &Map<String, Value>) -> Option<String> {
     let is_open = at(item, "/attrs").to_string().contains("non_exhaustive");
     if is_open || *at(item, "/crate_id") != 0 {

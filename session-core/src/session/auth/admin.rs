@@ -119,8 +119,8 @@ impl Sessions {
         Ok(self.sign_out_everywhere(&subject, None).await?.len())
     }
 
-    /// Ends a session, whoever it belongs to, even if it cannot be read. Returns `false` if it was not
-    /// live.
+    /// Ends a session, whoever it belongs to, even if it cannot be read. Returns `false` if it was
+    /// not live.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -145,8 +145,8 @@ impl Sessions {
         Ok(ended?)
     }
 
-    /// Returns the number of live sessions, of users and of visitors. The store looks through all of them, which takes
-    /// seconds if there are millions.
+    /// Returns the number of live sessions, of users and of visitors. The store looks through all
+    /// of them, which takes seconds if there are millions.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -162,8 +162,8 @@ impl Sessions {
         self.scan()?.count().await
     }
 
-    /// Returns all live sessions, with what they hold, in the order of their ids. Few of them are in
-    /// memory at a time. Sessions that begin or end meanwhile may be missing.
+    /// Returns all live sessions, with what they hold, in the order of their ids. Few of them are
+    /// in memory at a time. Sessions that begin or end meanwhile may be missing.
     ///
     /// ```
     /// use futures_util::{TryStreamExt, pin_mut};
@@ -181,7 +181,8 @@ impl Sessions {
     ///
     /// # Errors
     ///
-    /// The stream ends with the store's failure, or with `Config` if the store cannot list its sessions.
+    /// The stream ends with the store's failure, or with `Config` if the store cannot list its
+    /// sessions.
     pub fn all(&self) -> impl Stream<Item = Result<(SessionId, Record), StoreError>> + Send + '_ {
         let pages = stream::try_unfold(Some(None), async move |after| {
             let Some(after) = after else { return Ok(None) };

@@ -18,8 +18,8 @@ use crate::session::reserved::CSRF;
 /// The length of the random part, and of the mark of the user.
 const LENGTHS: (usize, usize) = (24, 8);
 
-/// Returns a random token. A signed-in user's token also has a mark, which tells this user's pages from those of
-/// others even after a renewal or another sign-in.
+/// Returns a random token. A signed-in user's token also has a mark, which tells this user's pages
+/// from those of others even after a renewal or another sign-in.
 pub(crate) fn new_token(subject: Option<&str>) -> String {
     let random = URL_SAFE_NO_PAD.encode(random::bytes::<18>());
     match subject {
@@ -28,7 +28,8 @@ pub(crate) fn new_token(subject: Option<&str>) -> String {
     }
 }
 
-/// The random part makes the mark different in each token, so it tells others nothing about the user.
+/// The random part makes the mark different in each token, so it tells others nothing about the
+/// user.
 fn mark(random: &str, subject: &str) -> String {
     let hash = Sha256::new().chain_update(random).chain_update(subject);
     let mut mark = URL_SAFE_NO_PAD.encode(hash.finalize());
@@ -36,8 +37,8 @@ fn mark(random: &str, subject: &str) -> String {
     mark
 }
 
-/// Returns the two parts of a user's token. Tokens of visitors and of earlier releases have no mark, and the application
-/// may use tokens of its own.
+/// Returns the two parts of a user's token. Tokens of visitors and of earlier releases have no
+/// mark, and the application may use tokens of its own.
 fn parts(token: &str) -> Option<(&str, &str)> {
     let parts = token.split_once('.');
     parts.filter(|(random, mark)| (random.len(), mark.len()) == LENGTHS)
@@ -131,8 +132,8 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::CrossOrigin`], which says what is missing; [`SessionError::AnotherUser`]; the
-    /// store's failure to load.
+    /// [`SessionError::CrossOrigin`], which says what is missing; [`SessionError::AnotherUser`];
+    /// the store's failure to load.
     pub async fn require_same_origin(&self, csrf_token: Option<&str>) -> Result<(), SessionError> {
         if let Some(token) = csrf_token
             && self.is_for_another_user(token).await?
@@ -161,7 +162,8 @@ impl SessionHandle {
         Err(SessionError::CrossOrigin { detail })
     }
 
-    /// Refuses to sign in or out in answer to a prefetch: nobody has followed the link yet, and any page can ask for one.
+    /// Refuses to sign in or out in answer to a prefetch: nobody has followed the link yet, and any
+    /// page can ask for one.
     pub(crate) fn refuse_prefetch(&self) -> Result<(), SessionError> {
         if !self.inner.presented.prefetch {
             return Ok(());
@@ -176,8 +178,9 @@ impl SessionHandle {
         Err(SessionError::CrossOrigin { detail })
     }
 
-    /// Returns `true` if a [CSRF token](Self::csrf_token) was made for a user other than the one who is signed in:
-    /// somebody else opened the form that carries it, in another tab, before the current user signed in.
+    /// Returns `true` if a [CSRF token](Self::csrf_token) was made for a user other than the one
+    /// who is signed in: somebody else opened the form that carries it, in another tab, before the
+    /// current user signed in.
     ///
     /// ```
     /// # test_example::alice(async |session| {

@@ -15,7 +15,8 @@ use crate::time::Timestamp;
 pub struct Identity {
     /// The user whose pages the session shows.
     pub subject: Subject,
-    /// The member of staff who [acts as](SessionHandle::act_as) that user; `None` if it is the user.
+    /// The member of staff who [acts as](SessionHandle::act_as) that user; `None` if it is the
+    /// user.
     pub actor: Option<Subject>,
     /// The time of the sign-in. For a web view, that of the phone's.
     pub authenticated_at: Timestamp,
@@ -69,7 +70,8 @@ impl SessionHandle {
         Ok(self.state(|state| Identity::of(&state.live()?.record)))
     }
 
-    /// Returns the subject that is signed in; if a member of staff [acts](Self::act_as) as a user, that user.
+    /// Returns the subject that is signed in; if a member of staff [acts](Self::act_as) as a user,
+    /// that user.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -96,7 +98,8 @@ impl SessionHandle {
         Ok((Subject::new(subject)?, live))
     }
 
-    /// Like [`SessionHandle::signed_in`], for what a member of staff who acts as the user must not do.
+    /// Like [`SessionHandle::signed_in`], for what a member of staff who acts as the user must not
+    /// do.
     pub(crate) fn in_person(&self) -> Result<(Subject, Live), SessionError> {
         let (subject, live) = self.signed_in()?;
         match live.actor() {

@@ -15,7 +15,8 @@ pub enum Keep {
     /// All entries.
     #[default]
     All,
-    /// The entries with these names. `flashes` stands for all waiting [messages](crate::SessionHandle::flash).
+    /// The entries with these names. `flashes` stands for all waiting
+    /// [messages](crate::SessionHandle::flash).
     Keys(Vec<String>),
     /// No entries.
     None,

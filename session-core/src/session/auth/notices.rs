@@ -1,8 +1,9 @@
 //! Notices: what staff did from outside the application, for its log and its observers.
 //!
-//! A command that ends a session in the store is another program: the application's caches hear of it through the
-//! store's feed, but its log does not say who did it. So the command leaves a notice, as
-//! [metadata](crate::store::metadata). The upkeep of one of the application's servers takes it, and reports what it says.
+//! A command that ends a session in the store is another program: the application's caches hear of
+//! it through the store's feed, but its log does not say who did it. So the command leaves a
+//! notice, as [metadata](crate::store::metadata). The upkeep of one of the application's servers
+//! takes it, and reports what it says.
 
 use std::time::Duration;
 
@@ -33,11 +34,13 @@ impl Metadata for Notice {
 }
 
 impl Sessions {
-    /// Tells the application that uses the same store which sessions staff have ended from outside, for programs such as
-    /// the command `sessions`. `by` says who, and perhaps why. An empty list stands for the sessions of everybody.
+    /// Tells the application that uses the same store which sessions staff have ended from outside,
+    /// for programs such as the command `sessions`. `by` says who, and perhaps why. An empty list
+    /// stands for the sessions of everybody.
     ///
-    /// One of the application's servers logs it with its next [upkeep](crate::SessionsBuilder::upkeep), within a minute
-    /// by default, and reports each session to its observers as ended by [staff](EndCause::Staff).
+    /// One of the application's servers logs it with its next
+    /// [upkeep](crate::SessionsBuilder::upkeep), within a minute by default, and reports each
+    /// session to its observers as ended by [staff](EndCause::Staff).
     ///
     /// ```
     /// # use session_core::Subject;

@@ -246,8 +246,9 @@ impl SessionHandle {
     ///
     /// [`SessionError::CrossOrigin`] if nothing shows that the request comes from the application's
     /// own pages, or if it is a prefetch; [`SessionError::Revoked`] if the ticket is too old or its
-    /// subject has been signed out since, everywhere or by the provider; [`SessionError::LimitReached`];
-    /// [`SessionError::Committed`]; the store's failure, after which nobody is signed in.
+    /// subject has been signed out since, everywhere or by the provider;
+    /// [`SessionError::LimitReached`]; [`SessionError::Committed`]; the store's failure, after
+    /// which nobody is signed in.
     #[doc(alias = "login")]
     pub async fn sign_in(&self, sign_in: SignIn) -> Result<(), SessionError> {
         if !sign_in.any_origin {
@@ -379,7 +380,8 @@ impl SessionHandle {
                 .await
             {
                 Ok(SignInOutcome::Admitted { record, ended }) => {
-                    // The store has ended them already, in the same step, so they are only reported here.
+                    // The store has ended them already, in the same step, so they are only reported
+                    // here.
                     let cause = EventKind::Destroyed(EndCause::Limit);
                     for id in ended {
                         sessions.report(cause, Some(id), Some(subject.as_str()));

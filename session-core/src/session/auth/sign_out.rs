@@ -67,9 +67,9 @@ impl Sessions {
         Ok(ended)
     }
 
-    /// Returns `true` if a call that ends sessions is repeated after this error. Ending is final, so
-    /// a call whose outcome is unknown can safely be repeated. But an eventually consistent store has
-    /// applied it and spreads it on its own: a second call would only wait again.
+    /// Returns `true` if a call that ends sessions is repeated after this error. Ending is final,
+    /// so a call whose outcome is unknown can safely be repeated. But an eventually consistent
+    /// store has applied it and spreads it on its own: a second call would only wait again.
     fn repeats_end(&self, error: &StoreError) -> bool {
         let facts = self.store().facts();
         // Where several stores are used as one, the one that failed may not spread anything.
@@ -270,7 +270,8 @@ impl SessionHandle {
         let loaded = self.load().await;
         self.immediately(|session| async move {
             let max = session.sessions().shared.visitor_bytes;
-            // Somebody who signs out while acting as a user may leave the browser to others: both sessions end.
+            // Somebody who signs out while acting as a user may leave the browser to others: both
+            // sessions end.
             let is_acting =
                 session.state(|state| state.live().is_some_and(|it| it.actor().is_some()));
             let known = session.state(|state| {
@@ -330,15 +331,16 @@ impl SessionHandle {
     ///
     /// [`SessionError::Conflict`] if the presented cookie was replaced a moment ago: nothing is
     /// done, and the client can try again with its newer cookie. [`SessionError::NotSignedIn`];
-    /// [`SessionError::Acting`]; [`SessionError::Ended`]; the store's failure. If it only had no room for the new
-    /// secret, the other sessions have ended all the same.
+    /// [`SessionError::Acting`]; [`SessionError::Ended`]; the store's failure. If it only had no
+    /// room for the new secret, the other sessions have ended all the same.
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
         self.load().await?;
         self.immediately(|session| async move {
             let (subject, live) = session.in_person()?;
             let sessions = session.sessions();
-            // First, because this refuses a cookie that was replaced: its holder must not sign out the owner.
+            // First, because this refuses a cookie that was replaced: its holder must not sign out
+            // the owner.
             let renewed = match session.renew_with(Change::new()).await {
                 // The response is already on its way, and cannot carry a new cookie.
                 Ok(_) | Err(SessionError::Committed) => Ok(()),

@@ -1,8 +1,10 @@
-//! Sessions within another one: of a member of staff who acts as a user, and of a web view that a phone opened.
+//! Sessions within another one: of a member of staff who acts as a user, and of a web view that a
+//! phone opened.
 //!
-//! Such a session ends with the outer one, however and on whatever server that ends, because each load also checks
-//! the outer one. In the store it has no owner. So it appears in nobody's list and counts towards nobody's limit,
-//! and a release that does not know such sessions takes it for a visitor's.
+//! Such a session ends with the outer one, however and on whatever server that ends, because each
+//! load also checks the outer one. In the store it has no owner. So it appears in nobody's list and
+//! counts towards nobody's limit, and a release that does not know such sessions takes it for a
+//! visitor's.
 //!
 //! The two name each other, and the inner one, the *child*, is live only while both links hold.
 //! Requests and lists check both. Whatever ends an outer session also removes its children and
@@ -29,7 +31,8 @@ use crate::store::{Change, Consistency, ErrorKind, Freshness, LoadOutcome, Store
 use crate::time::Timestamp;
 use crate::token::{SessionSecret, SessionToken};
 
-/// The time that a change may take to reach all nodes of a cluster, with the difference of their clocks.
+/// The time that a change may take to reach all nodes of a cluster, with the difference of their
+/// clocks.
 const LONGEST_LAG: Duration = Duration::from_secs(60);
 
 /// A request looks for such a change this many times, over half a second.
@@ -49,8 +52,8 @@ pub(crate) struct ChildLink {
 }
 
 impl ChildLink {
-    /// Returns whether the outer session names this one, whose id is `id`. Beginning and going back are each a single change
-    /// of the outer session.
+    /// Returns whether the outer session names this one, whose id is `id`. Beginning and going back
+    /// are each a single change of the outer session.
     pub(crate) fn is_confirmed_by(&self, outer: &Record, id: SessionId) -> bool {
         let owner = self.actor.as_ref().unwrap_or(&self.subject);
         outer.subject() == Some(owner.as_str()) && children_of(outer).contains(&id)
@@ -155,8 +158,8 @@ impl Sessions {
         Ok(false)
     }
 
-    /// Returns whether a stored session belongs in a list: a request could open it. Nothing is ended
-    /// here, because a child is created a moment before its outer session names it.
+    /// Returns whether a stored session belongs in a list: a request could open it. Nothing is
+    /// ended here, because a child is created a moment before its outer session names it.
     pub(crate) async fn is_live(&self, id: SessionId, record: &Record) -> Result<bool, StoreError> {
         if self.is_overdue(record) {
             return Ok(false);
@@ -221,8 +224,8 @@ impl Sessions {
         Ok(())
     }
 
-    /// Records the use of a session as use of the outer one, which would otherwise end as idle. The next use repeats
-    /// a step that fails.
+    /// Records the use of a session as use of the outer one, which would otherwise end as idle. The
+    /// next use repeats a step that fails.
     pub(crate) async fn touch_outer(&self, live: &Live) {
         if let Some(link) = &live.link {
             let touch = Change::new().touch();

@@ -1,4 +1,5 @@
-//! Acting as a user: support staff see what the customer sees, and return to their own session with one click.
+//! Acting as a user: support staff see what the customer sees, and return to their own session with
+//! one click.
 
 use std::fmt;
 
@@ -16,16 +17,18 @@ use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome};
 use crate::token::{SessionSecret, SessionToken};
 
 impl SessionHandle {
-    /// Lets the member of staff who is signed in use the application as `user`. The application decides who may do
-    /// this, and for which users.
+    /// Lets the member of staff who is signed in use the application as `user`. The application
+    /// decides who may do this, and for which users.
     ///
-    /// The browser gets a separate session for this, with its own entries. [`identity`](Self::identity) names both
-    /// people, and so do its [events](crate::Event::actor). It ends with the member's own session. That one stays as
-    /// it is, and the list of [devices](Self::devices) shows which user its owner is acting as. Acting is not a
-    /// sign-in of the user: it does not count towards the user's limit, and does not appear in the user's list.
+    /// The browser gets a separate session for this, with its own entries.
+    /// [`identity`](Self::identity) names both people, and so do its [events](crate::Event::actor).
+    /// It ends with the member's own session. That one stays as it is, and the list of
+    /// [devices](Self::devices) shows which user its owner is acting as. Acting is not a sign-in of
+    /// the user: it does not count towards the user's limit, and does not appear in the user's
+    /// list.
     ///
-    /// While the member acts as the user, whatever requires a recent sign-in is refused, and so are all calls that sign the user out
-    /// elsewhere.
+    /// While the member acts as the user, whatever requires a recent sign-in is refused, and so are
+    /// all calls that sign the user out elsewhere.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -37,11 +40,11 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::Name`] if the printed `user` is empty or too long; [`SessionError::Reserved`] and
-    /// [`SessionError::CrossOrigin`], as for a sign-in;
+    /// [`SessionError::Name`] if the printed `user` is empty or too long;
+    /// [`SessionError::Reserved`] and [`SessionError::CrossOrigin`], as for a sign-in;
     /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie, or only to a web view;
-    /// [`SessionError::Acting`] if the member already acts as somebody; [`SessionError::Committed`]; the store's failure,
-    /// after which nothing has changed.
+    /// [`SessionError::Acting`] if the member already acts as somebody;
+    /// [`SessionError::Committed`]; the store's failure, after which nothing has changed.
     #[doc(alias = "impersonate")]
     pub async fn act_as(&self, user: impl fmt::Display) -> Result<(), SessionError> {
         let user = sessions::user(user)?;
@@ -68,7 +71,8 @@ impl SessionHandle {
             actor: Some(staff),
             authenticated_at: own.record.created_at(),
         };
-        // Of the same lineage, so that going back can give the member's own session a secret of that lineage.
+        // Of the same lineage, so that going back can give the member's own session a secret of
+        // that lineage.
         let created = self.create_child(&own.record, &link, || secret.next());
         let (token, record) = created.await?;
         let acting = Impersonation {
@@ -99,8 +103,8 @@ impl SessionHandle {
         Ok(())
     }
 
-    /// Stops [acting](Self::act_as) as a user, and returns the member of staff to their own session. Returns
-    /// `false` if nobody is acting as a user.
+    /// Stops [acting](Self::act_as) as a user, and returns the member of staff to their own
+    /// session. Returns `false` if nobody is acting as a user.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -112,8 +116,8 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::CrossOrigin`] for a prefetch; [`SessionError::Ended`] if the member was signed out meanwhile;
-    /// [`SessionError::Committed`]; the store's failure.
+    /// [`SessionError::CrossOrigin`] for a prefetch; [`SessionError::Ended`] if the member was
+    /// signed out meanwhile; [`SessionError::Committed`]; the store's failure.
     pub async fn stop_acting(&self) -> Result<bool, SessionError> {
         self.refuse_prefetch()?;
         self.load().await?;
@@ -146,8 +150,8 @@ impl SessionHandle {
             let Some(newest) = own.slots().filter(|slot| is_newest(slot.state)).last() else {
                 return Err(self.note_end(SessionError::Ended, Some(acting.id)));
             };
-            // The browser has lost the cookie of the member's own session. So that session gets a new secret, and copies
-            // of the old cookie stop working.
+            // The browser has lost the cookie of the member's own session. So that session gets a
+            // new secret, and copies of the old cookie stop working.
             let secret: SessionSecret = secret.next();
             let change = Change::new()
                 .guarded_by(own.revision())
@@ -168,7 +172,8 @@ impl SessionHandle {
                         state.pending = Change::new();
                         state.adopt(token, record);
                     });
-                    // The session for acting is over already: the member's own session does not name it.
+                    // The session for acting is over already: the member's own session does not
+                    // name it.
                     let (cause, record) = (EndCause::Replaced, Some(&acting.record));
                     let _ = sessions.end(acting.id, cause, record).await;
                     return Ok(true);

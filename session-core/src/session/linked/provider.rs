@@ -31,7 +31,8 @@ use crate::time::Timestamp;
 /// The time by which metadata outlives what it is for: both are written by calls of their own.
 const MARGIN: Duration = Duration::from_secs(60);
 
-/// The names that an OpenID provider has for a session: the claims of its ID token, or of its logout token.
+/// The names that an OpenID provider has for a session: the claims of its ID token, or of its
+/// logout token.
 ///
 /// ```
 /// use session_core::ProviderSession;
@@ -129,13 +130,14 @@ impl<'de> Deserialize<'de> for ProviderSession {
 
 impl Sessions {
     /// Ends the sessions that an identity provider names, on all servers: those that [signed
-    /// in](crate::SignIn::provider) under the same `sid`, or all of the user if only `sub` is given. Returns the
-    /// number of sessions that ended.
+    /// in](crate::SignIn::provider) under the same `sid`, or all of the user if only `sub` is
+    /// given. Returns the number of sessions that ended.
     ///
-    /// Sign-ins that have [begun](Self::begin_sign_in) are refused, and so is the `sid` for as long as a
-    /// ticket is valid.
+    /// Sign-ins that have [begun](Self::begin_sign_in) are refused, and so is the `sid` for as long
+    /// as a ticket is valid.
     ///
-    /// The caller has checked the provider's logout token; `session-token` does that for OpenID Connect.
+    /// The caller has checked the provider's logout token; `session-token` does that for OpenID
+    /// Connect.
     ///
     /// ```
     /// # use session_core::{ProviderSession, SignIn};
@@ -221,7 +223,8 @@ impl Sessions {
         Ok(ended)
     }
 
-    /// Lets a user be found by the provider's names, before there is a session that lives for `life`.
+    /// Lets a user be found by the provider's names, before there is a session that lives for
+    /// `life`.
     ///
     /// Each sign-in replaces the index, so that no session depends on a record under an earlier
     /// encryption key, or in a store that is being drained.
@@ -271,7 +274,8 @@ impl Sessions {
         Ok(harmless)
     }
 
-    /// Returns whether a text, such as the `jti` of somebody else's token, was [used](Self::note_use) before, on any server.
+    /// Returns whether a text, such as the `jti` of somebody else's token, was
+    /// [used](Self::note_use) before, on any server.
     ///
     /// ```
     /// # use std::time::Duration;

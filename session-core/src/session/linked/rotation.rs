@@ -53,7 +53,8 @@ fn step(numbers: Trades, presented: u32, now: Timestamp, repeats: Repeats) -> St
         now.as_millis(),
     );
     let is_last_traded = from == Some(presented);
-    // A number ahead of the record is genuine as well: the store has lost a write, or has yet to receive it.
+    // A number ahead of the record is genuine as well: the store has lost a write, or has yet to
+    // receive it.
     if presented >= current {
         Step::Next(next)
     } else if is_last_traded && now.since(Timestamp::from_millis(at)) < repeats.window {
@@ -111,8 +112,8 @@ impl SessionHandle {
     /// # Errors
     ///
     /// [`SessionError::Reused`], after which the session has ended; [`SessionError::NotSignedIn`],
-    /// [`SessionError::Ended`]; [`SessionError::Conflict`] if others kept changing the session; the store's
-    /// failure, after which the same number can be presented again.
+    /// [`SessionError::Ended`]; [`SessionError::Conflict`] if others kept changing the session; the
+    /// store's failure, after which the same number can be presented again.
     pub async fn rotate(&self, number: u32, repeats: Repeats) -> Result<u32, SessionError> {
         self.load().await?;
         self.immediately(move |session| async move { session.rotate_now(number, repeats).await })
@@ -126,7 +127,8 @@ impl SessionHandle {
         for attempt in 0..TRIES {
             match step(numbers(&live.record)?, presented, sessions.now(), repeats) {
                 Step::Next(next) => {
-                    // Guarded, so that of requests with the same number one trades it, and the others find its successor.
+                    // Guarded, so that of requests with the same number one trades it, and the
+                    // others find its successor.
                     let change = Change::new()
                         .set(EntryName::new(REFRESH)?, encode(REFRESH, &next)?)
                         .guarded_by(live.record.revision());

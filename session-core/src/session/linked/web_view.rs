@@ -1,4 +1,5 @@
-//! From a phone to a web view: a code for one use opens a browser session that ends with the phone's.
+//! From a phone to a web view: a code for one use opens a browser session that ends with the
+//! phone's.
 
 use std::time::Duration;
 
@@ -34,8 +35,9 @@ struct Code {
 }
 
 impl Sessions {
-    /// Issues the code of [`SessionHandle::web_view_code`] for a session. The caller must have checked that the client holds
-    /// what keeps the session alive, such as its refresh token: an access token alone must not become a session.
+    /// Issues the code of [`SessionHandle::web_view_code`] for a session. The caller must have
+    /// checked that the client holds what keeps the session alive, such as its refresh token: an
+    /// access token alone must not become a session.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -84,9 +86,9 @@ impl Sessions {
         issued.map(|_| record).ok_or(SessionError::InvalidCode)
     }
 
-    /// Spends a code on a web view. Of several requests with the same code, on any server, one succeeds. In a cluster, two
-    /// nodes may both do this before they hear of each other. But only one of the two lists of web views survives, and so
-    /// only one web view.
+    /// Spends a code on a web view. Of several requests with the same code, on any server, one
+    /// succeeds. In a cluster, two nodes may both do this before they hear of each other. But only
+    /// one of the two lists of web views survives, and so only one web view.
     async fn spend(
         &self,
         code: &SessionToken,
@@ -122,8 +124,8 @@ impl Sessions {
 }
 
 impl SessionHandle {
-    /// Returns a code that signs a web view in as this session's user: once, and within a minute. A phone with tokens
-    /// gets it from `Tokens::web_view_code` of `session-token` instead.
+    /// Returns a code that signs a web view in as this session's user: once, and within a minute. A
+    /// phone with tokens gets it from `Tokens::web_view_code` of `session-token` instead.
     ///
     /// ```
     /// # test_example::alice(async |phone| {
@@ -137,8 +139,8 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie of this session; [`SessionError::Acting`]; the
-    /// store's failure.
+    /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie of this session;
+    /// [`SessionError::Acting`]; the store's failure.
     pub async fn web_view_code(&self) -> Result<String, SessionError> {
         self.load().await?;
         self.immediately(|session| async move {
@@ -153,11 +155,11 @@ impl SessionHandle {
         .await
     }
 
-    /// Signs this browser in as the user for whose phone the code was issued. The session ends with the phone's, and
-    /// the list of devices shows one entry for both.
+    /// Signs this browser in as the user for whose phone the code was issued. The session ends with
+    /// the phone's, and the list of devices shows one entry for both.
     ///
-    /// Only a request with an unsafe method can spend a code, so a page that is merely fetched, for a preview or in
-    /// advance, signs nobody in and does not use up the code.
+    /// Only a request with an unsafe method can spend a code, so a page that is merely fetched, for
+    /// a preview or in advance, signs nobody in and does not use up the code.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -169,9 +171,9 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::InvalidCode`] if the code was used or is older than a minute, or the phone's session has ended;
-    /// [`SessionError::CrossOrigin`] if the method is safe, or as for a sign-in; [`SessionError::Committed`]; the store's
-    /// failure.
+    /// [`SessionError::InvalidCode`] if the code was used or is older than a minute, or the phone's
+    /// session has ended; [`SessionError::CrossOrigin`] if the method is safe, or as for a sign-in;
+    /// [`SessionError::Committed`]; the store's failure.
     pub async fn open_web_view(&self, code: &str) -> Result<(), SessionError> {
         if self.inner.presented.is_safe {
             let detail =

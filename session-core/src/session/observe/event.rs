@@ -1,4 +1,5 @@
-//! Session events for observers. The `Debug` form of an event shows no secret, no token and no value of an entry.
+//! Session events for observers. The `Debug` form of an event shows no secret, no token and no
+//! value of an entry.
 
 use std::fmt;
 use std::sync::Arc;
@@ -22,14 +23,15 @@ pub struct Event {
     pub session: Option<SessionId>,
     /// The subject of the session, if there is one.
     pub subject: Option<Subject>,
-    /// The client whose request caused the event: staff, if they end a user's session. Empty if no request
-    /// did.
+    /// The client whose request caused the event: staff, if they end a user's session. Empty if no
+    /// request did.
     pub client: Client,
     /// The member of staff who [acts as](crate::SessionHandle::act_as) the subject in this session.
     pub actor: Option<Subject>,
-    /// The last state of a session that ended or expired: a shop, for example, can release the stock
-    /// that a cart had reserved. `None` for other events, and if the session was ended by a sign-in
-    /// or a sign-out of other sessions. Do not log its entries: they include the CSRF token.
+    /// The last state of a session that ended or expired: a shop, for example, can release the
+    /// stock that a cart had reserved. `None` for other events, and if the session was ended by a
+    /// sign-in or a sign-out of other sessions. Do not log its entries: they include the CSRF
+    /// token.
     pub record: Option<Record>,
 }
 
@@ -138,8 +140,8 @@ pub enum EndCause {
     /// The identity provider signed the user out:
     /// [`Sessions::sign_out_by_provider`](crate::Sessions::sign_out_by_provider).
     Provider,
-    /// The session existed within another one, which ended: that of a member of staff who acted as a user, or of a
-    /// phone that had opened a web view.
+    /// The session existed within another one, which ended: that of a member of staff who acted as
+    /// a user, or of a phone that had opened a web view.
     WithOuter,
 }
 

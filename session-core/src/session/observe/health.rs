@@ -19,13 +19,13 @@ const NEARLY_FULL: f64 = 0.8;
 /// The share of a store's capacity below which a new visitor's session certainly fits.
 const ROOMY: f64 = 0.75;
 
-/// The health of an application's sessions on this server: [`Sessions::health`]. Its `Display` form is `ready` or
-/// `not ready`, then a line for each problem. It contains no secrets.
+/// The health of an application's sessions on this server: [`Sessions::health`]. Its `Display` form
+/// is `ready` or `not ready`, then a line for each problem. It contains no secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Health {
-    /// `true` if this server can answer requests that use a session. It may still have problems: a store that is full refuses
-    /// new sessions, and serves the others.
+    /// `true` if this server can answer requests that use a session. It may still have problems: a
+    /// store that is full refuses new sessions, and serves the others.
     pub is_ready: bool,
     /// The problems, in words.
     pub problems: Vec<String>,
@@ -42,7 +42,8 @@ impl fmt::Display for Health {
 }
 
 impl Sessions {
-    /// Checks whether this server can answer requests that use a session, and if not, why. Takes at most four seconds.
+    /// Checks whether this server can answer requests that use a session, and if not, why. Takes at
+    /// most four seconds.
     ///
     /// The adapters have a handler for it, `healthz`.
     ///
@@ -93,7 +94,8 @@ impl Sessions {
         if let Err(error) = self.require_key() {
             return not_ready(vec![error.in_words()]);
         }
-        // Otherwise a store that was full would be reported as full until the next new visitor arrives.
+        // Otherwise a store that was full would be reported as full until the next new visitor
+        // arrives.
         if status.fullness.is_some_and(|fullness| fullness < ROOMY) {
             let news = self.shared.outages.has_room(|| self.now());
             news.into_iter().for_each(News::write);

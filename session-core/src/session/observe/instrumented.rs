@@ -1,4 +1,5 @@
-//! The store as `Sessions` call it: every call is measured, and counts as a sign of an outage or of its end.
+//! The store as `Sessions` call it: every call is measured, and counts as a sign of an outage or of
+//! its end.
 
 use std::sync::Arc;
 

@@ -4,8 +4,8 @@ use super::event::{EndCause, Event, EventKind};
 use crate::name::Subject;
 use crate::session::request::client::one_line;
 
-/// The target of these lines, by which a subscriber selects them. Unlike `session`, it is not the beginning of
-/// any crate's name.
+/// The target of these lines, by which a subscriber selects them. Unlike `session`, it is not the
+/// beginning of any crate's name.
 pub(crate) const TARGET: &str = "sessions";
 
 /// The longest name of a user that is written, in characters.
@@ -13,7 +13,8 @@ const LONGEST: usize = 100;
 
 /// Writes the line for an event.
 ///
-/// Routine events of visitors and cookies are written at `DEBUG`. `WARN` is for what somebody should look at.
+/// Routine events of visitors and cookies are written at `DEBUG`. `WARN` is for what somebody
+/// should look at.
 pub(crate) fn write(event: &Event) {
     let is_member = event.subject.is_some();
     macro_rules! line {

@@ -1,4 +1,5 @@
-//! Metrics through the crate `metrics`, whose recorder the application chooses. All labels have a fixed set of values.
+//! Metrics through the crate `metrics`, whose recorder the application chooses. All labels have a
+//! fixed set of values.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -10,7 +11,8 @@ use super::health::with_timeout;
 use crate::session::sessions::Sessions;
 use crate::store::{ErrorKind, Figure, StoreError};
 
-/// The shortest time between two estimates of the number of sessions. Each reads a few hundred of them.
+/// The shortest time between two estimates of the number of sessions. Each reads a few hundred of
+/// them.
 const ESTIMATE_EVERY: Duration = Duration::from_secs(60);
 
 /// Measures a call of the store.
@@ -53,9 +55,9 @@ pub(crate) fn count(kind: EventKind) {
 }
 
 impl Sessions {
-    /// Updates the gauges: whether the store is reachable, how full it is, and how many sessions it has. This happens
-    /// automatically every minute ([`upkeep`](crate::SessionsBuilder::upkeep)). A handler for `/metrics` should also call it,
-    /// before it renders them.
+    /// Updates the gauges: whether the store is reachable, how full it is, and how many sessions it
+    /// has. This happens automatically every minute ([`upkeep`](crate::SessionsBuilder::upkeep)). A
+    /// handler for `/metrics` should also call it, before it renders them.
     ///
     /// | metric | labels | |
     /// |---|---|---|

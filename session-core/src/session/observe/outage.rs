@@ -10,14 +10,15 @@ use super::log::TARGET;
 use crate::store::{ErrorKind, StoreError};
 use crate::time::Timestamp;
 
-/// An outage is over once a call has succeeded and none has failed for this time. If only part of a store fails, successes
-/// and failures alternate.
+/// An outage is over once a call has succeeded and none has failed for this time. If only part of a
+/// store fails, successes and failures alternate.
 const CALM: Duration = Duration::from_secs(5);
 
 /// An outage is over if no call has failed for this time, even if nobody has retried what failed.
 const FORGOTTEN: Duration = Duration::from_secs(10 * 60);
 
-/// The demand of a call on a store, from least to most: one that is full or read-only can still meet the first demands.
+/// The demand of a call on a store, from least to most: one that is full or read-only can still
+/// meet the first demands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Demand {
     Read,
@@ -47,8 +48,8 @@ impl Demand {
     }
 }
 
-/// Watches the calls of a store for outages. A full store and a store out of reach are separate outages: each has its own
-/// beginning and end.
+/// Watches the calls of a store for outages. A full store and a store unreachable are separate
+/// outages: each has its own beginning and end.
 #[derive(Debug, Default)]
 pub(crate) struct Outages {
     reach: Watch,
@@ -152,7 +153,8 @@ impl Outages {
         }
     }
 
-    /// Notes that a store has room again, even if nobody has tried what needs it, and returns the news to report, if any.
+    /// Notes that a store has room again, even if nobody has tried what needs it, and returns the
+    /// news to report, if any.
     pub(crate) fn has_room(&self, now: impl Fn() -> Timestamp) -> Option<News> {
         self.room.succeeded(Demand::Visitor, now)
     }
@@ -197,8 +199,9 @@ impl Watch {
         })
     }
 
-    /// Two errors with the same `reason` are the same news, unless the second comes later and has another cause: a server that
-    /// was down may come back read-only. In the first moments, a single fault shows in many ways.
+    /// Two errors with the same `reason` are the same news, unless the second comes later and has
+    /// another cause: a server that was down may come back read-only. In the first moments, a
+    /// single fault shows in many ways.
     fn failed(
         &self,
         demand: Demand,
@@ -221,7 +224,8 @@ impl Watch {
         self.is_out.store(true, Ordering::Relaxed);
         outage.failed_at = now;
         outage.calls += 1;
-        // The outage is over only once a call as demanding as the hardest one that failed has succeeded.
+        // The outage is over only once a call as demanding as the hardest one that failed has
+        // succeeded.
         outage.back_at = None;
         outage.failed = outage.failed.max(demand);
         outage.works = outage.works.min(demand.below());
@@ -229,7 +233,8 @@ impl Watch {
         // Probes always show the latest problem, whether or not it is logged.
         outage.problem = (demand, problem.clone());
 
-        // The log gets a line for a new reason, for a new cause, and when easier calls begin to fail as well.
+        // The log gets a line for a new reason, for a new cause, and when easier calls begin to
+        // fail as well.
         let (reasons, least) = &mut outage.told;
         let is_known = reasons.contains(&reason) || reasons.len() >= REASONS;
         let (causes, told_at) = &mut outage.causes;

@@ -18,8 +18,8 @@ use crate::store::record::SecretState;
 use crate::store::{Change, Freshness, LoadOutcome, StoreError};
 use crate::time::Timestamp;
 
-/// The age at which a request under way first has its session checked and kept alive, and the shortest
-/// time until the next check.
+/// The age at which a request under way first has its session checked and kept alive, and the
+/// shortest time until the next check.
 const LOOK: Duration = Duration::from_secs(1);
 
 /// The longest time by which a sign-out is delayed for what it can do without.
@@ -32,8 +32,9 @@ enum Ahead {
 }
 
 impl SessionHandle {
-    /// Keeps this request from counting as use of the session, whatever it reads and writes: it neither extends the
-    /// idle timeout nor renews the cookie. Call this for a page that polls, so that an idle user is still signed out.
+    /// Keeps this request from counting as use of the session, whatever it reads and writes: it
+    /// neither extends the idle timeout nor renews the cookie. Call this for a page that polls, so
+    /// that an idle user is still signed out.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -47,8 +48,8 @@ impl SessionHandle {
         self.inner.leaves_idle.store(true, Ordering::Relaxed);
     }
 
-    /// Returns the time after which the session ends unless it is used again, or `None` if there is no
-    /// session. A page that asks for it must [leave the session idle](Self::leave_idle).
+    /// Returns the time after which the session ends unless it is used again, or `None` if there is
+    /// no session. A page that asks for it must [leave the session idle](Self::leave_idle).
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -100,13 +101,15 @@ impl SessionHandle {
         .await
     }
 
-    /// Runs a request's handler, and keeps its session alive while it runs: whoever was signed in when the
-    /// request arrived stays signed in until it ends, unless they are signed out. Adapters call this once.
+    /// Runs a request's handler, and keeps its session alive while it runs: whoever was signed in
+    /// when the request arrived stays signed in until it ends, unless they are signed out. Adapters
+    /// call this once.
     ///
-    /// The session of a request that takes longer than a second is loaded, so that a cookie that was valid on arrival
-    /// still counts, however late the handler uses it. From then on the request counts as use, except one with a
-    /// [safe method](crate::adapter::Presented::with_safe_method) whose handler has not used the session: a page that
-    /// waits for news must not keep its user signed in.
+    /// The session of a request that takes longer than a second is loaded, so that a cookie that
+    /// was valid on arrival still counts, however late the handler uses it. From then on the
+    /// request counts as use, except one with a [safe
+    /// method](crate::adapter::Presented::with_safe_method) whose handler has not used the session:
+    /// a page that waits for news must not keep its user signed in.
     ///
     /// ```
     /// # use session_core::adapter::HandlerOutcome;
@@ -154,7 +157,8 @@ impl SessionHandle {
                 Err(SessionError::Ended) => {}
                 applied => return applied.map(|_| Ahead::MoreLooks),
             }
-            // A request keeps its rights when the session's deadline passes, and when its client signs in again.
+            // A request keeps its rights when the session's deadline passes, and when its client
+            // signs in again.
             let is_over =
                 session.sessions().now() >= session.sessions().lifetime(&live.record).deadline;
             if !is_over && !session.sessions().was_replaced(&live).await? {
@@ -212,14 +216,15 @@ impl SessionHandle {
     fn is_touch_due(&self, live: &Live, now: Timestamp) -> bool {
         let interval = self.touch_interval(Some(live));
         let last = live.record.last_seen_at();
-        // If the clock that dated the last use was far ahead, too many touches are better than none.
+        // If the clock that dated the last use was far ahead, too many touches are better than
+        // none.
         let is_due = now >= last + interval || last >= now + interval;
         is_due && !self.leaves_idle()
     }
 
-    /// Returns whether an automatic renewal is due: for a signed-in session whose current secret has
-    /// reached the renewal interval, but never on a prefetch, or on a request that does not count
-    /// as use.
+    /// Returns whether an automatic renewal is due: for a signed-in session whose current secret
+    /// has reached the renewal interval, but never on a prefetch, or on a request that does not
+    /// count as use.
     pub(crate) fn is_renewal_due(&self, live: &Live, now: Timestamp) -> bool {
         let Some(interval) = self.sessions().lifetime(&live.record).renewal else {
             return false;
@@ -237,7 +242,8 @@ impl SessionHandle {
 }
 
 impl Sessions {
-    /// A timer, or `None` in a runtime without timers: it serves requests, but cannot keep their sessions alive.
+    /// A timer, or `None` in a runtime without timers: it serves requests, but cannot keep their
+    /// sessions alive.
     pub(crate) fn timer(&self, after: Duration) -> Option<Sleep> {
         let has_none = &self.shared.has_no_timer;
         if has_none.load(Ordering::Relaxed) {
@@ -262,7 +268,8 @@ impl Sessions {
         }
     }
 
-    /// Returns whether another session of the same client has replaced this one less than a minute ago.
+    /// Returns whether another session of the same client has replaced this one less than a minute
+    /// ago.
     async fn was_replaced(&self, live: &Live) -> Result<bool, SessionError> {
         let loaded = self.store().load(live.id, Freshness::Source).await?;
         Ok(matches!(loaded, LoadOutcome::Ended(ended) if ended.secrets.contains(&live.secret)))

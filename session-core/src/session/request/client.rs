@@ -7,8 +7,8 @@ use std::sync::Arc;
 /// The longest `User-Agent` that is kept, in characters.
 const LONGEST: usize = 200;
 
-/// The marks of browsers in a `User-Agent`, and their names. The first that is found counts: browsers also name those that they
-/// are compatible with.
+/// The marks of browsers in a `User-Agent`, and their names. The first that is found counts:
+/// browsers also name those that they are compatible with.
 const BROWSERS: &[(&str, &str)] = &[
     ("Edg", "Edge"),
     ("OPR/", "Opera"),
@@ -33,7 +33,8 @@ const SYSTEMS: &[(&str, &str)] = &[
     ("Linux", "Linux"),
 ];
 
-/// The client whose request caused an [`Event`](crate::Event), as far as the framework's adapter can tell.
+/// The client whose request caused an [`Event`](crate::Event), as far as the framework's adapter
+/// can tell.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Client {
@@ -65,7 +66,8 @@ impl Client {
         }
     }
 
-    /// Returns the browser and the operating system, such as "Firefox on Linux": a label for the list of devices.
+    /// Returns the browser and the operating system, such as "Firefox on Linux": a label for the
+    /// list of devices.
     ///
     /// ```
     /// # use session_core::SignIn;
@@ -86,8 +88,9 @@ impl Client {
         }
     }
 
-    /// Describes a member of staff who uses a tool. A user who is signed out everywhere
-    /// [for this client](crate::Sessions::for_client) is reported as signed out by [staff](crate::EndCause::Staff).
+    /// Describes a member of staff who uses a tool. A user who is signed out everywhere [for this
+    /// client](crate::Sessions::for_client) is reported as signed out by
+    /// [staff](crate::EndCause::Staff).
     ///
     /// ```
     /// let client = session_core::Client::staff("root@ops-1: lost phone");
@@ -107,8 +110,8 @@ fn first(agent: &str, names: &[(&str, &'static str)]) -> Option<&'static str> {
     found.map(|(_, name)| *name)
 }
 
-/// Shortens untrusted text, and replaces every character that could end a line, move the cursor of a terminal, or
-/// change the direction of the text after it.
+/// Shortens untrusted text, and replaces every character that could end a line, move the cursor of
+/// a terminal, or change the direction of the text after it.
 pub(crate) fn one_line(text: &str, max: usize) -> Cow<'_, str> {
     // Every request names its browser, nearly always in plain ASCII.
     if text.len() <= max && text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {

@@ -47,8 +47,8 @@ pub struct Commit {
     /// `true` if somebody is signed in, or was at any time during the request. The response may
     /// then show that user's data.
     pub is_signed_in: bool,
-    /// `true` if the client gets a signed token for its session, with which it can come back without
-    /// a cookie.
+    /// `true` if the client gets a signed token for its session, with which it can come back
+    /// without a cookie.
     pub has_token: bool,
     /// The longest time for which the client's session can last, if the commit was successful and
     /// there is a session.
@@ -203,8 +203,8 @@ impl SessionHandle {
             .await
     }
 
-    /// Returns whether [`SessionHandle::save`] has nothing to do. An immediate operation that is under
-    /// way may still leave something.
+    /// Returns whether [`SessionHandle::save`] has nothing to do. An immediate operation that is
+    /// under way may still leave something.
     fn has_nothing_to_save(&self) -> bool {
         let turn = self.free_turn();
         let is_open = |state: &State| !matches!(state.base, Base::Superseded | Base::Ended);

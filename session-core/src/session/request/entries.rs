@@ -23,7 +23,8 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::Decode`] if a strict key's entry does not hold a `T`; the store's failure to load.
+    /// [`SessionError::Decode`] if a strict key's entry does not hold a `T`; the store's failure to
+    /// load.
     pub async fn get<T: DeserializeOwned>(
         &self,
         key: impl Named<T>,

@@ -5,8 +5,8 @@ use super::key::Key;
 use crate::random;
 use crate::session::error::SessionError;
 
-/// The beginning of the names of all messages. They are ordinary entries, so a sign-in keeps them. Each has
-/// an entry of its own, so that requests at the same time do not overwrite each other's.
+/// The beginning of the names of all messages. They are ordinary entries, so a sign-in keeps them.
+/// Each has an entry of its own, so that requests at the same time do not overwrite each other's.
 const PREFIX: &str = "flashes:";
 
 /// The entry in which earlier versions kept all messages together.
@@ -36,8 +36,8 @@ impl SessionHandle {
     /// As [`SessionHandle::insert`].
     pub async fn flash(&self, message: impl Into<String>) -> Result<(), SessionError> {
         let waiting = self.waiting().await?;
-        // Names sort in the order of the messages: each begins with the time in milliseconds, or with one
-        // more than the name before it.
+        // Names sort in the order of the messages: each begins with the time in milliseconds, or
+        // with one more than the name before it.
         let newest = waiting
             .last()
             .and_then(|name| name.get(PREFIX.len()..)?.get(..14));
@@ -54,8 +54,8 @@ impl SessionHandle {
         Ok(())
     }
 
-    /// Takes the waiting messages, the oldest first. A prefetch gets none, because nobody may ever see
-    /// the page: they wait for the next one.
+    /// Takes the waiting messages, the oldest first. A prefetch gets none, because nobody may ever
+    /// see the page: they wait for the next one.
     ///
     /// ```
     /// # test_example::visitor(async |session| {

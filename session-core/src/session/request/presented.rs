@@ -101,9 +101,9 @@ impl Presented {
         }
     }
 
-    /// Sets the names of the cookie that the request's tokens belong to, the current one first. A session belongs to the
-    /// cookie for which it was created: under the name of another one, its token opens nothing. Without this, it does not
-    /// matter where a token comes from.
+    /// Sets the names of the cookie that the request's tokens belong to, the current one first. A
+    /// session belongs to the cookie for which it was created: under the name of another one, its
+    /// token opens nothing. Without this, it does not matter where a token comes from.
     #[must_use]
     pub fn of_cookie(self, names: Arc<[Box<str>]>) -> Self {
         Self {
@@ -167,8 +167,8 @@ impl Presented {
         }
     }
 
-    /// Adds the values of this request that did not fit together, for the log. They are not sent to the
-    /// client.
+    /// Adds the values of this request that did not fit together, for the log. They are not sent to
+    /// the client.
     #[must_use]
     pub fn with_compared(self, compared: impl Into<Box<str>>) -> Self {
         Self {

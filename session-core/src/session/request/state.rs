@@ -203,7 +203,8 @@ impl State {
         entries.into_keys().map(str::to_owned).collect()
     }
 
-    /// Returns an upper bound of the size of all entries, including this one. It is quick, and usually enough.
+    /// Returns an upper bound of the size of all entries, including this one. It is quick, and
+    /// usually enough.
     pub(crate) fn at_most(&self, name: &EntryName, value: &JsonText) -> usize {
         let stored = self
             .live()

@@ -115,7 +115,8 @@ impl SessionHandle {
                 }
             };
             let wait = wait.clamp(Duration::from_millis(1), POLL_INTERVAL);
-            // Neither the news nor the time decides anything: in every case, the store knows the current state.
+            // Neither the news nor the time decides anything: in every case, the store knows the
+            // current state.
             let _ = tokio::time::timeout(wait, news).await;
         }
     }

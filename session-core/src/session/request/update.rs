@@ -18,8 +18,8 @@ impl SessionHandle {
     /// Replaces the value of an entry with the result of `f`, atomically: a hundred concurrent
     /// increments add a hundred. Returns the new value.
     ///
-    /// ChildLink one process, updates of one session take turns, and each waits for at most 30 s. `f`
-    /// runs again if the session has changed since this request loaded it, at most 64 times: it
+    /// ChildLink one process, updates of one session take turns, and each waits for at most 30 s.
+    /// `f` runs again if the session has changed since this request loaded it, at most 64 times: it
     /// should have no other effects. Pending edits are stored first.
     ///
     /// ```
@@ -84,8 +84,8 @@ impl SessionHandle {
         };
         let turn = self.sessions().shared.turns.turn(id).await;
         let turn = turn.ok_or(SessionError::Conflict)?;
-        // The write is guarded, so the copy that this request has loaded is good enough to begin with,
-        // unless it is certainly outdated.
+        // The write is guarded, so the copy that this request has loaded is good enough to begin
+        // with, unless it is certainly outdated.
         let mut is_fresh = turn.had_to_wait();
         let mut live = if is_fresh {
             self.fresh().await?

@@ -11,8 +11,9 @@
 //! | is missing | `None` | no session | a new session |
 //! | cannot be judged, because the store does not answer | none | 503 | 503 |
 //!
-//! A page view is a request with a safe method. Where no cookie can be sent back, a new session would be lost, so a
-//! change stores nothing either. The code calls what a request gets its [`Base`].
+//! A page view is a request with a safe method. Where no cookie can be sent back, a new session
+//! would be lost, so a change stores nothing either. The code calls what a request gets its
+//! [`Base`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +37,7 @@ use crate::token::SessionToken;
 /// arrived.
 const LONGEST_REQUEST: Duration = Duration::from_secs(10 * 60);
 
-/// The verdict on the presented tokens. If the store is out of reach, there is an error and no
+/// The verdict on the presented tokens. If the store is unreachable, there is an error and no
 /// verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -118,8 +119,9 @@ impl Judgement {
         }
     }
 
-    /// No session. A change begins a new one, if the client can learn of it; or it is refused with `refusal`, if a new
-    /// session would replace a newer cookie of the client, or hide from it that the session has ended.
+    /// No session. A change begins a new one, if the client can learn of it; or it is refused with
+    /// `refusal`, if a new session would replace a newer cookie of the client, or hide from it that
+    /// the session has ended.
     fn none(verdict: Verdict, refusal: Option<Base>, presented: &Presented) -> Self {
         let base = match refusal {
             Some(_) if presented.is_safe => Base::Scratch,
@@ -165,7 +167,8 @@ impl Sessions {
         let (mut superseded, mut outlived) = (None, None);
         let (mut failed, mut is_uncertain, mut has_ended) = (None, false, false);
         for tokens in [&presented.tokens, &presented.former] {
-            // Browsers send all cookies of a name that fit, and another site of the domain may have planted one.
+            // Browsers send all cookies of a name that fit, and another site of the domain may have
+            // planted one.
             let (mut accepted, mut reused) = (None::<Live>, Vec::new());
             let find = |token| self.find(token, presented, arrived_at, freshness);
             let (only, several) = match tokens.as_slice() {
@@ -204,7 +207,8 @@ impl Sessions {
                 break;
             }
         }
-        // What the client does next depends on the strongest reason: with a newer cookie it only has to try again.
+        // What the client does next depends on the strongest reason: with a newer cookie it only
+        // has to try again.
         let (told, verdict, refusal) = if superseded.is_some() {
             let refusal = Some(Base::Superseded);
             (EventKind::SupersededToken, Verdict::Superseded, refusal)
@@ -279,8 +283,8 @@ impl Sessions {
         }
     }
 
-    /// Returns whether a request continues without a session that cannot be read. One that a newer release wrote is
-    /// whole, so its cookie must not be replaced.
+    /// Returns whether a request continues without a session that cannot be read. One that a newer
+    /// release wrote is whole, so its cookie must not be replaced.
     fn starts_anew_after(&self, error: &StoreError) -> bool {
         error.kind() == ErrorKind::Corrupt && self.shared.on_corrupt == CorruptPolicy::StartAnew
     }
@@ -310,8 +314,8 @@ impl Sessions {
         }
     }
 
-    /// Judges one token by its own session. A secret is only rejected after a read from the source. A store reports a
-    /// session as absent only after a read from the source, too.
+    /// Judges one token by its own session. A secret is only rejected after a read from the source.
+    /// A store reports a session as absent only after a read from the source, too.
     async fn find_by_itself(
         &self,
         token: &SessionToken,

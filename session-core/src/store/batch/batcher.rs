@@ -14,23 +14,25 @@ use crate::store::batch::{BatchFailure, BatchSender, Batching};
 use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::wait::Deadline;
 
-/// The longest time for which an operation waits until its batch is [worth sending](BatchSender::worth_sending). The
-/// batches under way may hang, and then the operation should not hang with them.
+/// The longest time for which an operation waits until its batch is [worth
+/// sending](BatchSender::worth_sending). The batches under way may hang, and then the operation
+/// should not hang with them.
 const LONGEST_GATHERING: Duration = Duration::from_millis(50);
 
 /// Sends operations to a server, in batches if they arrive while others are under way.
 ///
-/// No timer delays anything. An operation that finds the store idle is sent at once, on its caller's own task. The
-/// others wait for one of a few [tasks](Batching::in_flight), each of which sends what has gathered, hands out the
-/// answers, and ends when nothing is waiting.
+/// No timer delays anything. An operation that finds the store idle is sent at once, on its
+/// caller's own task. The others wait for one of a few [tasks](Batching::in_flight), each of which
+/// sends what has gathered, hands out the answers, and ends when nothing is waiting.
 ///
-/// - Each caller receives its own answer or error, by its own deadline. An operation whose deadline passes while it
-///   waits is never sent, and its error says so.
-/// - A caller that goes away affects nobody else. Its operation is sent completely, or not at all if it was still
-///   waiting.
-/// - A batch is only split and sent again after a failure that certainly changed nothing. So an operation that the
-///   server cannot handle fails alone.
-/// - The number and size of waiting operations are limited. Beyond the limit, callers receive `Unavailable` at once.
+/// - Each caller receives its own answer or error, by its own deadline. An operation whose deadline
+///   passes while it waits is never sent, and its error says so.
+/// - A caller that goes away affects nobody else. Its operation is sent completely, or not at all
+///   if it was still waiting.
+/// - A batch is only split and sent again after a failure that certainly changed nothing. So an
+///   operation that the server cannot handle fails alone.
+/// - The number and size of waiting operations are limited. Beyond the limit, callers receive
+///   `Unavailable` at once.
 ///
 /// Concurrent operations are applied in any order.
 ///
@@ -109,8 +111,8 @@ impl<S: BatchSender> Batcher<S> {
     ///
     /// # Errors
     ///
-    /// The error that the sender returns for this operation; `Unavailable` at the deadline, or at once if too much is
-    /// waiting already.
+    /// The error that the sender returns for this operation; `Unavailable` at the deadline, or at
+    /// once if too much is waiting already.
     ///
     /// # Panics
     ///
@@ -222,8 +224,8 @@ impl<S: BatchSender> Shared<S> {
                 queue.take(&self.sender, &self.limits)
             };
             self.send(connection, batch).await;
-            // Lets callers that were just answered add their next operation first. Otherwise small batches would
-            // follow large ones.
+            // Lets callers that were just answered add their next operation first. Otherwise small
+            // batches would follow large ones.
             tokio::task::yield_now().await;
         }
     }
@@ -319,8 +321,8 @@ impl<S: BatchSender> Drop for Alone<'_, S> {
     }
 }
 
-/// A task in the count of those that send batches. It leaves the count when it is dropped, even if it never ran: a store may
-/// outlive a runtime.
+/// A task in the count of those that send batches. It leaves the count when it is dropped, even if
+/// it never ran: a store may outlive a runtime.
 struct Task<S: BatchSender> {
     shared: Arc<Shared<S>>,
     is_counted: bool,
@@ -336,7 +338,8 @@ impl<S: BatchSender> Task<S> {
         tokio::spawn(Arc::clone(shared).send_batches(task));
     }
 
-    /// The latest deadline of the next batch. If too little is waiting, returns `None` and leaves the count.
+    /// The latest deadline of the next batch. If too little is waiting, returns `None` and leaves
+    /// the count.
     fn next_deadline(&mut self) -> Option<Deadline> {
         let mut queue = self.shared.queue.lock();
         let deadline = queue.deadline(&self.shared.limits);
@@ -357,7 +360,8 @@ impl<S: BatchSender> Drop for Task<S> {
     }
 }
 
-/// A caller whose operation is in the queue. Its operation is removed if the caller goes away before it is sent.
+/// A caller whose operation is in the queue. Its operation is removed if the caller goes away
+/// before it is sent.
 struct WaitingCaller<'a, S: BatchSender> {
     shared: &'a Arc<Shared<S>>,
     number: u64,

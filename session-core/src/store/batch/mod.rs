@@ -22,7 +22,8 @@ pub trait BatchSender: Send + Sync + 'static {
     /// The store's name, for errors.
     fn store(&self) -> &'static str;
 
-    /// The outcome of an operation that was sent and never answered: `No` if operations change nothing.
+    /// The outcome of an operation that was sent and never answered: `No` if operations change
+    /// nothing.
     fn in_doubt(&self) -> Applied;
 
     /// The approximate number of bytes that `operation` adds to a batch.
@@ -31,22 +32,24 @@ pub trait BatchSender: Send + Sync + 'static {
     /// The session that no other operation of the same batch may concern, if there is one.
     fn session(&self, operation: &Self::Operation) -> Option<SessionId>;
 
-    /// The number of waiting operations for which another batch is sent while `under_way` others are; 1 by default. A higher
-    /// number pays off if a batch costs the server much more than one operation. After 50 ms, fewer are sent as well.
+    /// The number of waiting operations for which another batch is sent while `under_way` others
+    /// are; 1 by default. A higher number pays off if a batch costs the server much more than one
+    /// operation. After 50 ms, fewer are sent as well.
     fn worth_sending(&self, under_way: usize) -> usize {
         let _ = under_way;
         1
     }
 
-    /// Waits for a connection. No operation is assigned to a batch before there is one. The future is dropped at
-    /// `deadline`.
+    /// Waits for a connection. No operation is assigned to a batch before there is one. The future
+    /// is dropped at `deadline`.
     fn connection(
         &self,
         deadline: Deadline,
     ) -> impl Future<Output = Result<Self::Connection, StoreError>> + Send;
 
-    /// Sends one or more operations, and returns their answers in the same order. The future is dropped at the
-    /// latest deadline of the callers; and if there is only one operation, when its caller goes away.
+    /// Sends one or more operations, and returns their answers in the same order. The future is
+    /// dropped at the latest deadline of the callers; and if there is only one operation, when its
+    /// caller goes away.
     fn send(
         &self,
         connection: Self::Connection,
@@ -59,28 +62,30 @@ pub trait BatchSender: Send + Sync + 'static {
 pub enum BatchFailure {
     /// Every operation would have failed in this way. All callers receive the error.
     All(StoreError),
-    /// One of the operations may have caused the failure, and none was applied. The batch is split in halves, which
-    /// are sent again, until that operation is alone. If the error does not say that nothing was
-    /// [applied](Applied::No), this is the same as [`All`](Self::All).
+    /// One of the operations may have caused the failure, and none was applied. The batch is split
+    /// in halves, which are sent again, until that operation is alone. If the error does not say
+    /// that nothing was [applied](Applied::No), this is the same as [`All`](Self::All).
     OneOfThem(StoreError),
 }
 
 /// The limits of a [`Batcher`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Batching {
-    /// The largest number of batches in flight, 2 by default. An operation that finds the store idle does not count.
-    /// A higher number pays off if each batch waits for a disk; a lower one makes batches larger.
+    /// The largest number of batches in flight, 2 by default. An operation that finds the store
+    /// idle does not count. A higher number pays off if each batch waits for a disk; a lower one
+    /// makes batches larger.
     pub in_flight: usize,
-    /// The largest number of operations in a batch, 64 by default. Larger batches are hardly faster, and a failure
-    /// caused by one operation delays more of the others.
+    /// The largest number of operations in a batch, 64 by default. Larger batches are hardly
+    /// faster, and a failure caused by one operation delays more of the others.
     pub batch_operations: usize,
     /// The largest number of bytes in a batch, 1 MiB by default. A larger operation is sent alone.
     pub batch_bytes: usize,
-    /// The largest number of waiting operations, 16,384 by default. Further ones are refused at once. Choose no more
-    /// than the server can answer within the time limit.
+    /// The largest number of waiting operations, 16,384 by default. Further ones are refused at
+    /// once. Choose no more than the server can answer within the time limit.
     pub waiting_operations: usize,
-    /// The largest number of bytes of waiting operations, 64 MiB by default. This is the memory that the store may
-    /// take while its server is slow. If nothing else waits, an operation of any size is accepted.
+    /// The largest number of bytes of waiting operations, 64 MiB by default. This is the memory
+    /// that the store may take while its server is slow. If nothing else waits, an operation of any
+    /// size is accepted.
     pub waiting_bytes: usize,
 }
 

@@ -9,7 +9,8 @@ use crate::store::batch::{BatchSender, Batching};
 use crate::store::error::StoreError;
 use crate::store::wait::Deadline;
 
-/// The state behind a batcher's lock. While operations are waiting, at least one task is sending batches.
+/// The state behind a batcher's lock. While operations are waiting, at least one task is sending
+/// batches.
 pub(super) struct Queue<S: BatchSender> {
     /// Sorted by number.
     waiting: VecDeque<Waiting<S>>,
@@ -46,8 +47,8 @@ impl<S: BatchSender> Queue<S> {
         self.waiting.len()
     }
 
-    /// Returns `true` if nothing is under way, so that the caller may send its operation itself. Tasks do not
-    /// wait for it: a caller that does not poll its future delays nobody else.
+    /// Returns `true` if nothing is under way, so that the caller may send its operation itself.
+    /// Tasks do not wait for it: a caller that does not poll its future delays nobody else.
     pub(super) fn begin_alone(&mut self) -> bool {
         let is_idle = !self.is_one_alone && self.tasks == 0 && self.waiting.is_empty();
         self.is_one_alone |= is_idle;
@@ -66,7 +67,8 @@ impl<S: BatchSender> Queue<S> {
         may_begin
     }
 
-    /// Returns `true` if a task should send another batch, rather than leave what is waiting to the other tasks.
+    /// Returns `true` if a task should send another batch, rather than leave what is waiting to the
+    /// other tasks.
     pub(super) fn keeps_task(&self, sender: &S) -> bool {
         self.is_worth_sending(sender, self.tasks - 1)
     }
@@ -78,8 +80,8 @@ impl<S: BatchSender> Queue<S> {
             || oldest.is_some_and(|oldest| oldest.number < self.due_below)
     }
 
-    /// Makes an operation worth sending, together with the few others that are waiting. Returns `false` if it was sent or
-    /// made due before.
+    /// Makes an operation worth sending, together with the few others that are waiting. Returns
+    /// `false` if it was sent or made due before.
     pub(super) fn make_due(&mut self, number: u64) -> bool {
         let is_gathering = number >= self.due_below && self.place_of(number).is_some();
         if is_gathering {
@@ -132,13 +134,15 @@ impl<S: BatchSender> Queue<S> {
         removed.is_some()
     }
 
-    /// The latest deadline of the operations that the next batch may hold; `None` if none are waiting.
+    /// The latest deadline of the operations that the next batch may hold; `None` if none are
+    /// waiting.
     pub(super) fn deadline(&self, limits: &Batching) -> Option<Deadline> {
         let next = self.waiting.iter().take(limits.batch_operations.max(1));
         next.map(|waiting| waiting.caller.deadline).max()
     }
 
-    /// Takes the next batch: the oldest operations that may be sent together. The others keep their places.
+    /// Takes the next batch: the oldest operations that may be sent together. The others keep their
+    /// places.
     pub(super) fn take(&mut self, sender: &S, limits: &Batching) -> Batch<S> {
         let most = limits.batch_operations.max(1);
         let (mut batch, mut bytes) = (Batch::new(), 0_usize);

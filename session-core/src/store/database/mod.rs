@@ -1,8 +1,9 @@
 //! Stores in any database that has transactions and locks.
 //!
-//! An author implements five verbs, and [`DatabaseStore`] is a complete [`SessionStore`](crate::store::SessionStore) on
-//! them. It decides by the rules that all stores share, keeps the time limit, and says for each error whether the change
-//! may have been applied. To the database a session is a [`Row`] of opaque bytes:
+//! An author implements five verbs, and [`DatabaseStore`] is a complete
+//! [`SessionStore`](crate::store::SessionStore) on them. It decides by the rules that all stores
+//! share, keeps the time limit, and says for each error whether the change may have been applied.
+//! To the database a session is a [`Row`] of opaque bytes:
 //!
 //! ```sql
 //! CREATE TABLE sessions (id BYTEA PRIMARY KEY, subject TEXT, expires_at BIGINT NOT NULL, data BYTEA NOT NULL);
@@ -18,10 +19,11 @@
 //! | [`remove`](Transaction::remove) | `DELETE FROM sessions WHERE id = ANY($1)` |
 //! | [`commit`](Transaction::commit) | `COMMIT` |
 //!
-//! A transaction alone is not enough: two of them could read the same row and each replace it. The lock puts those that
-//! change the same sessions in order. In a database without locks on numbers, lock a row for each shard, or everything.
-//! After the wait for the lock, a transaction must see what others have committed, as it does in PostgreSQL at the default
-//! isolation level, `READ COMMITTED`.
+//! A transaction alone is not enough: two of them could read the same row and each replace it. The
+//! lock puts those that change the same sessions in order. In a database without locks on numbers,
+//! lock a row for each shard, or everything. After the wait for the lock, a transaction must see
+//! what others have committed, as it does in PostgreSQL at the default isolation level,
+//! `READ COMMITTED`.
 //!
 //! Here, the database is a map in memory, and the lock is on all of it:
 //!
@@ -92,8 +94,8 @@
 //! ```
 //!
 //! The store goes by the clock of its process. If several machines share the database, set
-//! [`StoreFacts::clock`](crate::store::StoreFacts::clock) to [`Server`](crate::store::ClockSource::Server) and implement
-//! [`Transaction::now`].
+//! [`StoreFacts::clock`](crate::store::StoreFacts::clock) to
+//! [`Server`](crate::store::ClockSource::Server) and implement [`Transaction::now`].
 
 mod rows;
 mod steps;
@@ -114,18 +116,19 @@ use crate::time::{Clock as _, SystemClock, Timestamp};
 
 /// The reason why a database did not do what it was asked: any error.
 ///
-/// The store reports it as [`Unavailable`](crate::ErrorKind::Unavailable). A [`StoreError`] in it is
-/// passed on with its kind.
+/// The store reports it as [`Unavailable`](crate::ErrorKind::Unavailable). A [`StoreError`] in it
+/// is passed on with its kind.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
-/// The [`Failure`] of a transaction that the database aborted in favour of another one: a deadlock, a serialization
-/// failure, or a lock that it waited for in vain. The store then tries each of its changes again by itself.
+/// The [`Failure`] of a transaction that the database aborted in favour of another one: a deadlock,
+/// a serialization failure, or a lock that it waited for in vain. The store then tries each of its
+/// changes again by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("another transaction came first")]
 pub struct Overtaken;
 
-/// Returns the output of `work`, or `Unavailable` at the deadline. `store` is the store's name. The error says that nothing was
-/// applied.
+/// Returns the output of `work`, or `Unavailable` at the deadline. `store` is the store's name. The
+/// error says that nothing was applied.
 ///
 /// # Errors
 ///
@@ -158,8 +161,8 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
     /// A transaction of this database.
     type Transaction: Transaction;
 
-    /// Begins a transaction. It waits for the locks on these shards, one after the other, and holds them until it ends.
-    /// Without any, it only reads.
+    /// Begins a transaction. It waits for the locks on these shards, one after the other, and holds
+    /// them until it ends. Without any, it only reads.
     ///
     /// # Errors
     ///
@@ -169,10 +172,11 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
         shards: &[Shard],
     ) -> impl Future<Output = Result<Self::Transaction, Failure>> + Send;
 
-    /// Returns the time by the clock of the database's server, and then the rows with these ids, without waiting for a lock.
+    /// Returns the time by the clock of the database's server, and then the rows with these ids,
+    /// without waiting for a lock.
     ///
-    /// Each request of an application waits for this once. By default it begins a transaction, asks for the time, and reads;
-    /// a store that does it in one round trip is faster.
+    /// Each request of an application waits for this once. By default it begins a transaction, asks
+    /// for the time, and reads; a store that does it in one round trip is faster.
     ///
     /// # Errors
     ///
@@ -188,23 +192,26 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
         }
     }
 
-    /// Replaces the data of rows in one conditional statement, all of them or none, and returns whether it did. If not, which is
-    /// the default, the changes are made by the five verbs. It is tried if all changes of a batch are edits, each to a different row.
+    /// Replaces the data of rows in one conditional statement, all of them or none, and returns
+    /// whether it did. If not, which is the default, the changes are made by the five verbs. It is
+    /// tried if all changes of a batch are edits, each to a different row.
     ///
-    /// It takes no lock on the shard. So if you implement it, transactions with shards must lock the rows that they read by
-    /// their ids: `SELECT … FOR UPDATE`.
+    /// It takes no lock on the shard. So if you implement it, transactions with shards must lock
+    /// the rows that they read by their ids: `SELECT … FOR UPDATE`.
     ///
     /// # Errors
     ///
-    /// [`Overtaken`], or a [`StoreError`] of the kind `Full` or `Config`, if the database refused the statement. After any other,
-    /// nobody knows whether it was applied, and the caller is told so.
+    /// [`Overtaken`], or a [`StoreError`] of the kind `Full` or `Config`, if the database refused
+    /// the statement. After any other, nobody knows whether it was applied, and the caller is told
+    /// so.
     fn swap(&self, rows: &[Swap]) -> impl Future<Output = Result<bool, Failure>> + Send {
         let _ = rows;
         async { Ok(false) }
     }
 }
 
-/// The next data of a row, and the conditions for [writing](Database::swap) it. The other columns stay as they are.
+/// The next data of a row, and the conditions for [writing](Database::swap) it. The other columns
+/// stay as they are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Swap {
@@ -212,14 +219,15 @@ pub struct Swap {
     pub id: [u8; 16],
     /// The 64 bytes with which the row's data must begin. Every change alters them.
     pub beginning: Vec<u8>,
-    /// The time in milliseconds since 1970 before which the statement must begin, by the server's clock.
+    /// The time in milliseconds since 1970 before which the statement must begin, by the server's
+    /// clock.
     pub before: i64,
     /// The next data.
     pub data: Vec<u8>,
 }
 
-/// A transaction. It reads first and writes last. If it is dropped before its [`commit`](Self::commit), it must leave nothing
-/// behind.
+/// A transaction. It reads first and writes last. If it is dropped before its
+/// [`commit`](Self::commit), it must leave nothing behind.
 pub trait Transaction: Send {
     /// Returns the selected rows, as they are after the locks were taken.
     ///
@@ -246,11 +254,13 @@ pub trait Transaction: Send {
     ///
     /// # Errors
     ///
-    /// Any. Unless it is [`Overtaken`], nobody knows then whether the transaction was applied, and the caller is told so.
+    /// Any. Unless it is [`Overtaken`], nobody knows then whether the transaction was applied, and
+    /// the caller is told so.
     fn commit(self) -> impl Future<Output = Result<(), Failure>> + Send;
 
-    /// The time by the clock of the database's server: not the time at which the transaction began, which was before the
-    /// wait for the locks. Without this, the store goes by the clock of its process.
+    /// The time by the clock of the database's server: not the time at which the transaction began,
+    /// which was before the wait for the locks. Without this, the store goes by the clock of its
+    /// process.
     ///
     /// # Errors
     ///
@@ -259,8 +269,8 @@ pub trait Transaction: Send {
         async { Ok(SystemClock.now()) }
     }
 
-    /// Records ended and renewed sessions for other servers, as part of the transaction. Only a store that
-    /// implements [`Watch`](crate::store::Watch) needs this.
+    /// Records ended and renewed sessions for other servers, as part of the transaction. Only a
+    /// store that implements [`Watch`](crate::store::Watch) needs this.
     ///
     /// # Errors
     ///
@@ -280,7 +290,8 @@ pub struct Row {
     pub subject: Option<String>,
     /// The time in milliseconds since 1970 from which the row may be removed.
     pub expires_at: i64,
-    /// The session, or what is kept of it after its end. Up to the store's largest session, 4 MiB by default.
+    /// The session, or what is kept of it after its end. Up to the store's largest session, 4 MiB
+    /// by default.
     pub data: Vec<u8>,
 }
 
@@ -289,8 +300,8 @@ pub struct Row {
 pub enum Select {
     /// The rows with these ids: `WHERE id IN (…)`.
     Ids(Vec<[u8; 16]>),
-    /// All rows of this subject: `WHERE subject = …`. The first 16 KiB of their data are enough: what the application
-    /// stores comes last, and no rule asks for it.
+    /// All rows of this subject: `WHERE subject = …`. The first 16 KiB of their data are enough:
+    /// what the application stores comes last, and no rule asks for it.
     Subject(String),
     /// Some rows that have expired: `WHERE expires_at <= … LIMIT …`.
     Expired {

@@ -20,8 +20,8 @@ const SESSION: u8 = 1;
 const ENDED: u8 = 2;
 /// The same if the rest is a subject's fence: the number that each revoke raises.
 const FENCE: u8 = 3;
-/// The time for which a fence is kept beyond the life of a ticket. If the clock is set back by less than this, no revoked
-/// ticket becomes valid again.
+/// The time for which a fence is kept beyond the life of a ticket. If the clock is set back by less
+/// than this, no revoked ticket becomes valid again.
 const MARGIN: Duration = Duration::from_secs(60 * 60);
 
 /// The sessions in rows, as they are at `now`.
@@ -83,7 +83,8 @@ pub(super) fn written(facts: &StoreFacts, decided: &Snapshot) -> Vec<Row> {
 /// The bytes of a row's data that hold the revision and the time of the last use.
 const BEGINNING: usize = 64;
 
-/// The statement for an edit that was decided on the caller's copy. It is for sessions that live for more than `margin`.
+/// The statement for an edit that was decided on the caller's copy. It is for sessions that live
+/// for more than `margin`.
 pub(super) fn swap(decided: &Snapshot, margin: Duration) -> Option<Swap> {
     let written = decided.written.as_ref()?;
     let seen = written.before.as_ref()?;
@@ -107,7 +108,8 @@ pub(super) const fn is_due(row: &Row, now: Timestamp) -> bool {
     row.expires_at <= millis(now)
 }
 
-/// Returns whether an expired session may still be alive, because a change that is under way has used it in time.
+/// Returns whether an expired session may still be alive, because a change that is under way has
+/// used it in time.
 pub(super) fn is_in_doubt(facts: &StoreFacts, row: &Row, now: Timestamp) -> bool {
     is_due(row, now) && summary(facts, row).is_ok_and(|it| now < it.deadline())
 }

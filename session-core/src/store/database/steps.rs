@@ -73,8 +73,8 @@ pub(super) struct Steps<D> {
 }
 
 impl<D: Database> Steps<D> {
-    /// Does everything but commit. The transaction comes with whether there is something to commit. `writes` is set once it
-    /// writes.
+    /// Does everything but commit. The transaction comes with whether there is something to commit.
+    /// `writes` is set once it writes.
     async fn prepared(
         &self,
         steps: &[Arc<Step>],
@@ -150,7 +150,8 @@ impl<D: Database> Steps<D> {
         steps: &[Arc<Step>],
         by: Deadline,
     ) -> Result<bool, BatchFailure> {
-        // Up to the commit, a transaction that fails or is late is dropped, and leaves nothing behind.
+        // Up to the commit, a transaction that fails or is late is dropped, and leaves nothing
+        // behind.
         let writes = AtomicBool::new(false);
         let preparing = retried(self.prepared(steps, &writes));
         let prepared = within(self.name, by, preparing).await.map_err(|error| {
@@ -173,15 +174,16 @@ impl<D: Database> Steps<D> {
     }
 }
 
-/// The rows that these steps make of their callers' copies; `None` unless one statement can write them all.
+/// The rows that these steps make of their callers' copies; `None` unless one statement can write
+/// them all.
 fn swaps(steps: &[Arc<Step>]) -> Option<Vec<Swap>> {
     let copies = steps.iter().map(|step| step.needs.seen.as_ref());
     let copies: Vec<&Record> = copies.collect::<Option<_>>()?;
     let swaps = steps.iter().zip(copies).map(|(step, seen)| {
         let live = Ok(LoadOutcome::Live(seen.clone()));
         let mut guess = Snapshot::new(seen.last_seen_at()).with_session(live);
-        // A statement reads the clock before it waits for the rows, so the session must outlive any wait. A copy justifies no
-        // refusal.
+        // A statement reads the clock before it waits for the rows, so the session must outlive any
+        // wait. A copy justifies no refusal.
         (step.decide)(&mut guess).then(|| rows::swap(&guess, step.time_limit))?
     });
     let swaps: Vec<Swap> = swaps.collect::<Option<_>>()?;
@@ -248,8 +250,9 @@ impl<D: Database> BatchSender for Steps<D> {
         FIXED_BYTES + step.bytes
     }
 
-    /// A transaction costs the server as much as many rows. A second one lets changes go on while the first waits for a lock,
-    /// and further ones pay off if the server waits for its disk: then many changes gather.
+    /// A transaction costs the server as much as many rows. A second one lets changes go on while
+    /// the first waits for a lock, and further ones pay off if the server waits for its disk: then
+    /// many changes gather.
     fn worth_sending(&self, under_way: usize) -> usize {
         if under_way < 2 { 1 } else { 24 }
     }
@@ -320,7 +323,8 @@ impl<D: Database> BatchSender for Finds<D> {
         wanted: &[Find],
     ) -> Result<Vec<Result<Self::Answer, StoreError>>, BatchFailure> {
         let ids: BTreeSet<_> = wanted.iter().map(|it| *it.id.as_bytes()).collect();
-        // The time before the read, so that a session that is being used at its last moment is never taken for expired.
+        // The time before the read, so that a session that is being used at its last moment is
+        // never taken for expired.
         let local = wanted.first().map(|it| it.clock.local().now());
         let is_local = !matches!(
             wanted,

@@ -29,13 +29,15 @@ use crate::store::wait::{Deadline, Turns};
 use crate::ticket::{Fence, Ticket};
 use crate::time::Timestamp;
 
-/// The largest number of rows that are removed or looked through at once, because they may be large.
+/// The largest number of rows that are removed or looked through at once, because they may be
+/// large.
 const AT_ONCE: usize = 16;
 
 /// A store on any [`Database`]. It can purge and scan.
 ///
-/// Each change reads a few rows in a transaction, decides by the rules that all stores share, writes, and commits. Changes
-/// that arrive while others are under way share the next transaction, and loads the next read.
+/// Each change reads a few rows in a transaction, decides by the rules that all stores share,
+/// writes, and commits. Changes that arrive while others are under way share the next transaction,
+/// and loads the next read.
 #[derive(Clone, Debug)]
 pub struct DatabaseStore<D: Database> {
     facts: StoreFacts,
@@ -47,7 +49,8 @@ pub struct DatabaseStore<D: Database> {
 }
 
 impl<D: Database> DatabaseStore<D> {
-    /// A store on `database`, whose calls take at most the [time limit](StoreFacts::time_limit) of `facts`.
+    /// A store on `database`, whose calls take at most the [time limit](StoreFacts::time_limit) of
+    /// `facts`.
     #[must_use]
     pub fn new(database: D, facts: StoreFacts) -> Self {
         let (database, name) = (Arc::new(database), facts.name);
@@ -55,7 +58,8 @@ impl<D: Database> DatabaseStore<D> {
             database: Arc::clone(&database),
             name,
         };
-        // Several at a time are faster if the database waits for its disk, as it does when its cache is smaller than the table.
+        // Several at a time are faster if the database waits for its disk, as it does when its
+        // cache is smaller than the table.
         let limits = Batching {
             in_flight: 4,
             ..Batching::default()
@@ -78,8 +82,8 @@ impl<D: Database> DatabaseStore<D> {
 
     crate::__shared_options!();
 
-    /// Takes a step: decides on rows that nobody else changes meanwhile, and writes what was decided. `bytes` is the size of
-    /// what the caller wants to write.
+    /// Takes a step: decides on rows that nobody else changes meanwhile, and writes what was
+    /// decided. `bytes` is the size of what the caller wants to write.
     async fn step<T: Send + 'static>(
         &self,
         shard: Shard,
@@ -139,7 +143,8 @@ impl<D: Database> DatabaseStore<D> {
         }
     }
 
-    /// Answers a question without waiting for changes that are under way, unless the answer depends on them.
+    /// Answers a question without waiting for changes that are under way, unless the answer depends
+    /// on them.
     async fn read<T: Send + 'static>(
         &self,
         shard: Shard,
@@ -241,7 +246,8 @@ impl<D: Database> DatabaseStore<D> {
         shards.dedup();
         let removing = async {
             let (mut transaction, now) = self.begin(&shards).await?;
-            // A session may have been used since it was found, or another server may have removed it.
+            // A session may have been used since it was found, or another server may have removed
+            // it.
             let mut due = transaction.read(&Select::Ids(ids)).await?;
             due.retain(|row| rows::is_due(row, now));
             if !due.is_empty() {
@@ -369,7 +375,8 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
     }
 }
 
-/// Removes expired sessions, the remains of ended ones, and fences that are older than any valid ticket.
+/// Removes expired sessions, the remains of ended ones, and fences that are older than any valid
+/// ticket.
 #[async_trait]
 impl<D: Database> PurgeExpired for DatabaseStore<D> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {

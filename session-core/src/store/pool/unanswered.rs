@@ -47,7 +47,8 @@ impl<D: Driver> Pool<D> {
         };
         let deadline = Deadline::after(self.0.time_limit);
         let slot = Deadline::after(self.0.time_limit / 4).within(self.slot(Purpose::Read));
-        // If even reads get no answer, they hardly wait for a commit. One more connection finds out.
+        // If even reads get no answer, they hardly wait for a commit. One more connection finds
+        // out.
         let slot = slot.await.and_then(Result::ok);
         let asking = async {
             let reused = match slot {

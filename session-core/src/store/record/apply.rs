@@ -16,7 +16,8 @@ use crate::time::Timestamp;
 pub enum Refusal {
     /// The session has expired, or the secret presented with the change was revoked.
     Absent,
-    /// The record has another revision than the change requires, or the secret to renew must not be replaced.
+    /// The record has another revision than the change requires, or the secret to renew must not be
+    /// replaced.
     Conflict,
     /// The session would exceed a bound.
     TooLarge(TooLarge),
@@ -45,7 +46,8 @@ impl Record {
         if now <= self.last_seen_at() && change.is_pure_touch() {
             return Ok(self.clone());
         }
-        // Most changes leave the header as it is, except for times at fixed offsets. Only the others pack it again.
+        // Most changes leave the header as it is, except for times at fixed offsets. Only the
+        // others pack it again.
         let repacked = if changes_beyond_instants(change) {
             let mut header = self.header();
             if !apply_header(&mut header, change, now) {
@@ -127,8 +129,8 @@ impl Record {
     }
 }
 
-/// The fields of a header that most changes write. They are at fixed offsets, so the rest of the header is
-/// copied.
+/// The fields of a header that most changes write. They are at fixed offsets, so the rest of the
+/// header is copied.
 struct Fixed {
     revision: Revision,
     last_seen_at: Timestamp,
@@ -158,7 +160,8 @@ const fn changes_beyond_instants(change: &Change) -> bool {
     change.promotion().is_some() || change.renewal().is_some() || change.settles_predecessor()
 }
 
-/// Changes the fields that are not [`Fixed`]. Returns `false` if the secret to renew must not be replaced.
+/// Changes the fields that are not [`Fixed`]. Returns `false` if the secret to renew must not be
+/// replaced.
 fn apply_header(header: &mut Header, change: &Change, now: Timestamp) -> bool {
     if let Some(secret) = change.promotion() {
         secrets::promote(&mut header.slots, secret, now);
@@ -174,7 +177,8 @@ fn apply_header(header: &mut Header, change: &Change, now: Timestamp) -> bool {
     true
 }
 
-/// Checks the bounds if the change sets entries. A session over a bound that was lowered can still shrink.
+/// Checks the bounds if the change sets entries. A session over a bound that was lowered can still
+/// shrink.
 fn check(change: &Change, entries: &[Run<'_>], bounds: &Bounds) -> Result<(), TooLarge> {
     let mut sets = change.edits().values().flatten().peekable();
     if sets.peek().is_none() {

@@ -12,7 +12,8 @@ use crate::time::Timestamp;
 use crate::token::SecretHash;
 use crate::value::JsonText;
 
-/// A new session that no store has stamped yet: a secret, limits and entries, but no subject and no instants.
+/// A new session that no store has stamped yet: a secret, limits and entries, but no subject and no
+/// instants.
 #[derive(Clone, Debug)]
 pub struct NewRecord {
     secret: SecretHash,
@@ -48,8 +49,8 @@ impl NewRecord {
         self
     }
 
-    /// The same session with each value converted, for a store that passes values to the one behind it in
-    /// another form.
+    /// The same session with each value converted, for a store that passes values to the one behind
+    /// it in another form.
     #[must_use]
     pub fn map_values(mut self, value: impl Fn(&EntryName, &JsonText) -> JsonText) -> Self {
         for (name, text) in &mut self.entries {
@@ -104,7 +105,8 @@ impl NewRecord {
             nonce: ticket.nonce,
             attempt: ticket.attempt,
         });
-        // The secret of an anonymous session counts as presented, because the client can hold no other.
+        // The secret of an anonymous session counts as presented, because the client can hold no
+        // other.
         let state = match owner {
             Some(_) => SecretState::Unpresented,
             None => SecretState::Current,

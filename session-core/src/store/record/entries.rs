@@ -1,4 +1,5 @@
-//! Packed entries: a table of offsets, then names and values, sorted by name, the reserved ones first.
+//! Packed entries: a table of offsets, then names and values, sorted by name, the reserved ones
+//! first.
 //!
 //! A list of sessions therefore only needs the beginning of each record: see [`Entries::reserved`].
 
@@ -138,7 +139,8 @@ impl<'a> Entries<'a> {
         self.run(0..self.reserved_len())
     }
 
-    /// The reserved entries of a block of which only the beginning is known; `None` if it is too short.
+    /// The reserved entries of a block of which only the beginning is known; `None` if it is too
+    /// short.
     pub(super) fn reserved_of(beginning: &'a [u8]) -> Option<Run<'a>> {
         let table = ROW.saturating_mul(u32_at(beginning, 0));
         if beginning.len() < COUNT.saturating_add(table) {

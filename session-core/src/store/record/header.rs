@@ -141,7 +141,8 @@ impl Header {
         let slots = u8::try_from(self.slots.len()).unwrap_or(u8::MAX);
         bytes.extend_from_slice(&[layout::VERSION, slots, owner | predecessor, 0]);
         bytes.extend_from_slice(&u32::try_from(len).unwrap_or(u32::MAX).to_be_bytes());
-        // This order is fixed: the scripts on Redis read the revision and the times by their offsets.
+        // This order is fixed: the scripts on Redis read the revision and the times by their
+        // offsets.
         let numbers = [
             self.revision.to_u64(),
             self.created_at.as_millis(),

@@ -1,8 +1,9 @@
 //! The layout of a packed record, version 1. Integers are big-endian.
 //!
-//! Servers of two releases share a store while a site is updated. A new field that older releases can do without is
-//! therefore a reserved entry. Anything else is a new version, which a release can read before any server writes it; it
-//! keeps the first 56 bytes, because the scripts on Redis read the revision and the times there.
+//! Servers of two releases share a store while a site is updated. A new field that older releases
+//! can do without is therefore a reserved entry. Anything else is a new version, which a release
+//! can read before any server writes it; it keeps the first 56 bytes, because the scripts on Redis
+//! read the revision and the times there.
 //!
 //! | bytes | what |
 //! |---|---|

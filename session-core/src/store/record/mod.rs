@@ -37,9 +37,9 @@ use crate::time::Timestamp;
 
 /// A stored session: its times, limits, subject, hashes of secrets, entries and revision.
 ///
-/// A record is one immutable, packed, versioned buffer, and cheap to clone. The stores in memory, on Redis and
-/// on a cluster keep it as it is; PostgreSQL keeps the fields of its [`Header`] in columns, and its entries in
-/// another. [`Record::apply`] returns a new record.
+/// A record is one immutable, packed, versioned buffer, and cheap to clone. The stores in memory,
+/// on Redis and on a cluster keep it as it is; PostgreSQL keeps the fields of its [`Header`] in
+/// columns, and its entries in another. [`Record::apply`] returns a new record.
 ///
 /// `Debug` shows the names of the entries, but no values and no hashes.
 #[derive(Clone, PartialEq, Eq)]
@@ -62,7 +62,8 @@ impl Record {
     ///
     /// # Errors
     ///
-    /// [`Corrupt`] if the entries are truncated or inconsistent, or there are more than four secrets.
+    /// [`Corrupt`] if the entries are truncated or inconsistent, or there are more than four
+    /// secrets.
     pub fn from_parts(header: &Header, entries_block: &[u8]) -> Result<Self, Corrupt> {
         if header.slots.len() > layout::MAX_SLOTS {
             return Err(Corrupt("it has more than four secrets"));
@@ -75,7 +76,8 @@ impl Record {
     ///
     /// # Errors
     ///
-    /// [`Corrupt`] if the entries are not sorted, a name is invalid, or there are more than four secrets.
+    /// [`Corrupt`] if the entries are not sorted, a name is invalid, or there are more than four
+    /// secrets.
     ///
     /// ```
     /// use session_core::store::Record;
@@ -140,7 +142,8 @@ impl Record {
         Revision::from_u64(layout::u64_at(&self.0, at::REVISION))
     }
 
-    /// The time at which the session was created. For a signed-in session, its subject was authenticated then.
+    /// The time at which the session was created. For a signed-in session, its subject was
+    /// authenticated then.
     #[must_use]
     pub fn created_at(&self) -> Timestamp {
         layout::instant_at(&self.0, at::CREATED)
@@ -174,8 +177,8 @@ impl Record {
         layout::duration_at(&self.0, at::RENEWAL)
     }
 
-    /// The time at which the session expires unless it is used again: its deadline, or the idle timeout after
-    /// its last use, whichever is earlier.
+    /// The time at which the session expires unless it is used again: its deadline, or the idle
+    /// timeout after its last use, whichever is earlier.
     #[must_use]
     pub fn expires_at(&self) -> Timestamp {
         self.idle().map_or(self.deadline(), |idle| {
@@ -183,7 +186,8 @@ impl Record {
         })
     }
 
-    /// Returns whether the session is live at `now`. At the millisecond of its expiry it no longer is.
+    /// Returns whether the session is live at `now`. At the millisecond of its expiry it no longer
+    /// is.
     #[must_use]
     pub fn is_live(&self, now: Timestamp) -> bool {
         now < self.expires_at()
@@ -195,22 +199,23 @@ impl Record {
         layout::subject(&self.0)
     }
 
-    /// The nonce of the ticket under which the session was signed in, and the number of the attempt.
+    /// The nonce of the ticket under which the session was signed in, and the number of the
+    /// attempt.
     pub(crate) fn ticket(&self) -> Option<(u64, u32)> {
         let at = layout::has_owner(&self.0).then(|| layout::owner_at(&self.0))?;
         let attempt = u32::try_from(layout::u32_at(&self.0, at + 8)).ok()?;
         Some((layout::u64_at(&self.0, at), attempt))
     }
 
-    /// Returns whether the session is a visitor's: nobody has signed in to it, or passed the first step of a
-    /// sign-in. A store that is nearly full refuses new sessions of visitors first.
+    /// Returns whether the session is a visitor's: nobody has signed in to it, or passed the first
+    /// step of a sign-in. A store that is nearly full refuses new sessions of visitors first.
     #[must_use]
     pub fn is_visitors(&self) -> bool {
         !layout::has_owner(&self.0) && self.get(TICKET_ENTRY).is_none()
     }
 
-    /// Returns whether the record is nobody's session, but one that `session-core` keeps for itself, such as an index. Its
-    /// subject begins with [`RESERVED_PREFIX`].
+    /// Returns whether the record is nobody's session, but one that `session-core` keeps for
+    /// itself, such as an index. Its subject begins with [`RESERVED_PREFIX`].
     #[must_use]
     pub fn is_reserved(&self) -> bool {
         self.subject().is_some_and(is_reserved)
@@ -237,8 +242,9 @@ impl Record {
         }
     }
 
-    /// Returns whether a renewal that the application asked for has revoked a secret. Unlike a secret whose
-    /// overlap has ended, a revoked one is refused even to requests that were under way.
+    /// Returns whether a renewal that the application asked for has revoked a secret. Unlike a
+    /// secret whose overlap has ended, a revoked one is refused even to requests that were under
+    /// way.
     #[must_use]
     pub fn was_cut(&self, secret: &SecretHash) -> bool {
         let mut is_known = false;
@@ -252,8 +258,8 @@ impl Record {
         })
     }
 
-    /// Returns whether any secret of the session was ever presented. A signed-in session without one makes room
-    /// first.
+    /// Returns whether any secret of the session was ever presented. A signed-in session without
+    /// one makes room first.
     #[must_use]
     pub fn was_presented(&self) -> bool {
         self.slots()
@@ -281,9 +287,9 @@ impl Record {
         Self(with_entries(self.header_block(), entries.reserved()))
     }
 
-    /// Reads the [summary](Record::summary) from the beginning of a packed record. Returns `None` if more bytes
-    /// are needed: more than 16 KiB only if the labels of a sign-in take up several KiB, or the bounds were
-    /// raised.
+    /// Reads the [summary](Record::summary) from the beginning of a packed record. Returns `None`
+    /// if more bytes are needed: more than 16 KiB only if the labels of a sign-in take up several
+    /// KiB, or the bounds were raised.
     ///
     /// # Errors
     ///

@@ -1,8 +1,8 @@
 //! The secrets of a session, and their renewal.
 //!
-//! A renewal **adds** a secret. The previous one stays accepted until the new one is first presented. The new
-//! one is then the current secret, and the others are accepted for another [`OVERLAP`]. So a lost answer signs
-//! nobody out, and requests under way reach the same session.
+//! A renewal **adds** a secret. The previous one stays accepted until the new one is first
+//! presented. The new one is then the current secret, and the others are accepted for another
+//! [`OVERLAP`]. So a lost answer signs nobody out, and requests under way reach the same session.
 
 use std::time::Duration;
 
@@ -15,12 +15,13 @@ use crate::token::SecretHash;
 /// The time for which a secret stays accepted after a later one was presented.
 pub const OVERLAP: Duration = Duration::from_secs(30);
 
-/// The time for which ended sessions, and secrets that are no longer accepted, are told apart from unknown
-/// ones.
+/// The time for which ended sessions, and secrets that are no longer accepted, are told apart from
+/// unknown ones.
 pub const REMEMBERED: Duration = Duration::from_secs(60);
 
-/// The time within which a new secret should be presented. Until then no automatic renewal issues another one;
-/// after it, a signed-in session whose only secret was never presented makes room first.
+/// The time within which a new secret should be presented. Until then no automatic renewal issues
+/// another one; after it, a signed-in session whose only secret was never presented makes room
+/// first.
 pub const UNPRESENTED_GRACE: Duration = Duration::from_secs(60);
 
 /// One secret of a session.
@@ -30,7 +31,8 @@ pub struct Slot {
     pub hash: SecretHash,
     /// The time at which the secret was issued.
     pub issued_at: Timestamp,
-    /// The time from which it is no longer accepted; [`Timestamp::MAX`] while no later one was presented.
+    /// The time from which it is no longer accepted; [`Timestamp::MAX`] while no later one was
+    /// presented.
     pub accepted_until: Timestamp,
     /// The state of the secret.
     pub state: SecretState,
@@ -111,7 +113,8 @@ pub fn pack_secrets(secrets: &[Slot]) -> Vec<u8> {
 ///
 /// # Errors
 ///
-/// [`Corrupt`] if they are truncated or more than four, or if one is in a state that only a newer release knows.
+/// [`Corrupt`] if they are truncated or more than four, or if one is in a state that only a newer
+/// release knows.
 pub fn unpack_secrets(bytes: &[u8]) -> Result<Vec<Slot>, Corrupt> {
     let (packed, rest) = bytes.as_chunks::<SLOT>();
     if !rest.is_empty() || packed.len() > MAX_SLOTS {
@@ -145,11 +148,11 @@ pub(super) fn judge(
     verdict
 }
 
-/// Makes a secret that is presented for the first time a current one, and starts the overlap of all issued
-/// before it. Does nothing for any other secret.
+/// Makes a secret that is presented for the first time a current one, and starts the overlap of all
+/// issued before it. Does nothing for any other secret.
 ///
-/// If a later secret was presented already, both are current: the order in which the answers arrived decides
-/// which of the two the client kept.
+/// If a later secret was presented already, both are current: the order in which the answers
+/// arrived decides which of the two the client kept.
 pub(super) fn promote(slots: &mut [Slot], secret: &SecretHash, now: Timestamp) {
     let is_first = |slot: &Slot| {
         slot.hash == *secret && slot.is_accepted(now) && slot.state == SecretState::Unpresented
@@ -182,10 +185,11 @@ fn cut(slots: &mut [Slot], now: Timestamp) {
     }
 }
 
-/// Adds a secret. A soft renewal does nothing if it is not due; any other revokes all earlier secrets at once.
+/// Adds a secret. A soft renewal does nothing if it is not due; any other revokes all earlier
+/// secrets at once.
 ///
-/// Returns `false` if the secret must not be replaced: it is unknown, no longer accepted, or has been replaced
-/// by one that was presented.
+/// Returns `false` if the secret must not be replaced: it is unknown, no longer accepted, or has
+/// been replaced by one that was presented.
 pub(super) fn renew(slots: &mut Vec<Slot>, renewal: &Renewal, now: Timestamp) -> bool {
     let replaceable = slots.iter().any(|slot| {
         slot.hash == renewal.replaces

@@ -1,4 +1,5 @@
-//! Batches: operations that arrive at the same time are sent together, and nobody pays for anybody else.
+//! Batches: operations that arrive at the same time are sent together, and nobody pays for anybody
+//! else.
 
 mod deadlines;
 mod failures;

@@ -30,7 +30,8 @@ fn names_and_values(record: &Record) -> Vec<(String, String)> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
-    /// SECURITY 24, 28, 29: from the very millisecond of its expiry nothing is applied, whatever it is.
+    /// SECURITY 24, 28, 29: from the very millisecond of its expiry nothing is applied, whatever it
+    /// is.
     #[test]
     fn a_dead_session_stays_dead((record, _) in life(0..8), step in step(), late in 0..100_u64) {
         let change = step.change(&record, 90);
@@ -48,8 +49,8 @@ proptest! {
         prop_assert!(record.apply(&touch, last, &bounds()).is_ok());
     }
 
-    /// SECURITY 23: whatever a change does, a session keeps its creation, its owner and its limits, and its
-    /// deadline never moves back out.
+    /// SECURITY 23: whatever a change does, a session keeps its creation, its owner and its limits,
+    /// and its deadline never moves back out.
     #[test]
     fn what_a_session_began_with_it_keeps((record, now) in life(0..8), step in step()) {
         let change = step.change(&record, 90);
@@ -144,8 +145,8 @@ proptest! {
         prop_assert_eq!(names_and_values(&together), names_and_values(&apart));
     }
 
-    /// A record made with an assumed "now" whose server instants are moved is the record made with the right one: so
-    /// stores work whose server reads the clock.
+    /// A record made with an assumed "now" whose server instants are moved is the record made with
+    /// the right one: so stores work whose server reads the clock.
     #[test]
     fn stamps_name_every_instant_that_now_set(
         (record, now) in life(0..12),
@@ -297,7 +298,8 @@ fn a_signed_in_session_is_authenticated_when_it_is_created() {
     assert_ne!(record, session(Timeouts::default()));
 }
 
-/// A store that is nearly full refuses visitors first, never somebody between two steps of a sign-in.
+/// A store that is nearly full refuses visitors first, never somebody between two steps of a
+/// sign-in.
 #[test]
 fn a_session_is_a_visitors_until_it_has_a_subject_or_the_ticket_of_a_sign_in() {
     let visitor = session(Timeouts::default());

@@ -1,4 +1,5 @@
-//! The record and what changes it: laws that hold of every record and change, and the stored format.
+//! The record and what changes it: laws that hold of every record and change, and the stored
+//! format.
 
 mod bounds;
 mod hostile;

@@ -81,8 +81,8 @@ proptest! {
         }
     }
 
-    /// SECURITY 30: a secret that a client holds stays good through any one change but an explicit renewal,
-    /// and, once followed, for the overlap and no longer.
+    /// SECURITY 30: a secret that a client holds stays good through any one change but an explicit
+    /// renewal, and, once followed, for the overlap and no longer.
     #[test]
     fn no_change_but_an_explicit_renewal_ends_the_current_secret_before_its_overlap(
         (record, now) in life(0..20),
@@ -156,8 +156,8 @@ proptest! {
     }
 }
 
-/// SECURITY 30: the lost answer of an automatic renewal signs nobody out; requests in flight reach the same
-/// session.
+/// SECURITY 30: the lost answer of an automatic renewal signs nobody out; requests in flight reach
+/// the same session.
 #[test]
 fn a_soft_renewal_leaves_the_old_secret_good_until_the_new_one_is_presented_and_for_the_overlap() {
     let record = session(Timeouts::new(millis(u64::MAX)).without_idle());
@@ -176,7 +176,8 @@ fn a_soft_renewal_leaves_the_old_secret_good_until_the_new_one_is_presented_and_
     assert_eq!(promoted.judge(&secret(9), last), SecretVerdict::Unknown);
 }
 
-/// Checks that a secret is refused from an instant on, and known as one of this session for a while.
+/// Checks that a secret is refused from an instant on, and known as one of this session for a
+/// while.
 #[track_caller]
 fn is_remembered_from(record: &Record, number: u8, refused: Timestamp) {
     let verdict = |now| record.judge(&secret(number), now);
@@ -195,7 +196,8 @@ fn an_explicit_renewal_refuses_the_old_secrets_at_once() {
     assert_eq!(renewed.judge(&secret(2), later), waits);
     is_remembered_from(&renewed, 0, later);
     is_remembered_from(&renewed, 1, later);
-    // Presenting the new one, or an old one, brings none of them back and remembers none for longer.
+    // Presenting the new one, or an old one, brings none of them back and remembers none for
+    // longer.
     for presented in [0, 1, 2] {
         let presented = present(&renewed, presented, later + millis(7));
         is_remembered_from(&presented, 0, later);
@@ -257,7 +259,8 @@ fn presenting_again_starts_no_new_overlap() {
     assert_eq!(slots(&old), slots(&record));
 }
 
-/// Answers may arrive in the other order: the client then holds the earlier secret, or the later one.
+/// Answers may arrive in the other order: the client then holds the earlier secret, or the later
+/// one.
 #[test]
 fn an_earlier_secret_presented_within_the_overlap_is_current_beside_the_later_one() {
     let start = at(START) + UNPRESENTED_GRACE;
@@ -293,7 +296,8 @@ fn a_renewal_of_a_secret_that_was_followed_is_a_conflict() {
     let soft = renew_softly(&promoted, 0, 2, at(START));
     assert!(!knows(&soft, 2));
     assert!(knows(&renew(&promoted, 1, 2, at(START)).unwrap(), 2));
-    // An explicit renewal does not wait for its own secret to be presented: of two, the later conflicts.
+    // An explicit renewal does not wait for its own secret to be presented: of two, the later
+    // conflicts.
     let explicit = renew(&record, 0, 1, at(START)).unwrap();
     assert_eq!(renew(&explicit, 0, 2, at(START)), Err(Refusal::Conflict));
     let soft = renew_softly(&explicit, 0, 2, at(START) + UNPRESENTED_GRACE);

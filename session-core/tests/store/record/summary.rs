@@ -62,8 +62,8 @@ proptest! {
         prop_assert_eq!(&Record::from_bytes(summary.as_bytes()).unwrap(), &summary);
     }
 
-    /// The beginning of a record gives its summary or says that it is too short: never a wrong one, and
-    /// never that the record is corrupt.
+    /// The beginning of a record gives its summary or says that it is too short: never a wrong one,
+    /// and never that the record is corrupt.
     #[test]
     fn the_beginning_of_a_record_gives_its_summary_once_it_is_long_enough((record, _) in life(0..12)) {
         let (bytes, summary) = (record.as_bytes(), record.summary());
@@ -108,7 +108,8 @@ proptest! {
     }
 }
 
-/// As many entries as a session may have, with the longest names: the stores read 16 KiB for each of a list.
+/// As many entries as a session may have, with the longest names: the stores read 16 KiB for each
+/// of a list.
 #[test]
 fn the_first_16_kib_are_enough_for_a_session_of_many_and_large_entries() {
     let long = |number: usize| format!("{number:0>255}");

@@ -55,7 +55,8 @@ async fn datagrams_and_goodbyes_go_beside_the_data() {
     one.sees(&Seen::Left(two.incarnation())).await;
 }
 
-/// The list of wanted addresses is updated all the time, also at the moment at which an unknown peer connects.
+/// The list of wanted addresses is updated all the time, also at the moment at which an unknown
+/// peer connects.
 #[tokio::test]
 async fn a_peer_that_connects_while_its_address_is_not_yet_wanted_receives_datagrams() {
     let (one, two) = (

@@ -241,8 +241,8 @@ async fn a_frame_of_a_member_that_is_too_long_or_cannot_be_decoded() {
     assert_eq!(frames.collect::<Vec<_>>(), [sound]);
 }
 
-/// A recorded handshake opens no connection without the certificate. On the link of a member it is a frame of an
-/// unknown kind.
+/// A recorded handshake opens no connection without the certificate. On the link of a member it is
+/// a frame of an unknown kind.
 #[tokio::test]
 async fn a_recorded_handshake() {
     let authority = Authority::new();

@@ -207,7 +207,8 @@ fn the_oldest_session_makes_room_whatever_the_clocks_say() {
     assert_eq!((other.record_of(oldest), live(&other)), (None, 2));
 }
 
-/// Returns the number of steps in which a node that joins checks so many sessions against their limit.
+/// Returns the number of steps in which a node that joins checks so many sessions against their
+/// limit.
 fn steps_of_joining(sessions: u16) -> usize {
     let (mut donor, mut new) = (replica(1), new_node(2));
     for number in 0..sessions {

@@ -86,8 +86,8 @@ async fn a_secret_that_was_refused_elsewhere_is_refused_at_once_when_that_is_tol
     assert!(!is_accepted().await);
 }
 
-/// The way changes at random, and with it what becomes of what is on it. Nothing that ended is ever served
-/// for longer than the bound.
+/// The way changes at random, and with it what becomes of what is on it. Nothing that ended is ever
+/// served for longer than the bound.
 #[tokio::test(start_paused = true)]
 async fn no_end_is_missed_for_longer_than_the_bound_whatever_becomes_of_the_feed() {
     let (mut served_late, mut longest) = (0, Duration::ZERO);

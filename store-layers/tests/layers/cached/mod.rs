@@ -1,5 +1,5 @@
-//! A cache serves nothing that ended longer ago than its bound, holds nothing that was overtaken, and says no only
-//! after its source.
+//! A cache serves nothing that ended longer ago than its bound, holds nothing that was overtaken,
+//! and says no only after its source.
 
 mod bound;
 mod changes;

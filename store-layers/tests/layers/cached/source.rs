@@ -115,7 +115,8 @@ impl Obstacles {
         self.script.yield_by(seed);
     }
 
-    /// Changes the way. When one that was cut is mended, a gap is told, as stores do that listen anew.
+    /// Changes the way. When one that was cut is mended, a gap is told, as stores do that listen
+    /// anew.
     pub(crate) fn set_way(&self, way: Way) {
         let before = self.way.send_replace(way);
         if before == Way::Cut && way != Way::Cut {

@@ -1,5 +1,5 @@
-//! Draining one store into another: where sessions are found, what holds over both, what a failure of
-//! either does.
+//! Draining one store into another: where sessions are found, what holds over both, what a failure
+//! of either does.
 
 mod faults;
 mod limit;

@@ -60,8 +60,8 @@ async fn no_session_of_an_older_ticket_survives_a_revoke() {
     }
 }
 
-/// The new store first: when the old one fails, no older ticket makes a session any more where sessions are
-/// made.
+/// The new store first: when the old one fails, no older ticket makes a session any more where
+/// sessions are made.
 #[tokio::test]
 async fn a_revoke_that_the_old_store_fails_is_unknown_and_has_closed_the_new_one() {
     let world = World::new();

@@ -43,7 +43,8 @@ impl Lab {
         answer.json::<Vec<Value>>().await.unwrap().len()
     }
 
-    /// Waits until the page shows as many dots as there are sessions, according to the servers that are up.
+    /// Waits until the page shows as many dots as there are sessions, according to the servers that
+    /// are up.
     async fn is_shown_by(&self, tab: &Tab) {
         let up = tab.text(UP).await;
         let servers: Vec<_> = up.split(',').filter(|place| *place != "storage").collect();

@@ -20,7 +20,8 @@ async fn is_at(tab: &impl AnyTab, shop: &Shop, path: &str) {
 }
 
 async fn morning(shop: &Shop, tab: &impl AnyTab, other: &impl AnyTab) {
-    // A visitor fills a cart. A page for members leads to the sign-in and back, and the cart comes along.
+    // A visitor fills a cart. A page for members leads to the sign-in and back, and the cart comes
+    // along.
     tab.open(&shop.at("/")).await;
     tab.says("Hello, stranger! 0 in the cart.").await;
     tab.click("#add").await;
@@ -71,7 +72,8 @@ async fn morning(shop: &Shop, tab: &impl AnyTab, other: &impl AnyTab) {
     tab.open(&shop.at("/")).await;
     tab.says("Hello, bob! 0 in the cart.").await;
 
-    // The session ends over lunch: a form, and then a script, lead to the sign-in and back to their pages.
+    // The session ends over lunch: a form, and then a script, lead to the sign-in and back to their
+    // pages.
     tab.click("#orders").await;
     tab.says("The orders of bob.").await;
     shop.pass_minutes(31);

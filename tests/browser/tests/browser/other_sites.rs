@@ -1,5 +1,6 @@
-//! What pages of other sites can make a visitor's browser do, and what a browser makes of our cookies. `localhost` and
-//! `127.0.0.1` are two sites, and browsers trust both as they trust HTTPS. A name on the local network is not trusted.
+//! What pages of other sites can make a visitor's browser do, and what a browser makes of our
+//! cookies. `localhost` and `127.0.0.1` are two sites, and browsers trust both as they trust HTTPS.
+//! A name on the local network is not trusted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -238,7 +239,8 @@ async fn a_form_without_an_origin_is_refused_with_the_way_out() {
     chromium.close().await;
 }
 
-/// Chromium sends no `Sec-Fetch-Site` with the handshake of a WebSocket, so other rules decide than for forms.
+/// Chromium sends no `Sec-Fetch-Site` with the handshake of a WebSocket, so other rules decide than
+/// for forms.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_web_socket_opens_for_the_pages_for_which_forms_work() {
     let count = Count::default();

@@ -1,5 +1,5 @@
-//! A shop with customers, administrators and an API for phones, behind an nginx that removes `/shop` from its paths. Pages
-//! are as plain as an application would have them on its first day.
+//! A shop with customers, administrators and an API for phones, behind an nginx that removes
+//! `/shop` from its paths. Pages are as plain as an application would have them on its first day.
 
 use std::net::TcpListener;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The interface of the demo as a script or a dashboard uses it: flags, routes with their answers, metrics.
+//! The interface of the demo as a script or a dashboard uses it: flags, routes with their answers,
+//! metrics.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,8 +12,9 @@ use serde_json::{Map, Value, json};
 use crate::release::output;
 use crate::support::{Client, Server, eventually, set_cookies};
 
-/// Requests in their order: who sends it, its method and path, and perhaps a form or JSON. `{name}` stands for the
-/// last text of this name in an answer, and `app` sends the last access token in place of a cookie.
+/// Requests in their order: who sends it, its method and path, and perhaps a form or JSON. `{name}`
+/// stands for the last text of this name in an answer, and `app` sends the last access token in
+/// place of a cookie.
 const REQUESTS: &str = r#"
 visitor GET /
 visitor GET /healthz
@@ -170,7 +172,8 @@ fn flags(program: &Path, subcommand: &[&str]) -> Value {
     flags.into()
 }
 
-/// The names of all samples, with their labels. A label that holds a node's address is cut off before it.
+/// The names of all samples, with their labels. A label that holds a node's address is cut off
+/// before it.
 async fn metrics(server: &Server) -> Map<String, Value> {
     let text = server.client().get("/metrics").send().await.unwrap();
     let text = text.text().await.unwrap();

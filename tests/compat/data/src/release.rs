@@ -53,8 +53,8 @@ impl Release {
         &self.folder
     }
 
-    /// Builds a program of a package, into a target folder that only this release uses. The first time takes
-    /// minutes.
+    /// Builds a program of a package, into a target folder that only this release uses. The first
+    /// time takes minutes.
     ///
     /// # Errors
     ///

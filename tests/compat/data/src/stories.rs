@@ -19,7 +19,8 @@ const MINUTE: Duration = Duration::from_secs(60);
 const MONTH: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const CART: Key<Vec<String>> = Key::new("cart");
 
-/// The sessions of an application on `store`, with the default settings. Nothing is removed behind its back.
+/// The sessions of an application on `store`, with the default settings. Nothing is removed behind
+/// its back.
 #[must_use]
 pub fn sessions(store: SharedStore) -> Sessions {
     Sessions::shared_builder(store).upkeep(None).build()
@@ -187,8 +188,8 @@ impl Browser {
     }
 }
 
-/// Lets everybody use the application for some hours. Returns the time at the end, each browser's cookie with the
-/// session that it opens, and what else they hold.
+/// Lets everybody use the application for some hours. Returns the time at the end, each browser's
+/// cookie with the session that it opens, and what else they hold.
 ///
 /// # Errors
 ///
@@ -219,7 +220,8 @@ pub async fn tell(store: SharedStore, clock: &ManualClock) -> Result<Value, Fail
     laptop.buy(sessions, "a bulb").await?;
     browsers.push(("signed in", laptop));
 
-    // A copy of the cookie from before a renewal opens nothing. A record keeps the hashes of four secrets.
+    // A copy of the cookie from before a renewal opens nothing. A record keeps the hashes of four
+    // secrets.
     for (name, former, user, renewals) in [
         ("renewed", "before the renewal", "bob", 1),
         ("renewed often", "before all renewals", "bella", 5),

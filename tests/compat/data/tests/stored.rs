@@ -1,4 +1,5 @@
-//! Sessions that a release wrote open in today's stores, and go on; and so will those of today's code, once it is recorded.
+//! Sessions that a release wrote open in today's stores, and go on; and so will those of today's
+//! code, once it is recorded.
 
 #![allow(
     clippy::unwrap_used,
@@ -18,7 +19,8 @@ use session_core::{
 };
 use tempfile::TempDir;
 
-/// The cookies that a release gave out when it was recorded, and its sessions as today's code opens them.
+/// The cookies that a release gave out when it was recorded, and its sessions as today's code opens
+/// them.
 struct Told {
     told: Value,
     sessions: Sessions,
@@ -79,7 +81,8 @@ impl Told {
         assert!(self.is_a_stranger(&copy).await);
     }
 
-    /// A session still knows its former cookies, and a stranger's session the one that its browser had before.
+    /// A session still knows its former cookies, and a stranger's session the one that its browser
+    /// had before.
     async fn old_cookies_are_still_known(&self) {
         let renewed = self.browser("renewed often");
         let mut former = self.browser("before all renewals");

@@ -1,5 +1,5 @@
-//! Servers of a release and of today share a store, as they do while an application is updated: the old server is
-//! there first, and is started again after the new one has made the store its own.
+//! Servers of a release and of today share a store, as they do while an application is updated: the
+//! old server is there first, and is started again after the new one has made the store its own.
 //!
 //! `SESSION_TEST_SECONDS` sets the time under load, 20 seconds by default.
 
@@ -33,7 +33,8 @@ const PEOPLE: usize = 10;
 
 /// An old server and a new one.
 struct Site {
-    /// Nobody can read this while it is restarted: a load balancer sends everybody to the other one.
+    /// Nobody can read this while it is restarted: a load balancer sends everybody to the other
+    /// one.
     old: RwLock<Server>,
     new: Server,
     is_cluster: bool,
@@ -69,7 +70,8 @@ impl Start {
 }
 
 impl Site {
-    /// Does something at the old server, or at the new one if that is asked for or the old one is away.
+    /// Does something at the old server, or at the new one if that is asked for or the old one is
+    /// away.
     async fn at<T>(&self, is_old: bool, client: &Client, act: impl AsyncFnOnce(Client) -> T) -> T {
         match self.old.try_read() {
             Ok(old) if is_old => act(client.at(&old)).await,
@@ -105,7 +107,8 @@ impl Site {
     }
 }
 
-/// A user with some devices. Every request must be answered, so it is known what each session holds.
+/// A user with some devices. Every request must be answered, so it is known what each session
+/// holds.
 struct Person {
     site: Arc<Site>,
     name: String,
@@ -149,7 +152,8 @@ impl Person {
         self.devices.push(Device { client, id, count });
     }
 
-    /// Adds to a number through both servers, at the same time unless a cluster may lose one of them.
+    /// Adds to a number through both servers, at the same time unless a cluster may lose one of
+    /// them.
     async fn count(&mut self) {
         let device = fastrand::choice(&mut self.devices).expect("a device");
         let add = async |at: Client| {

@@ -1,5 +1,5 @@
-//! Programs written against earlier releases. Each folder of `tests/` is what a release showed; here stand the defaults
-//! that programs rely on without naming them, with the values of b105123.
+//! Programs written against earlier releases. Each folder of `tests/` is what a release showed;
+//! here stand the defaults that programs rely on without naming them, with the values of b105123.
 
 #[cfg(test)]
 mod tests {

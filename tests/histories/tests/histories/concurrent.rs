@@ -1,5 +1,5 @@
-//! Concurrent histories: some order of the calls explains every answer, and where a store takes two steps for one,
-//! the check says so. Calls that are dropped happen whole or not at all.
+//! Concurrent histories: some order of the calls explains every answer, and where a store takes two
+//! steps for one, the check says so. Calls that are dropped happen whole or not at all.
 
 use session_core::store::record::Revision;
 use session_core::{ManualClock, SystemClock};
@@ -58,8 +58,8 @@ async fn concurrent_histories_by_a_running_clock_are_linearizable() {
     assert_eq!(counts.histories, 500);
 }
 
-/// The number of histories within which each fault is found. The hardest takes some thirty, and the chance to miss it
-/// falls with each.
+/// The number of histories within which each fault is found. The hardest takes some thirty, and the
+/// chance to miss it falls with each.
 const HISTORIES: u64 = 1_000;
 
 async fn is_caught(fault: Split) {

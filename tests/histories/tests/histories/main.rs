@@ -1,5 +1,5 @@
-//! Random histories, by more seeds than the conformance suite has time for. `SESSION_TEST_SEED=<seed>` runs one
-//! history alone, as a failure prints it.
+//! Random histories, by more seeds than the conformance suite has time for.
+//! `SESSION_TEST_SEED=<seed>` runs one history alone, as a failure prints it.
 
 #![allow(
     clippy::expect_used,

@@ -1,4 +1,5 @@
-//! Random histories, one call after another: a store and two models of the contract agree on every answer.
+//! Random histories, one call after another: a store and two models of the contract agree on every
+//! answer.
 //!
 //! `SESSION_TEST_HISTORIES=<number>` runs more or fewer of them.
 
@@ -60,8 +61,8 @@ async fn ten_thousand_random_histories_pass_on_the_memory_store() {
     check(memory, 10_000).await;
 }
 
-/// SECURITY 28: what expired is still there, and only session-core's functions say that it is dead. (The
-/// memory store drops it.)
+/// SECURITY 28: what expired is still there, and only session-core's functions say that it is dead.
+/// (The memory store drops it.)
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_histories_pass_on_a_store_that_never_drops_what_expired() {
     check(reference, 1_000).await;

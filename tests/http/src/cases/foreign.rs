@@ -1,4 +1,5 @@
-//! Cookies that a browser withholds because another site caused the request, and those that it always sends.
+//! Cookies that a browser withholds because another site caused the request, and those that it
+//! always sends.
 
 use http::{Request, StatusCode, request};
 use session_http::{CookieOptions, SameOrigin, SameSite, Transport};
@@ -47,7 +48,7 @@ async fn another_site_replaces_no_cookie_whatever_headers_the_browser_sends(give
     }
 }
 
-/// No browser keeps the cookie of such a response, so its session would be out of reach for good.
+/// No browser keeps the cookie of such a response, so its session would be unreachable for good.
 async fn a_request_that_is_no_top_level_navigation_makes_no_session(given: Given) {
     let world = given.world().await;
     for (destination, sets) in [("image", 0), ("iframe", 0), ("empty", 0), ("document", 1)] {

@@ -138,7 +138,8 @@ async fn a_csrf_token_is_new_with_each_sign_in_and_belongs_to_its_session(given:
     assert_eq!(send(&bob, &before).await, 403);
 }
 
-/// In another tab, somebody else has signed in since the page was opened. Headers cannot tell: it is a page of our own.
+/// In another tab, somebody else has signed in since the page was opened. Headers cannot tell: it
+/// is a page of our own.
 async fn a_form_of_somebody_else_is_not_sent_as_the_present_user(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;

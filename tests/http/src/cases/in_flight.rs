@@ -165,8 +165,8 @@ async fn a_clone_that_outlives_the_response_can_no_longer_write(given: Given) {
     assert_eq!(world.n(&visitor).await, Some(1));
 }
 
-/// The server looks after an upload that takes more than a second. Meanwhile the same user's second tab gets newer
-/// cookies.
+/// The server looks after an upload that takes more than a second. Meanwhile the same user's second
+/// tab gets newer cookies.
 async fn who_was_signed_in_when_an_upload_began_is_so_until_it_ends(given: Given) {
     for reads_first in [false, true] {
         let world = given.world().await;

@@ -1,4 +1,5 @@
-//! The application's own origins, as its pages and WebSockets name them, behind proxies and on other hosts.
+//! The application's own origins, as its pages and WebSockets name them, behind proxies and on
+//! other hosts.
 
 use http::{Request, StatusCode, request};
 use session_http::SameOrigin;

@@ -1,4 +1,5 @@
-//! Staff who act as a user, web views that a phone opens, and identity providers that sign people out.
+//! Staff who act as a user, web views that a phone opens, and identity providers that sign people
+//! out.
 
 use http::StatusCode;
 use session_core::{ProviderSession, SignIn};
@@ -75,7 +76,7 @@ async fn a_link_signs_a_web_view_in_once_and_nothing_that_only_fetches_it(given:
     let fetched = world.play(get("/"), open(code.clone())).await;
     assert_eq!(set_cookies(&fetched), [""; 0]);
     assert_problem(fetched, 403, "cross-origin").await;
-    // A store that is out of reach spends nothing either.
+    // A store that is unreachable spends nothing either.
     world.store.fail(Verb::Load, Fault::Refused);
     let failed = world.play(post("/"), open(code.clone())).await;
     assert_problem(failed, 503, "unavailable").await;

@@ -1,7 +1,8 @@
 //! Processes that do what a test tells them, such as the nodes of a cluster.
 //!
-//! [`Process`] starts one and gives it orders; the process itself calls [`obey`]. Orders travel over its standard input and
-//! answers over its standard output, a line of JSON each, so the way to a node is never what fails.
+//! [`Process`] starts one and gives it orders; the process itself calls [`obey`]. Orders travel
+//! over its standard input and answers over its standard output, a line of JSON each, so the way to
+//! a node is never what fails.
 
 mod obey;
 mod process;

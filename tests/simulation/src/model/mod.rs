@@ -33,7 +33,8 @@
 //! - **E10** `end --all` on the store itself clears the list of keys, so for a moment a wrong key
 //!   passes (the same).
 //! - **E11** A session that shortened timeouts have ended counts towards a limit that evicts, until
-//!   a request meets it (`docs/settings.md`). One that refuses is misled only by a failure or a race.
+//!   a request meets it (`docs/settings.md`). One that refuses is misled only by a failure or a
+//!   race.
 //! - **E12** A sign-out that fails can end its session and miss the one that this replaced, which a
 //!   repetition then does not find (`docs/security.md`).
 //! - **E13** If the store fails during the command, or another sign-out races with it, the end of a

@@ -43,7 +43,8 @@ impl Network {
         self.0.lock().fault = Some((fault, good_calls));
     }
 
-    /// Delays calls and replies, so that time passes within a request and requests overtake each other.
+    /// Delays calls and replies, so that time passes within a request and requests overtake each
+    /// other.
     pub(crate) fn slow_down(&self, seed: u8) {
         self.0.lock().delays = Some(Rng::with_seed(seed.into()));
     }

@@ -10,7 +10,8 @@ use crate::cluster::nodes::{Cluster, NODES};
 
 /// The step of a clock, in milliseconds.
 const STEP: i64 = 5_000;
-/// The time for which a node is cut off before it is killed, so that it holds changes that no other node has.
+/// The time for which a node is cut off before it is killed, so that it holds changes that no other
+/// node has.
 const ALONE: Duration = Duration::from_secs(1);
 
 /// One kind of fault.

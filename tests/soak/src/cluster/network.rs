@@ -1,8 +1,8 @@
 //! A network of its own for each node, and what goes wrong between them.
 //!
-//! Each node has a network namespace with one address; all are ports of one bridge, which is in a namespace
-//! as well, so that nothing of the machine's own network is touched. A namespace has no name: it lasts as
-//! long as a process is in it.
+//! Each node has a network namespace with one address; all are ports of one bridge, which is in a
+//! namespace as well, so that nothing of the machine's own network is touched. A namespace has no
+//! name: it lasts as long as a process is in it.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -11,9 +11,9 @@ use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
-/// Keeps a namespace for as long as its input is open, which the system closes when the process that holds
-/// it is gone, however that ends; then kills what is left in the namespace, even if it stands still, and
-/// removes the folder that it is given.
+/// Keeps a namespace for as long as its input is open, which the system closes when the process
+/// that holds it is gone, however that ends; then kills what is left in the namespace, even if it
+/// stands still, and removes the folder that it is given.
 const KEEPER: &str = r#"
 mine=$(readlink /proc/$$/ns/net)
 ip link set lo up && echo kept || exit

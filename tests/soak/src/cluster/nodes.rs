@@ -248,8 +248,8 @@ impl Cluster {
         ))
     }
 
-    /// Waits until all nodes hold the same, which they do once nobody asks anything of them; says how long
-    /// that took.
+    /// Waits until all nodes hold the same, which they do once nobody asks anything of them; says
+    /// how long that took.
     ///
     /// # Errors
     ///

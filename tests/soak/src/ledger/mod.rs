@@ -15,8 +15,8 @@ use crate::event::{Event, Found, Id, Journal, Span};
 use crate::findings::{Finding, Findings};
 use crate::recorded::{Recorded, now};
 
-/// The part of a store that answers a call: [`WHOLE`], or one life of one node of a cluster. Nodes hear of changes one
-/// after the other, so each is held to what it has said itself.
+/// The part of a store that answers a call: [`WHOLE`], or one life of one node of a cluster. Nodes
+/// hear of changes one after the other, so each is held to what it has said itself.
 pub type View = u64;
 
 /// A store all of whose calls take effect in one order.
@@ -30,10 +30,10 @@ const KEPT: Duration = Duration::from_secs(30);
 
 /// Adds up the journals of any number of callers.
 ///
-/// The events of one session's owner are to come in their order; those of different callers may come in
-/// any. What is judged by time is judged by the spans of the calls: a call that began after the end was
-/// acknowledged must not find the session; one that came back before anything that could end it began
-/// must.
+/// The events of one session's owner are to come in their order; those of different callers may
+/// come in any. What is judged by time is judged by the spans of the calls: a call that began after
+/// the end was acknowledged must not find the session; one that came back before anything that
+/// could end it began must.
 #[derive(Debug, Default)]
 pub struct Ledger {
     sessions: HashMap<SessionId, Account>,
@@ -50,8 +50,8 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// A ledger for a cluster, whose nodes hear of changes one after the other, and whose clocks may differ by
-    /// `clock_error`.
+    /// A ledger for a cluster, whose nodes hear of changes one after the other, and whose clocks
+    /// may differ by `clock_error`.
     #[must_use]
     pub fn of_cluster(clock_error: Duration) -> Self {
         Self {
@@ -183,8 +183,8 @@ impl Ledger {
         self.sessions.entry(id.0).or_default()
     }
 
-    /// Takes note that everything done until `instant` is on all nodes. Judges the sessions that expired a while ago,
-    /// and forgets them.
+    /// Takes note that everything done until `instant` is on all nodes. Judges the sessions that
+    /// expired a while ago, and forgets them.
     pub fn is_spread(&mut self, instant: Timestamp) {
         self.spread_until = Some(instant);
         let until = now() - KEPT;
@@ -241,8 +241,8 @@ impl Ledger {
         }
     }
 
-    /// Looks at every session, and lists those of every subject: once all calls are over, and the server
-    /// serves again.
+    /// Looks at every session, and lists those of every subject: once all calls are over, and the
+    /// server serves again.
     ///
     /// # Errors
     ///

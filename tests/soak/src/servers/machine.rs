@@ -138,7 +138,8 @@ impl Machine {
     }
 }
 
-/// Runs a function that waits for a server. Where a runtime has several threads, its other tasks go on.
+/// Runs a function that waits for a server. Where a runtime has several threads, its other tasks go
+/// on.
 fn waiting<T>(function: impl FnOnce() -> T) -> T {
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => block_in_place(function),
@@ -158,7 +159,8 @@ pub async fn prepare(url: &str) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// A store on the server at `url`, which has connections of its own and gives each call so much time.
+/// A store on the server at `url`, which has connections of its own and gives each call so much
+/// time.
 ///
 /// # Errors
 ///

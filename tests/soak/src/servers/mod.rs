@@ -1,4 +1,5 @@
-//! Stores on one server, which is stopped, killed, cut off and filled under the load of two processes.
+//! Stores on one server, which is stopped, killed, cut off and filled under the load of two
+//! processes.
 
 mod fault;
 mod machine;

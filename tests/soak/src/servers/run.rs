@@ -40,8 +40,8 @@ pub struct Report {
 }
 
 impl Report {
-    /// Returns true if nothing is broken, but by a server that itself lost what it had acknowledged; then the ledger
-    /// must have seen it.
+    /// Returns true if nothing is broken, but by a server that itself lost what it had
+    /// acknowledged; then the ledger must have seen it.
     #[must_use]
     pub fn is_good(&self) -> bool {
         let findings = &self.findings;

@@ -12,8 +12,8 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::servers::machine::open;
 
-/// Signs `subject` in `count` times at once, each time with a ticket of its own. Returns the number of those
-/// admitted.
+/// Signs `subject` in `count` times at once, each time with a ticket of its own. Returns the number
+/// of those admitted.
 ///
 /// # Errors
 ///
@@ -38,8 +38,8 @@ pub async fn sign_in_at_once(
     Ok(admitted.into_iter().filter(|admitted| *admitted).count())
 }
 
-/// Signs in as the lines of the input say: the subject, the limit, its policy, and the number of sign-ins at once.
-/// Answers each line with the number of those that were admitted.
+/// Signs in as the lines of the input say: the subject, the limit, its policy, and the number of
+/// sign-ins at once. Answers each line with the number of those that were admitted.
 ///
 /// # Errors
 ///

@@ -1,5 +1,5 @@
-//! Fifty sign-ins of one subject at the same time, from two processes, under a limit of three: three are
-//! left, each time, on every kind of server.
+//! Fifty sign-ins of one subject at the same time, from two processes, under a limit of three:
+//! three are left, each time, on every kind of server.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};

@@ -93,7 +93,8 @@ async fn catch_up(replica: &MySqlServer, primary: &MySqlServer) {
     );
 }
 
-/// Starts a server with a copy of the data, made as the documentation says, by the programs that came with the server.
+/// Starts a server with a copy of the data, made as the documentation says, by the programs that
+/// came with the server.
 async fn copy_of(server: &MySqlServer) -> MySqlServer {
     let copy = start().await;
     let [from, to] = [server, &copy].map(|server| server.port().to_string());

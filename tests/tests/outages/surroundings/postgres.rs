@@ -19,8 +19,8 @@ use store_postgres::{PostgresStore, sqlx};
 use test_servers::{Pooler, PostgresServer};
 use third_party_store::postgres::MyDatabase;
 
-/// The store's role, which makes its own tables. Its passwords are checked in a way that takes no time: the other one takes
-/// seconds for a dozen connections, without optimizations.
+/// The store's role, which makes its own tables. Its passwords are checked in a way that takes no
+/// time: the other one takes seconds for a dozen connections, without optimizations.
 const ROLE: &str = "SET password_encryption = 'md5'; CREATE ROLE app LOGIN PASSWORD 'first';
     GRANT ALL ON SCHEMA public TO app";
 
@@ -170,7 +170,8 @@ impl Surroundings {
     }
 
     /// Promotes a standby once it has caught up. Unless the old primary is read-only, it is stopped
-    /// first. It then comes back as a standby, which answers, and does not know what has happened since.
+    /// first. It then comes back as a standby, which answers, and does not know what has happened
+    /// since.
     async fn fail_over(&mut self) {
         let is_read_only = self.standby.is_some();
         let next = self.standby.take().unwrap_or_else(|| self.server.standby());

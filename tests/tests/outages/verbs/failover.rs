@@ -1,4 +1,5 @@
-//! Another server takes over: what the first had not passed on yet is lost, and nothing else is wrong.
+//! Another server takes over: what the first had not passed on yet is lost, and nothing else is
+//! wrong.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -46,8 +47,8 @@ async fn under_load(store: &Recorded, fails: impl FnOnce()) {
     working.await.unwrap();
 }
 
-/// Waits until all know that the first master's replica has taken over: until then some name the one that
-/// is gone.
+/// Waits until all know that the first master's replica has taken over: until then some name the
+/// one that is gone.
 fn until_all_know(cluster: &mut RedisCluster) {
     let port = cluster.replicas()[0].port();
     let is_known = |node: &RedisServer| {
@@ -96,8 +97,8 @@ async fn a_replica_of_a_cluster_takes_over_under_load() {
     assert!(findings.acknowledged > 100, "{findings}");
 }
 
-/// Changes that Redis acknowledged before its replicas had them are lost when one of them takes over: the
-/// documentation says so.
+/// Changes that Redis acknowledged before its replicas had them are lost when one of them takes
+/// over: the documentation says so.
 async fn a_replica_that_lagged_behind_takes_over_without_the_last_writes() {
     let mut cluster = block_in_place(|| RedisCluster::start(true));
     let ledger = Arc::new(Mutex::new(Ledger::default()));
@@ -106,7 +107,8 @@ async fn a_replica_that_lagged_behind_takes_over_without_the_last_writes() {
     for _ in 0..8 {
         all.push(users(&store).await);
     }
-    // What was written so far has reached the replicas; what follows is not even on its way to them.
+    // What was written so far has reached the replicas; what follows is not even on its way to
+    // them.
     let master = &cluster.masters()[0];
     // `WAIT` is about the writes of its own connection, so the offsets are compared.
     let offset = |server: &RedisServer| -> u64 {

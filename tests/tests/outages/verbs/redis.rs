@@ -49,7 +49,8 @@ async fn a_read_only_replica_is_read_and_writes_wait_for_a_master() {
     for (verb, refusal) in &answers {
         let kind = refusal.map(|refusal| refusal.kind);
         let writes = !["load", "ticket", "list"].contains(verb);
-        // A call that reads may come upon a connection that another has just found to be a replica's.
+        // A call that reads may come upon a connection that another has just found to be a
+        // replica's.
         assert!(!writes || kind == Some(ErrorKind::Unavailable), "{verb}");
     }
     done(&scene, &["REPLICAOF", "NO", "ONE"]);

@@ -170,7 +170,8 @@ pub(crate) async fn users(store: &Recorded) -> Users {
         idler: written(4).await,
         reader: written(5).await,
         leaver: written(6).await,
-        // No other call is made on this one meanwhile: the ledger takes what is seen in the order of answers.
+        // No other call is made on this one meanwhile: the ledger takes what is seen in the order
+        // of answers.
         saver: written(7).await,
         counter,
         ticket: store.ticket(&signed_in).await.unwrap(),
@@ -192,8 +193,8 @@ async fn answers_again(store: &Recorded) {
     let nobody = Subject::new("nobody").unwrap();
     let mut in_a_row = 0;
     for attempt in 0.. {
-        // Creations go together; each list takes a connection of its own, and there are more of them than
-        // connections: a call may come upon one that is gone.
+        // Creations go together; each list takes a connection of its own, and there are more of
+        // them than connections: a call may come upon one that is gone.
         let creations = join_all((0..12).map(|_| store.create(None)));
         let lists = join_all((0..12).map(|_| store.list(&nobody, None)));
         let (creations, lists) = tokio::join!(creations, lists);

@@ -73,8 +73,8 @@ fn findings(lie: Lie, seed: u64) -> Findings {
         .unwrap()
 }
 
-/// The lie is found, as what it is and as nothing else. Some do harm only when calls happen to overlap, so
-/// not every round of load shows them.
+/// The lie is found, as what it is and as nothing else. Some do harm only when calls happen to
+/// overlap, so not every round of load shows them.
 fn finds(lie: Lie, finding: Finding) {
     const ROUNDS: usize = 8;
     for seed in (7..).step_by(10).take(ROUNDS) {

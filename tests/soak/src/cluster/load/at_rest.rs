@@ -57,7 +57,8 @@ impl Load {
     async fn look_at(&self, id: SessionId, node: usize) -> Result<Found, String> {
         let process: Arc<Process> = self.cluster.process(node).ok_or("a node is missing")?;
         let mut last = None;
-        // The machine may be busy with other things, and so may a node be: every "no" is asked of all.
+        // The machine may be busy with other things, and so may a node be: every "no" is asked of
+        // all.
         for _ in 0..60 {
             match process.call(Order::Load { id: Id(id) }, PATIENCE).await {
                 Ok(Answer::Live(sight)) => return Ok(Found::Read(sight)),

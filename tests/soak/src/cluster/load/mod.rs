@@ -27,11 +27,11 @@ use crate::recorded;
 
 /// The most operations under way.
 const OPERATIONS: u32 = 4096;
-/// The most calls under way to one node. Where the machine is too busy for the rate, nodes still get to speak with
-/// each other.
+/// The most calls under way to one node. Where the machine is too busy for the rate, nodes still
+/// get to speak with each other.
 const CALLS: usize = 128;
-/// The number of times that an operation is drawn anew when there is nothing to do: a revoke, say, where nobody
-/// signed in.
+/// The number of times that an operation is drawn anew when there is nothing to do: a revoke, say,
+/// where nobody signed in.
 const TRIES: u32 = 8;
 const BEAT: Duration = Duration::from_millis(5);
 /// The number of subjects that sign in at a time.
@@ -120,7 +120,8 @@ impl Load {
             // At once for every beat that was missed while it was turned off.
             beats.tick().await;
             due += self.rate * millis;
-            // What could not be asked when it was due is made up for, a fifth above the rate at most.
+            // What could not be asked when it was due is made up for, a fifth above the rate at
+            // most.
             let owed = self.figures.lock().make_up(due / 5000);
             for _ in 0..due / 1000 + owed {
                 match Arc::clone(&self.room).try_acquire_owned() {
@@ -164,7 +165,8 @@ impl Load {
         self.any_node(dice)
     }
 
-    /// Any of the nodes that take calls, as a balancer chooses among those that answer its health checks.
+    /// Any of the nodes that take calls, as a balancer chooses among those that answer its health
+    /// checks.
     fn any_node(&self, dice: &mut Dice) -> usize {
         let any = dice.rng.usize(0..NODES);
         let mut nodes = (any..NODES).chain(0..any);

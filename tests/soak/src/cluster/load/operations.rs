@@ -13,8 +13,8 @@ use crate::cluster::pool::Held;
 use crate::event::{Event, Id};
 
 impl Load {
-    /// The operations, as often as an application makes them: a quarter makes sessions, a third changes one
-    /// entry. `None` if there was nothing to do.
+    /// The operations, as often as an application makes them: a quarter makes sessions, a third
+    /// changes one entry. `None` if there was nothing to do.
     pub(super) async fn operate(&self) -> Option<()> {
         let turn = self.dice.lock().rng.usize(0..1000);
         match turn {
