@@ -20,7 +20,7 @@ macro_rules! pages {
             "contract": "docs/contract.md",
             "lost-nodes": "docs/on-call.md#lost-nodes",
             "outages": "docs/outages.md",
-            "speed-of-encryption": "benches/README.md#the-last-whole-run",
+            "speed-of-encryption": "benches/RESULTS.md#full-run",
             "sticky-sessions": "docs/sticky-sessions.md",
             "where-to-look": "docs/on-call.md#where-to-look",
             "keys": "docs/on-call.md#the-key-of-cookies-and-tokens",
