@@ -13,19 +13,21 @@ macro_rules! files {
 /// Makes a module of each file. In a file, the labels of its links lead to other files. Here they
 /// are defined before it, and the first definition of a label counts.
 macro_rules! pages {
-    ($($name:ident: $file:literal,)*) => {$(
+    ($($(#[$attribute:meta])* $name:ident: $file:literal,)*) => {$(
         #[doc = include_str!("../guide/links.md")]
         #[doc = files! {
             "backup-and-restore": "docs/on-call.md#backup-and-restore",
             "contract": "docs/contract.md",
-            "lost-nodes": "docs/on-call.md#lost-nodes",
+            "lost-nodes": "docs/running-a-cluster.md#lost-nodes",
             "outages": "docs/outages.md",
+            "postgres-hosted": "store-postgres/README.md#hosted-services-and-poolers",
+            "sqlite-container": "store-sqlite/README.md#in-a-container",
+            "sqlite-shared": "store-sqlite/README.md#in-the-applications-own-database",
             "speed-of-encryption": "benches/RESULTS.md#full-run",
             "sticky-sessions": "docs/sticky-sessions.md",
             "where-to-look": "docs/on-call.md#where-to-look",
             "keys": "docs/on-call.md#the-key-of-cookies-and-tokens",
             "write-a-store": "docs/write-a-store.md",
-            "`tables.sql`": "store-postgres/tables.sql",
             "`examples/api.rs`": "examples/api.rs",
             "`examples/devices.rs`": "examples/devices.rs",
             "`examples/encrypted.rs`": "examples/encrypted.rs",
@@ -40,16 +42,20 @@ macro_rules! pages {
             "ported/sqlite": "examples/ported/sqlite.rs",
         }]
         #[doc = include_str!($file)]
+        $(#[$attribute])*
         pub mod $name {}
     )*};
 }
 
 pages! {
     signing_in: "../guide/signing-in.md",
-    settings: "../guide/settings.md",
+    #[doc(alias = "configuration")]
+    settings: "../guide/configuration.md",
+    errors: "../guide/errors.md",
     choose_a_store: "../guide/choose-a-store.md",
     tokens: "../guide/tokens.md",
     web_views: "../guide/web-views.md",
+    #[doc(alias = "impersonation")]
     acting_as_a_user: "../guide/acting-as-a-user.md",
     identity_providers: "../guide/identity-providers.md",
     encryption: "../guide/encryption.md",
