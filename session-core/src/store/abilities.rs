@@ -133,8 +133,8 @@ pub trait Scan: fmt::Debug + Send + Sync {
             return Ok(Some(count));
         };
         // Places are the first 64 bits of ids, of which the shard is the first 16.
-        let place = u128::from_be_bytes(*last.as_bytes()) >> 64;
-        let sampled = place.saturating_sub(u128::from(*shards.start()) << 48) + 1;
+        let position = u128::from_be_bytes(*last.as_bytes()) >> 64;
+        let sampled = position.saturating_sub(u128::from(*shards.start()) << 48) + 1;
         let all = (shards.len() as u128) << 48;
         Ok(u64::try_from(u128::from(count) * all / sampled).ok())
     }

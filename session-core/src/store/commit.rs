@@ -59,7 +59,7 @@ pub trait Server: Sync {
     fn read(
         &self,
         scope: Scope<'_>,
-        by: Deadline,
+        deadline: Deadline,
     ) -> impl Future<Output = Result<Snapshot, StoreError>> + Send;
 
     /// Writes what was decided, in one atomic step, if everything is still as the [`Decision`]
@@ -71,7 +71,7 @@ pub trait Server: Sync {
     fn commit(
         &self,
         decision: Decision,
-        by: Deadline,
+        deadline: Deadline,
     ) -> impl Future<Output = Result<Committed, StoreError>> + Send;
 }
 
@@ -136,12 +136,12 @@ pub async fn create<S: Server>(
     server: &S,
     id: SessionId,
     new: &NewRecord,
-    by: Deadline,
+    deadline: Deadline,
 ) -> Result<CreateOutcome, StoreError> {
     let nothing = Snapshot::new(server.estimate(id));
     let create = |at: &mut Snapshot| rules::create(at, server.facts(), id, new);
     let scope = Scope::session(id);
-    step(server, id, scope, None, Some(nothing), create, by).await
+    step(server, id, scope, None, Some(nothing), create, deadline).await
 }
 
 /// Changes a live session: [`SessionStore::apply`](crate::store::SessionStore::apply).
@@ -154,7 +154,7 @@ pub async fn apply<S: Server>(
     id: SessionId,
     change: &Change,
     seen: Option<&Record>,
-    by: Deadline,
+    deadline: Deadline,
 ) -> Result<ApplyOutcome, StoreError> {
     let begun = server.estimate(id);
     let seen = seen.map(|seen| {
@@ -173,7 +173,7 @@ pub async fn apply<S: Server>(
         rules::apply(at, server.facts(), id, change)
     };
     let scope = Scope::session(id);
-    step(server, id, scope, None, seen, apply, by).await
+    step(server, id, scope, None, seen, apply, deadline).await
 }
 
 /// Inserts a session of the ticket's subject:
@@ -188,7 +188,7 @@ pub async fn sign_in<S: Server>(
     id: SessionId,
     new: &NewRecord,
     limit: Option<SignInLimit>,
-    by: Deadline,
+    deadline: Deadline,
 ) -> Result<SignInOutcome, StoreError> {
     let (facts, subject) = (server.facts(), ticket.subject());
     // The two are read together, which a server may only do in one shard.
@@ -202,7 +202,7 @@ pub async fn sign_in<S: Server>(
         sessions: (!is_free).then_some(subject),
     };
     let sign_in = |at: &mut Snapshot| rules::sign_in(at, facts, ticket, id, new, limit);
-    step(server, id, scope, Some(ticket), nothing, sign_in, by).await
+    step(server, id, scope, Some(ticket), nothing, sign_in, deadline).await
 }
 
 /// Decides and commits, until the server has what the decision was based on. The step writes the
@@ -214,7 +214,7 @@ async fn step<S: Server, T>(
     ticket: Option<&Ticket>,
     guess: Option<Snapshot>,
     decide: impl Fn(&mut Snapshot) -> Result<T, StoreError>,
-    by: Deadline,
+    deadline: Deadline,
 ) -> Result<T, StoreError> {
     let begun = now();
     let subject = scope.sessions.map(|it| server.facts().sharding.id_of(it));
@@ -226,13 +226,13 @@ async fn step<S: Server, T>(
     let (mut turn, mut is_contended) = (None, false);
     // A call that has spent its time behind others says nothing about the server. If that does
     // hang, the first in the queue reports it.
-    let blamed = |error: StoreError, is_contended| match is_contended && by.has_passed() {
+    let classify = |error: StoreError, is_contended| match is_contended && deadline.has_passed() {
         true => error.contention(),
         false => error,
     };
-    while !by.has_passed() {
+    while !deadline.has_passed() {
         if needs_turn && turn.is_none() {
-            let waiting = by.within(server.turns().turn(turn_of));
+            let waiting = deadline.within(server.turns().turn(turn_of));
             turn = Box::pin(waiting).await.flatten();
             if turn.as_ref().is_none_or(Turn::had_to_wait) {
                 (is_contended, next) = (true, None);
@@ -244,8 +244,8 @@ async fn step<S: Server, T>(
             // Boxed, because it is rare, and would make the future of each call larger.
             None => {
                 is_guess = false;
-                let read = Box::pin(server.read(scope, by)).await;
-                read.map_err(|error| blamed(error, is_contended))?
+                let read = Box::pin(server.read(scope, deadline)).await;
+                read.map_err(|error| classify(error, is_contended))?
             }
         };
         let outcome = decide(&mut snapshot);
@@ -267,8 +267,8 @@ async fn step<S: Server, T>(
             is_news: written.is_news,
             begun,
         };
-        let committed = server.commit(decision, by).await;
-        match committed.map_err(|error| blamed(error, is_contended))? {
+        let committed = server.commit(decision, deadline).await;
+        match committed.map_err(|error| classify(error, is_contended))? {
             Committed::Done => return outcome,
             Committed::Missed(found) => {
                 (is_guess, next) = (false, found.map(|found| *found));
@@ -284,7 +284,7 @@ async fn step<S: Server, T>(
     }
     let overtaken = StoreError::new(server.facts().name, ErrorKind::Unavailable);
     let overtaken = overtaken.because("other calls kept changing the same sessions");
-    Err(blamed(overtaken, is_contended))
+    Err(classify(overtaken, is_contended))
 }
 
 /// The clock of a server, and an estimate of what it shows: it is only read within a step.
@@ -335,8 +335,9 @@ impl ServerClock {
     ) -> T {
         let sent = now();
         let reply = call.await;
-        if let Some(told) = time_in(&reply) {
-            self.estimate.observe(told, now() - sent, SystemClock.now());
+        if let Some(reported) = time_in(&reply) {
+            self.estimate
+                .observe(reported, now() - sent, SystemClock.now());
         }
         reply
     }

@@ -189,7 +189,7 @@ pub mod sign_in {
         async fn look(
             &self,
             subject: &Subject,
-            by: Deadline,
+            deadline: Deadline,
         ) -> Result<SubjectSessions, StoreError>;
 
         /// Inserts the session and ends those that make room, in one atomic step. Returns `None` if
@@ -201,7 +201,7 @@ pub mod sign_in {
         async fn begin(
             &self,
             step: SignInStep<'_>,
-            by: Deadline,
+            deadline: Deadline,
         ) -> Result<Option<SignInOutcome>, StoreError>;
     }
 
@@ -210,30 +210,30 @@ pub mod sign_in {
     /// # Errors
     ///
     /// As [`SessionStore::sign_in`]; `Unavailable` if other sign-ins keep changing the subject's
-    /// sessions until the deadline `by`.
+    /// sessions until the deadline `deadline`.
     #[deprecated = "use `admit` in the step that inserts the session"]
     pub async fn sign_in_by_steps<S: SignInSteps>(
         store: &S,
         turns: &Turns<Subject>,
         step: SignInStep<'_>,
         limit: Option<SignInLimit>,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<SignInOutcome, StoreError> {
         let subject = step.ticket.subject();
         store.facts().check_shard(step.id, subject)?;
         if is_always_admitted(step.ticket, limit) {
-            let outcome = store.begin(step, by).await?;
+            let outcome = store.begin(step, deadline).await?;
             return outcome.ok_or_else(|| overtaken(store));
         }
         // Sign-ins of one user at the same time would only overtake each other.
-        let _turn = by.within(turns.turn(subject.clone())).await;
+        let _turn = deadline.within(turns.turn(subject.clone())).await;
         let mut gone = Vec::new();
-        while !by.has_passed() {
+        while !deadline.has_passed() {
             let SubjectSessions {
                 sessions,
                 now,
                 mark,
-            } = store.look(subject, by).await?;
+            } = store.look(subject, deadline).await?;
             let predecessor = step.record.predecessor();
             let leaving = match admit(step.ticket, predecessor, &sessions, limit, now) {
                 // These are more sessions than one step can end. They end first, and then the rules
@@ -255,7 +255,7 @@ pub mod sign_in {
                 decision: Some(&decision),
                 ..step
             };
-            match store.begin(decided, by).await? {
+            match store.begin(decided, deadline).await? {
                 None => {}
                 Some(SignInOutcome::Admitted { record, ended }) => {
                     gone.extend(ended);
@@ -283,13 +283,13 @@ pub mod sign_in {
     pub async fn look<S: Server>(
         server: &S,
         subject: &Subject,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<SubjectSessions, StoreError> {
         let scope = Scope {
             sessions: Some(subject),
             ..Scope::default()
         };
-        let found = server.read(scope, by).await?;
+        let found = server.read(scope, deadline).await?;
         Ok(SubjectSessions {
             sessions: found.sessions_of(subject)?,
             now: found.now,
@@ -302,11 +302,11 @@ pub mod sign_in {
     pub async fn begin<S: Server>(
         server: &S,
         step: SignInStep<'_>,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Option<SignInOutcome>, StoreError> {
         let (facts, ticket, id) = (server.facts(), step.ticket, step.id);
         let Some(Decision { mark, leaving }) = step.decision else {
-            let signing_in = commit::sign_in(server, ticket, id, step.record, None, by);
+            let signing_in = commit::sign_in(server, ticket, id, step.record, None, deadline);
             return signing_in.await.map(Some);
         };
         let scope = Scope {
@@ -314,7 +314,7 @@ pub mod sign_in {
             fence: Some(ticket.subject()),
             sessions: Some(ticket.subject()),
         };
-        let mut found = server.read(scope, by).await?;
+        let mut found = server.read(scope, deadline).await?;
         // The caller's decision only holds for the sessions that it saw. If they have changed, it
         // must decide again.
         if found.mark.as_ref() != Some(mark) {
@@ -341,7 +341,7 @@ pub mod sign_in {
             is_news: false,
             begun: now(),
         };
-        Ok(match server.commit(decision, by).await? {
+        Ok(match server.commit(decision, deadline).await? {
             Committed::Done => Some(SignInOutcome::Admitted {
                 record,
                 ended: leaving.clone(),

@@ -47,15 +47,15 @@ impl Estimate {
         })
     }
 
-    /// Corrects the estimate by the time that the server `told`, in a reply that has just come.
-    pub(crate) fn observe(&self, told: Timestamp, round_trip: Duration, wall: Timestamp) {
+    /// Corrects the estimate by the time that the server `reported`, in a reply that has just come.
+    pub(crate) fn observe(&self, reported: Timestamp, round_trip: Duration, wall: Timestamp) {
         let received = now();
         let (server, wall) = ((wall, received), (wall, received));
         let readings = self.0.get_or_init(|| Mutex::new(Readings { server, wall }));
         let mut readings = readings.lock();
         let guess = readings.server.0 + (received - readings.server.1);
         // The server read its clock at some time during the round trip.
-        let corrected = guess.clamp(told, told + round_trip);
+        let corrected = guess.clamp(reported, reported + round_trip);
         if corrected != guess {
             readings.server = (corrected, received);
         }

@@ -7,14 +7,14 @@ pub const FRAGMENT: &str = "the URL has a #, which hides what follows: write it 
 /// password. `scheme` is the usual one, such as `postgres`.
 #[must_use]
 pub fn fault(url: &str, scheme: &str) -> Option<String> {
-    let told = |why: &str| Some(why.to_owned());
+    let problem = |why: &str| Some(why.to_owned());
     let Some((_, rest)) = url.split_once("://") else {
         return Some(format!("the URL does not begin with {scheme}://"));
     };
     let (login_and_host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
     let host = login_and_host.rsplit('@').next().unwrap_or_default();
     if host.contains(',') {
-        return told("the URL names several hosts: give the one of the primary");
+        return problem("the URL names several hosts: give the one of the primary");
     }
     // The part before the first colon is then taken for the host, and the rest for the port.
     let port = host.rsplit(':').next().unwrap_or_default();
@@ -22,15 +22,15 @@ pub fn fault(url: &str, scheme: &str) -> Option<String> {
     if is_port {
         None
     } else if path.contains('@') {
-        told(
+        problem(
             "the password in the URL has special characters: write / as %2F, ? as %3F, # as %23, @ as %40 and % as %25",
         )
     } else {
-        told("the port in the URL is not a number up to 65535")
+        problem("the port in the URL is not a number up to 65535")
     }
 }
 
-/// Passes each of the decoded `options` of `url` to `obey`, which refuses it or returns the mode of
+/// Passes each of the decoded `options` of `url` to `apply`, which refuses it or returns the mode of
 /// TLS that it asks for. Returns the strictest mode by `rank`, where 0 turns TLS off.
 ///
 /// # Errors
@@ -41,7 +41,7 @@ pub fn obey_options<M: Copy>(
     url: &str,
     options: &[(String, String)],
     rank: fn(M) -> u8,
-    mut obey: impl FnMut(&str, &str) -> Result<Option<M>, &'static str>,
+    mut apply: impl FnMut(&str, &str) -> Result<Option<M>, &'static str>,
 ) -> Result<Option<M>, String> {
     if url.contains('#') {
         return Err(FRAGMENT.to_owned());
@@ -50,7 +50,7 @@ pub fn obey_options<M: Copy>(
     let mut may_be_password = url.split_once('?').is_some_and(|(_, it)| it.contains('@'));
     let mut modes = Vec::new();
     for (number, (name, value)) in (1..).zip(options) {
-        let mode = obey(name, value).map_err(|why| match may_be_password {
+        let mode = apply(name, value).map_err(|why| match may_be_password {
             true => format!(
                 "option {number} of the URL {why}; in a password, write ? as %3F and & as %26"
             ),

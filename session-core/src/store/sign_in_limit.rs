@@ -74,7 +74,7 @@ pub fn admit(
     let mut remaining = Remaining::new(&others, predecessor);
     let max = limit.max.get();
     for (at, (_, record)) in others.iter().enumerate() {
-        let can_end = remaining.counts(at) && remaining.makes_room(at);
+        let can_end = remaining.counts(at) && remaining.lowers_count(at);
         if remaining.count >= max && is_lost(record, now) && can_end {
             remaining.end(at, &mut ended);
         }
@@ -170,7 +170,7 @@ impl<'a> Remaining<'a> {
 
     /// Returns whether the end of a session makes room. It does not if a predecessor that only it
     /// replaced takes its place.
-    fn makes_room(&self, at: usize) -> bool {
+    fn lowers_count(&self, at: usize) -> bool {
         let before = self.replaced(at).and_then(|at| self.sessions.get(at));
         before.is_none_or(|before| before.replaced_by > 1)
     }

@@ -67,9 +67,9 @@ impl StoreStatus {
     /// assert_eq!(session_core::store::StoreStatus::share(3, 4), 0.75);
     /// ```
     #[must_use]
-    pub fn share(used: usize, room: usize) -> f64 {
+    pub fn share(used: usize, capacity: usize) -> f64 {
         // In ten thousandths, which every float has exactly.
-        let share = used.min(room) as u128 * 10_000 / (room as u128).max(1);
+        let share = used.min(capacity) as u128 * 10_000 / (capacity as u128).max(1);
         f64::from(u32::try_from(share).unwrap_or_default()) / 10_000.0
     }
 }
@@ -106,16 +106,16 @@ impl StoreError {
     /// ```
     #[must_use]
     pub fn in_words(&self) -> String {
-        let mut words = self.to_string();
+        let mut message = self.to_string();
         let mut cause = self.source();
         while let Some(because) = cause {
             let text = because.to_string();
             // Some errors repeat their cause.
-            if !words.contains(&text) {
-                words = format!("{words}: {text}");
+            if !message.contains(&text) {
+                message = format!("{message}: {text}");
             }
             cause = because.source();
         }
-        words.split_whitespace().collect::<Vec<_>>().join(" ")
+        message.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 }

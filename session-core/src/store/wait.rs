@@ -29,11 +29,11 @@ use tokio::time::Instant;
 pub struct Deadline(Instant);
 
 impl Deadline {
-    /// The deadline that is `limit` from now, at most 30 years.
+    /// The deadline that is `timeout` from now, at most 30 years.
     #[must_use]
-    pub fn after(limit: Duration) -> Self {
+    pub fn after(timeout: Duration) -> Self {
         const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
-        Self(now() + limit.min(NEVER))
+        Self(now() + timeout.min(NEVER))
     }
 
     /// Returns whether the deadline has passed.
@@ -58,7 +58,7 @@ pub(crate) fn now() -> Instant {
 }
 
 /// The longest wait for a turn.
-const LONGEST_WAIT: Duration = Duration::from_secs(30);
+const TURN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A queue for each key: callers that change the same thing go one after the other.
 ///
@@ -97,7 +97,7 @@ impl<K: Eq + Hash> Turns<K> {
                 had_to_wait: false,
             });
         }
-        let permit = tokio::time::timeout(LONGEST_WAIT, queue.acquire_owned());
+        let permit = tokio::time::timeout(TURN_TIMEOUT, queue.acquire_owned());
         Some(Turn {
             _permit: permit.await.ok()?.ok()?,
             had_to_wait: true,

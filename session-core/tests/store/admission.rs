@@ -50,7 +50,7 @@ fn limit(max: usize, policy: LimitPolicy) -> Option<SignInLimit> {
 
 /// The sessions of a subject, and a sign-in.
 #[derive(Clone, Debug)]
-struct Scene {
+struct Scenario {
     ticket: Ticket,
     predecessor: Option<SessionId>,
     live: Vec<(SessionId, Record)>,
@@ -58,7 +58,7 @@ struct Scene {
     now: Timestamp,
 }
 
-impl Scene {
+impl Scenario {
     fn admit(&self) -> Option<Vec<SessionId>> {
         decided(
             &self.ticket,
@@ -84,7 +84,7 @@ impl Scene {
         ids.difference(&replaced).copied().collect()
     }
 
-    fn is_earlier_try(&self, id: SessionId) -> bool {
+    fn is_earlier_attempt(&self, id: SessionId) -> bool {
         let owner = self.record(id).header().owner.unwrap();
         owner.nonce == self.ticket.nonce() && owner.attempt < self.ticket.attempt()
     }
@@ -99,7 +99,7 @@ impl Scene {
     }
 }
 
-fn scene() -> impl Strategy<Value = Scene> {
+fn scenario() -> impl Strategy<Value = Scenario> {
     let one = (
         0..100_000_u64,
         any::<bool>(),
@@ -136,7 +136,7 @@ fn scene() -> impl Strategy<Value = Scene> {
                         let before = before.filter(|before| *before < number).map(id);
                         (id(number), session(&theirs, at, presented, before))
                     });
-            Scene {
+            Scenario {
                 ticket: ours,
                 predecessor: predecessor.map(id),
                 live: live.collect(),
@@ -158,26 +158,26 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4096))]
 
     #[test]
-    fn the_limit_holds_and_no_more_go_than_must(scene in scene()) {
-        let all: BTreeSet<_> = scene.live.iter().map(|(id, _)| *id).collect();
-        let tries: BTreeSet<_> = all.iter().copied().filter(|id| scene.is_earlier_try(*id)).collect();
-        let before: BTreeSet<_> = all.difference(&tries).copied().collect();
-        let Some(listed) = scene.admit() else {
-            let limit = scene.limit.unwrap();
+    fn the_limit_holds_and_no_more_go_than_must(scenario in scenario()) {
+        let all: BTreeSet<_> = scenario.live.iter().map(|(id, _)| *id).collect();
+        let attempts: BTreeSet<_> = all.iter().copied().filter(|id| scenario.is_earlier_attempt(*id)).collect();
+        let before: BTreeSet<_> = all.difference(&attempts).copied().collect();
+        let Some(listed) = scenario.admit() else {
+            let limit = scenario.limit.unwrap();
             prop_assert_eq!(limit.policy, LimitPolicy::Refuse);
-            prop_assert!(scene.counted(&before).len() >= limit.max.get());
+            prop_assert!(scenario.counted(&before).len() >= limit.max.get());
             return Ok(());
         };
         let ended: BTreeSet<_> = listed.iter().copied().collect();
         prop_assert_eq!(listed.len(), ended.len(), "one is ended twice");
         prop_assert!(ended.is_subset(&all));
-        prop_assert!(tries.is_subset(&ended));
+        prop_assert!(attempts.is_subset(&ended));
         let left: BTreeSet<_> = all.difference(&ended).copied().collect();
-        match scene.limit {
-            None => prop_assert_eq!(&ended, &tries),
+        match scenario.limit {
+            None => prop_assert_eq!(&ended, &attempts),
             // With the new one there are as many as may be, at most.
             Some(limit) => {
-                let (had, has) = (scene.counted(&before).len(), scene.counted(&left).len());
+                let (had, has) = (scenario.counted(&before).len(), scenario.counted(&left).len());
                 prop_assert_eq!(has, had.min(limit.max.get() - 1));
             }
         }
@@ -185,16 +185,16 @@ proptest! {
 
     /// First the lost, oldest first; then, if the policy says so, the oldest.
     #[test]
-    fn who_makes_room_is_the_first_in_order(scene in scene()) {
+    fn who_makes_room_is_the_first_in_order(scenario in scenario()) {
         // A lost one that replaced another is a matter of its own.
-        let mut scene = scene;
-        scene.live.retain(|(_, record)| record.predecessor().is_none());
-        let Some(listed) = scene.admit() else { return Ok(()) };
+        let mut scenario = scenario;
+        scenario.live.retain(|(_, record)| record.predecessor().is_none());
+        let Some(listed) = scenario.admit() else { return Ok(()) };
         let ended: BTreeSet<_> = listed.into_iter().collect();
-        let all: BTreeSet<_> = scene.live.iter().map(|(id, _)| *id).collect();
-        let before: BTreeSet<_> = all.iter().copied().filter(|id| !scene.is_earlier_try(*id)).collect();
-        let counted = scene.counted(&before);
-        let rank = |id: &SessionId| (!scene.is_lost(*id), scene.age(*id));
+        let all: BTreeSet<_> = scenario.live.iter().map(|(id, _)| *id).collect();
+        let before: BTreeSet<_> = all.iter().copied().filter(|id| !scenario.is_earlier_attempt(*id)).collect();
+        let counted = scenario.counted(&before);
+        let rank = |id: &SessionId| (!scenario.is_lost(*id), scenario.age(*id));
         let last_gone = counted.intersection(&ended).map(rank).max();
         let first_stays = counted.difference(&ended).map(rank).min();
         if let (Some(gone), Some(stays)) = (last_gone, first_stays) {
@@ -203,34 +203,34 @@ proptest! {
     }
 
     #[test]
-    fn only_the_lost_make_room_under_refuse_and_others_go_only_with_who_replaced_them(scene in scene()) {
-        let Some(listed) = scene.admit() else { return Ok(()) };
+    fn only_the_lost_make_room_under_refuse_and_others_go_only_with_who_replaced_them(scenario in scenario()) {
+        let Some(listed) = scenario.admit() else { return Ok(()) };
         let ended: BTreeSet<_> = listed.into_iter().collect();
-        let all: BTreeSet<_> = scene.live.iter().map(|(id, _)| *id).collect();
-        let before: BTreeSet<_> = all.iter().copied().filter(|id| !scene.is_earlier_try(*id)).collect();
+        let all: BTreeSet<_> = scenario.live.iter().map(|(id, _)| *id).collect();
+        let before: BTreeSet<_> = all.iter().copied().filter(|id| !scenario.is_earlier_attempt(*id)).collect();
         let left: BTreeSet<_> = all.difference(&ended).copied().collect();
-        let counted = scene.counted(&before);
-        let refuses = scene.limit.is_some_and(|limit| limit.policy == LimitPolicy::Refuse);
+        let counted = scenario.counted(&before);
+        let refuses = scenario.limit.is_some_and(|limit| limit.policy == LimitPolicy::Refuse);
         for gone in ended.intersection(&before) {
-            prop_assert!(!refuses || scene.is_lost(*gone), "{gone} went though the policy refuses");
+            prop_assert!(!refuses || scenario.is_lost(*gone), "{gone} went though the policy refuses");
             if !counted.contains(gone) {
                 let replaces = |ids: &BTreeSet<SessionId>| {
-                    ids.iter().any(|id| scene.record(*id).predecessor() == Some(*gone))
+                    ids.iter().any(|id| scenario.record(*id).predecessor() == Some(*gone))
                 };
                 prop_assert!(replaces(&ended) && !replaces(&left));
-                prop_assert!(scene.predecessor != Some(*gone));
+                prop_assert!(scenario.predecessor != Some(*gone));
             }
         }
     }
 
     #[test]
-    fn the_order_of_the_list_does_not_matter(scene in scene()) {
-        let sorted = |scene: &Scene| {
-            scene.admit().map(|ended| ended.into_iter().collect::<BTreeSet<_>>())
+    fn the_order_of_the_list_does_not_matter(scenario in scenario()) {
+        let sorted = |scenario: &Scenario| {
+            scenario.admit().map(|ended| ended.into_iter().collect::<BTreeSet<_>>())
         };
-        let mut turned = scene.clone();
+        let mut turned = scenario.clone();
         turned.live.reverse();
-        prop_assert_eq!(sorted(&turned), sorted(&scene));
+        prop_assert_eq!(sorted(&turned), sorted(&scenario));
     }
 }
 

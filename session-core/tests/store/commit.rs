@@ -25,7 +25,7 @@ struct Remote {
     turns: Turns<SessionId>,
     state: Mutex<StateMachine>,
     ahead: i64,
-    asked: AtomicUsize,
+    calls: AtomicUsize,
 }
 
 impl Remote {
@@ -36,13 +36,13 @@ impl Remote {
             turns: Turns::default(),
             state: Mutex::default(),
             ahead,
-            asked: AtomicUsize::new(0),
+            calls: AtomicUsize::new(0),
         }
     }
 
     /// A question takes a moment, in which others come first.
-    async fn hear(&self) -> Timestamp {
-        self.asked.fetch_add(1, Ordering::Relaxed);
+    async fn receive_call(&self) -> Timestamp {
+        self.calls.fetch_add(1, Ordering::Relaxed);
         let sent = SystemClock.now();
         tokio::task::yield_now().await;
         let now = SystemClock.now().shifted(self.ahead);
@@ -77,7 +77,7 @@ impl Server for Remote {
     }
 
     async fn read(&self, scope: Scope<'_>, _: Deadline) -> Result<Snapshot, StoreError> {
-        let (now, state) = (self.hear().await, self.state.lock().await);
+        let (now, state) = (self.receive_call().await, self.state.lock().await);
         let mut found = Snapshot::new(now);
         if let Some(id) = scope.session {
             found.session = Ok(state.load(id, now));
@@ -93,7 +93,7 @@ impl Server for Remote {
     }
 
     async fn commit(&self, it: Decision, _: Deadline) -> Result<Committed, StoreError> {
-        let (now, mut state) = (self.hear().await, self.state.lock().await);
+        let (now, mut state) = (self.receive_call().await, self.state.lock().await);
         let off = now.since(it.now).max(it.now.since(now));
         if it.tolerance().is_some_and(|tolerance| off > tolerance) {
             return Ok(Committed::ClockDiffers(now));
@@ -148,12 +148,12 @@ async fn the_times_in_a_record_are_those_of_the_server() {
         let (id, record) = created(&server).await;
         assert!(before <= record.created_at());
         assert!(record.created_at() <= SystemClock.now().shifted(ahead));
-        assert_eq!(server.asked.load(Ordering::Relaxed), 2);
+        assert_eq!(server.calls.load(Ordering::Relaxed), 2);
         // Now its clock is known.
         let touch = set("a", "1").touch();
         let applied = commit::apply(&server, id, &touch, Some(&record), soon()).await;
         assert!(matches!(applied, Ok(ApplyOutcome::Applied { .. })));
-        assert_eq!(server.asked.load(Ordering::Relaxed), 3);
+        assert_eq!(server.calls.load(Ordering::Relaxed), 3);
     }
 }
 

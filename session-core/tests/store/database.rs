@@ -208,9 +208,9 @@ async fn apply_with(verb: Verb, fault: Fault) -> (ErrorKind, Applied, bool) {
 async fn an_error_before_the_commit_says_that_nothing_was_applied() {
     for verb in [Verb::Begin, Verb::Read, Verb::Write] {
         for fault in [Fault::Fails, Fault::IsSilent] {
-            let told = apply_with(verb, fault).await;
+            let reported = apply_with(verb, fault).await;
             let expected = (ErrorKind::Unavailable, Applied::No, false);
-            assert_eq!(told, expected, "{verb:?} {fault:?}");
+            assert_eq!(reported, expected, "{verb:?} {fault:?}");
         }
     }
 }
@@ -222,9 +222,9 @@ async fn an_error_of_the_commit_says_that_nobody_knows() {
         (Fault::FailsAfterwards, true),
         (Fault::IsSilent, false),
     ] {
-        let told = apply_with(Verb::Commit, fault).await;
+        let reported = apply_with(Verb::Commit, fault).await;
         let expected = (ErrorKind::Unavailable, Applied::Unknown, is_applied);
-        assert_eq!(told, expected, "{fault:?}");
+        assert_eq!(reported, expected, "{fault:?}");
     }
 }
 
@@ -240,10 +240,10 @@ async fn a_transaction_follows_a_single_statement_only_if_that_was_refused() {
         };
         *table.fault.lock() = Some((Verb::Swap, 0, fault));
         let error = store.apply(id, &set(), Some(&seen)).await.err();
-        let told = (error.map(|it| it.applied()), is_set(&store, id).await);
+        let reported = (error.map(|it| it.applied()), is_set(&store, id).await);
         match fault {
-            Fault::IsFull => assert_eq!(told, (None, true)),
-            _ => assert_eq!(told, (Some(Applied::Unknown), false)),
+            Fault::IsFull => assert_eq!(reported, (None, true)),
+            _ => assert_eq!(reported, (Some(Applied::Unknown), false)),
         }
     }
 }
@@ -291,8 +291,8 @@ async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
 
 #[tokio::test]
 async fn a_database_can_say_what_is_wrong() {
-    let told = apply_with(Verb::Write, Fault::IsFull).await;
-    assert_eq!(told, (ErrorKind::Full, Applied::No, false));
+    let reported = apply_with(Verb::Write, Fault::IsFull).await;
+    assert_eq!(reported, (ErrorKind::Full, Applied::No, false));
 }
 
 #[tokio::test]

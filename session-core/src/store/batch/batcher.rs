@@ -17,7 +17,7 @@ use crate::store::wait::Deadline;
 /// The longest time for which an operation waits until its batch is [worth
 /// sending](BatchSender::worth_sending). The batches under way may hang, and then the operation
 /// should not hang with them.
-const LONGEST_GATHERING: Duration = Duration::from_millis(50);
+const MAX_LINGER: Duration = Duration::from_millis(50);
 
 /// Sends operations to a server, in batches if they arrive while others are under way.
 ///
@@ -133,7 +133,7 @@ impl<S: BatchSender> Batcher<S> {
                 if needs_task {
                     Task::spawn(shared);
                 }
-                caller.answer(deadline).await
+                caller.reply(deadline).await
             }
         }
     }
@@ -161,24 +161,24 @@ impl<S: BatchSender> Shared<S> {
         if queue.begin_alone() {
             return Ok(Accepted::Alone(operation));
         }
-        if !queue.has_room(bytes, &self.limits) {
+        if !queue.has_capacity(bytes, &self.limits) {
             return Err(self.unavailable(Applied::No, "too many operations are waiting"));
         }
-        let (sender, answer) = oneshot::channel();
+        let (sender, reply) = oneshot::channel();
         let number = queue.push(operation, bytes, deadline, sender);
         let needs_task = queue.begin_task(&self.sender, &self.limits);
         drop(queue);
         let caller = WaitingCaller {
             shared: self,
             number,
-            answer,
+            reply,
             is_done: false,
         };
         Ok(Accepted::Waiting { caller, needs_task })
     }
 
     /// Sends a waiting operation as soon as another batch may be in flight, however small that is.
-    fn stop_gathering(self: &Arc<Self>, number: u64) {
+    fn stop_lingering(self: &Arc<Self>, number: u64) {
         let mut queue = self.queue.lock();
         let needs_task = queue.make_due(number) && queue.begin_task(&self.sender, &self.limits);
         drop(queue);
@@ -195,18 +195,18 @@ impl<S: BatchSender> Shared<S> {
     ) -> Result<S::Answer, StoreError> {
         let connection = self.connection(deadline).await?;
         if deadline.has_passed() {
-            return Err(self.overdue(Applied::No));
+            return Err(self.timed_out(Applied::No));
         }
         let operations = std::slice::from_ref(&operation);
         // Pinned here, or the future of the wait would hold it twice.
         let sending = pin!(self.sender.send(connection, operations));
         match deadline.within(sending).await {
-            Some(Ok(answers)) => answers
+            Some(Ok(replies)) => replies
                 .into_iter()
                 .next()
-                .unwrap_or_else(|| Err(self.unanswered())),
+                .unwrap_or_else(|| Err(self.no_reply())),
             Some(Err(BatchFailure::All(error) | BatchFailure::OneOfThem(error))) => Err(error),
-            None => Err(self.overdue(self.sender.in_doubt())),
+            None => Err(self.timed_out(self.sender.in_doubt())),
         }
     }
 
@@ -214,10 +214,10 @@ impl<S: BatchSender> Shared<S> {
     async fn send_batches(self: Arc<Self>, mut task: Task<S>) {
         while let Some(deadline) = task.next_deadline() {
             let connection = self.connection(deadline).await;
-            let is_overdue = connection.is_err() && deadline.has_passed();
+            let is_timed_out = connection.is_err() && deadline.has_passed();
             let batch = {
                 let mut queue = self.queue.lock();
-                if is_overdue && queue.deadline(&self.limits) > Some(deadline) {
+                if is_timed_out && queue.deadline(&self.limits) > Some(deadline) {
                     // Operations that have arrived since may wait for longer.
                     continue;
                 }
@@ -260,11 +260,11 @@ impl<S: BatchSender> Shared<S> {
                 return None;
             }
         };
-        batch.remove_late(|| self.overdue(Applied::No));
+        batch.remove_late(|| self.timed_out(Applied::No));
         let deadline = batch.deadline()?;
         let sending = self.sender.send(connection, batch.operations());
         match deadline.within(sending).await {
-            Some(Ok(answers)) => batch.answer(answers),
+            Some(Ok(replies)) => batch.reply(replies),
             Some(Err(BatchFailure::OneOfThem(error)))
                 if error.applied() == Applied::No && batch.operations().len() > 1 =>
             {
@@ -273,21 +273,21 @@ impl<S: BatchSender> Shared<S> {
             Some(Err(BatchFailure::All(error) | BatchFailure::OneOfThem(error))) => {
                 batch.fail(&error);
             }
-            None => batch.fail(&self.overdue(self.sender.in_doubt())),
+            None => batch.fail(&self.timed_out(self.sender.in_doubt())),
         }
         None
     }
 
     async fn connection(&self, deadline: Deadline) -> Result<S::Connection, StoreError> {
         let connection = deadline.within(self.sender.connection(deadline)).await;
-        connection.unwrap_or_else(|| Err(self.overdue(Applied::No)))
+        connection.unwrap_or_else(|| Err(self.timed_out(Applied::No)))
     }
 
-    fn overdue(&self, applied: Applied) -> StoreError {
+    fn timed_out(&self, applied: Applied) -> StoreError {
         self.unavailable(applied, "no answer within the time limit")
     }
 
-    fn unanswered(&self) -> StoreError {
+    fn no_reply(&self) -> StoreError {
         self.unavailable(
             self.sender.in_doubt(),
             "the operation was sent but not answered",
@@ -365,27 +365,27 @@ impl<S: BatchSender> Drop for Task<S> {
 struct WaitingCaller<'a, S: BatchSender> {
     shared: &'a Arc<Shared<S>>,
     number: u64,
-    answer: oneshot::Receiver<Result<S::Answer, StoreError>>,
+    reply: oneshot::Receiver<Result<S::Answer, StoreError>>,
     is_done: bool,
 }
 
 impl<S: BatchSender> WaitingCaller<'_, S> {
-    async fn answer(mut self, deadline: Deadline) -> Result<S::Answer, StoreError> {
-        let gathering = deadline.min(Deadline::after(LONGEST_GATHERING));
-        let mut answer = gathering.within(&mut self.answer).await;
-        if answer.is_none() && gathering < deadline {
-            self.shared.stop_gathering(self.number);
-            answer = deadline.within(&mut self.answer).await;
+    async fn reply(mut self, deadline: Deadline) -> Result<S::Answer, StoreError> {
+        let linger = deadline.min(Deadline::after(MAX_LINGER));
+        let mut reply = linger.within(&mut self.reply).await;
+        if reply.is_none() && linger < deadline {
+            self.shared.stop_lingering(self.number);
+            reply = deadline.within(&mut self.reply).await;
         }
-        self.is_done = answer.is_some();
-        match answer {
-            Some(Ok(answer)) => answer,
+        self.is_done = reply.is_some();
+        match reply {
+            Some(Ok(reply)) => reply,
             // The task was dropped, or the sender returned too few answers.
-            Some(Err(_)) => Err(self.shared.unanswered()),
-            None if self.withdraw() => Err(self.shared.overdue(Applied::No)),
-            None => match self.answer.try_recv() {
-                Ok(answer) => answer,
-                Err(_) => Err(self.shared.overdue(self.shared.sender.in_doubt())),
+            Some(Err(_)) => Err(self.shared.no_reply()),
+            None if self.withdraw() => Err(self.shared.timed_out(Applied::No)),
+            None => match self.reply.try_recv() {
+                Ok(reply) => reply,
+                Err(_) => Err(self.shared.timed_out(self.shared.sender.in_doubt())),
             },
         }
     }

@@ -11,17 +11,17 @@ use crate::store::wait::Deadline;
 /// A caller that waits for an answer until its deadline.
 pub(super) struct Caller<A> {
     pub(super) deadline: Deadline,
-    pub(super) answer: oneshot::Sender<Result<A, StoreError>>,
+    pub(super) reply: oneshot::Sender<Result<A, StoreError>>,
 }
 
 impl<A> Caller<A> {
     /// Sends the answer. It is dropped if the caller is gone.
-    fn answer(self, answer: Result<A, StoreError>) {
-        let _ = self.answer.send(answer);
+    fn reply(self, reply: Result<A, StoreError>) {
+        let _ = self.reply.send(reply);
     }
 
     fn is_waiting(&self, now: Deadline) -> bool {
-        !self.answer.is_closed() && now < self.deadline
+        !self.reply.is_closed() && now < self.deadline
     }
 }
 
@@ -65,7 +65,7 @@ impl<S: BatchSender> Batch<S> {
             if caller.is_waiting(now) {
                 self.push(operation, caller);
             } else {
-                caller.answer(Err(too_late()));
+                caller.reply(Err(too_late()));
             }
         }
     }
@@ -80,15 +80,15 @@ impl<S: BatchSender> Batch<S> {
     }
 
     /// Hands out the answers, which are in the order of the operations.
-    pub(super) fn answer(self, answers: Vec<Result<S::Answer, StoreError>>) {
-        for (caller, answer) in self.callers.into_iter().zip(answers) {
-            caller.answer(answer);
+    pub(super) fn reply(self, replies: Vec<Result<S::Answer, StoreError>>) {
+        for (caller, reply) in self.callers.into_iter().zip(replies) {
+            caller.reply(reply);
         }
     }
 
     pub(super) fn fail(self, error: &StoreError) {
         for caller in self.callers {
-            caller.answer(Err(error.clone()));
+            caller.reply(Err(error.clone()));
         }
     }
 }

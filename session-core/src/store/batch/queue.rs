@@ -83,14 +83,14 @@ impl<S: BatchSender> Queue<S> {
     /// Makes an operation worth sending, together with the few others that are waiting. Returns
     /// `false` if it was sent or made due before.
     pub(super) fn make_due(&mut self, number: u64) -> bool {
-        let is_gathering = number >= self.due_below && self.place_of(number).is_some();
-        if is_gathering {
+        let is_lingering = number >= self.due_below && self.position_of(number).is_some();
+        if is_lingering {
             self.due_below = self.next_number;
         }
-        is_gathering
+        is_lingering
     }
 
-    fn place_of(&self, number: u64) -> Option<usize> {
+    fn position_of(&self, number: u64) -> Option<usize> {
         let number_of = |waiting: &Waiting<S>| waiting.number;
         self.waiting.binary_search_by_key(&number, number_of).ok()
     }
@@ -99,7 +99,7 @@ impl<S: BatchSender> Queue<S> {
         self.tasks -= 1;
     }
 
-    pub(super) fn has_room(&self, bytes: usize, limits: &Batching) -> bool {
+    pub(super) fn has_capacity(&self, bytes: usize, limits: &Batching) -> bool {
         self.waiting.is_empty()
             || self.waiting.len() < limits.waiting_operations
                 && self.waiting_bytes.saturating_add(bytes) <= limits.waiting_bytes
@@ -111,7 +111,7 @@ impl<S: BatchSender> Queue<S> {
         operation: S::Operation,
         bytes: usize,
         deadline: Deadline,
-        answer: oneshot::Sender<Result<S::Answer, StoreError>>,
+        reply: oneshot::Sender<Result<S::Answer, StoreError>>,
     ) -> u64 {
         let number = self.next_number;
         self.next_number += 1;
@@ -120,14 +120,16 @@ impl<S: BatchSender> Queue<S> {
             number,
             bytes,
             operation,
-            caller: Caller { deadline, answer },
+            caller: Caller { deadline, reply },
         });
         number
     }
 
     /// Removes an operation. Returns `false` if it was no longer waiting.
     pub(super) fn remove(&mut self, number: u64) -> bool {
-        let removed = self.place_of(number).and_then(|at| self.waiting.remove(at));
+        let removed = self
+            .position_of(number)
+            .and_then(|at| self.waiting.remove(at));
         if let Some(removed) = &removed {
             self.waiting_bytes -= removed.bytes;
         }

@@ -135,12 +135,12 @@ pub struct Overtaken;
 /// The error of `work`, as the store reports it.
 pub async fn within<T>(
     store: &'static str,
-    by: Deadline,
+    deadline: Deadline,
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, StoreError> {
-    match by.within(work).await {
+    match deadline.within(work).await {
         Some(output) => output.map_err(|failure| unavailable(store, failure)),
-        None => Err(overdue(store)),
+        None => Err(timed_out(store)),
     }
 }
 
@@ -151,7 +151,7 @@ fn unavailable(store: &'static str, failure: Failure) -> StoreError {
     }
 }
 
-fn overdue(store: &'static str) -> StoreError {
+fn timed_out(store: &'static str) -> StoreError {
     StoreError::new(store, ErrorKind::Unavailable)
         .because("the database did not answer within the time limit")
 }
@@ -275,8 +275,11 @@ pub trait Transaction: Send {
     /// # Errors
     ///
     /// Any. The transaction is then dropped.
-    fn publish(&mut self, news: &[FeedItem]) -> impl Future<Output = Result<(), Failure>> + Send {
-        let _ = news;
+    fn publish(
+        &mut self,
+        feed_items: &[FeedItem],
+    ) -> impl Future<Output = Result<(), Failure>> + Send {
+        let _ = feed_items;
         async { Ok(()) }
     }
 }

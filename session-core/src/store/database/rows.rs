@@ -17,7 +17,7 @@ use crate::token::SecretHash;
 /// The first byte of a row's data if the rest is a record.
 const SESSION: u8 = 1;
 /// The same if the rest is the hashes of an ended session's secrets.
-const ENDED: u8 = 2;
+const TOMBSTONE: u8 = 2;
 /// The same if the rest is a subject's fence: the number that each revoke raises.
 const FENCE: u8 = 3;
 /// The time for which a fence is kept beyond the life of a ticket. If the clock is set back by less
@@ -66,7 +66,7 @@ pub(super) fn written(facts: &StoreFacts, decided: &Snapshot) -> Vec<Row> {
     let ended = decided.ended.iter().map(|(id, ended)| {
         let secrets = ended.secrets.iter().flat_map(SecretHash::as_bytes);
         let secrets: Vec<u8> = secrets.copied().collect();
-        row(id, ended.at + REMEMBERED, ENDED, &secrets)
+        row(id, ended.at + REMEMBERED, TOMBSTONE, &secrets)
     });
     let record = decided.written.as_ref().map(|it| Row {
         subject: it.after.subject().map(str::to_owned),
@@ -81,7 +81,7 @@ pub(super) fn written(facts: &StoreFacts, decided: &Snapshot) -> Vec<Row> {
 }
 
 /// The bytes of a row's data that hold the revision and the time of the last use.
-const BEGINNING: usize = 64;
+const PREFIX_LEN: usize = 64;
 
 /// The statement for an edit that was decided on the caller's copy. It is for sessions that live
 /// for more than `margin`.
@@ -90,14 +90,14 @@ pub(super) fn swap(decided: &Snapshot, margin: Duration) -> Option<Swap> {
     let seen = written.before.as_ref()?;
     Some(Swap {
         id: *written.id.as_bytes(),
-        beginning: [&[SESSION], seen.as_bytes().get(..BEGINNING - 1)?].concat(),
+        beginning: [&[SESSION], seen.as_bytes().get(..PREFIX_LEN - 1)?].concat(),
         before: millis(seen.expires_at() - margin),
         data: [&[SESSION], written.after.as_bytes()].concat(),
     })
 }
 
 /// The news for other servers in what was decided.
-pub(super) fn news(decided: &Snapshot) -> impl Iterator<Item = FeedItem> {
+pub(super) fn feed_items(decided: &Snapshot) -> impl Iterator<Item = FeedItem> {
     let ended = decided.ended.iter().map(|(id, _)| FeedItem::Ended(*id));
     let written = decided.written.as_ref().filter(|it| it.is_news);
     ended.chain(written.map(|it| FeedItem::Renewed(it.id)))
@@ -115,7 +115,7 @@ pub(super) fn is_in_doubt(facts: &StoreFacts, row: &Row, now: Timestamp) -> bool
 }
 
 /// Returns whether the database has returned less of a session than its [`summary`] needs.
-pub(super) fn is_cut(row: &Row) -> bool {
+pub(super) fn is_truncated(row: &Row) -> bool {
     matches!(row.data.split_first(), Some((&SESSION, beginning)) if matches!(Record::summary_of(beginning), Ok(None)))
 }
 
@@ -133,7 +133,7 @@ fn summary(facts: &StoreFacts, row: &Row) -> Result<Record, StoreError> {
 pub(super) fn session(facts: &StoreFacts, row: &Row) -> Result<Option<Record>, StoreError> {
     match row.data.split_first() {
         Some((&SESSION, record)) => Record::from_bytes(record).map(Some),
-        Some((&(ENDED | FENCE), _)) => Ok(None),
+        Some((&(TOMBSTONE | FENCE), _)) => Ok(None),
         _ => Err(Corrupt("it is of an unknown kind")),
     }
     .map_err(|reason| corrupt(facts, reason))
@@ -145,11 +145,11 @@ fn corrupt(facts: &StoreFacts, reason: Corrupt) -> StoreError {
 
 /// The session in a row that has not expired, or its remains.
 fn loaded(facts: &StoreFacts, row: &Row) -> Result<LoadOutcome, StoreError> {
-    if let [ENDED, secrets @ ..] = row.data.as_slice() {
-        let forgotten_at = Timestamp::from_millis(row.expires_at.cast_unsigned());
+    if let [TOMBSTONE, secrets @ ..] = row.data.as_slice() {
+        let kept_until = Timestamp::from_millis(row.expires_at.cast_unsigned());
         let secrets = secrets.as_chunks().0.iter().copied();
         return Ok(LoadOutcome::Ended(Ended {
-            at: forgotten_at - REMEMBERED,
+            at: kept_until - REMEMBERED,
             secrets: secrets.map(SecretHash::from_bytes).collect(),
         }));
     }

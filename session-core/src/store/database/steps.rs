@@ -10,7 +10,7 @@ use crate::name::Subject;
 use crate::store::batch::{BatchFailure, BatchSender};
 use crate::store::database::rows;
 use crate::store::database::{
-    Database, Failure, Overtaken, Row, Select, Swap, Transaction, overdue, unavailable, within,
+    Database, Failure, Overtaken, Row, Select, Swap, Transaction, timed_out, unavailable, within,
 };
 use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::facts::{ClockSource, StoreFacts};
@@ -23,7 +23,7 @@ use crate::time::Timestamp;
 /// The approximate number of bytes of a row without its entries.
 const FIXED_BYTES: usize = 512;
 /// The largest number of bytes of rows that are written at once, unless it is a single one.
-const WRITTEN_AT_ONCE: usize = 1 << 20;
+const MAX_WRITE_BYTES: usize = 1 << 20;
 
 /// A [`Scope`] that owns its names.
 #[derive(Clone, Debug, Default)]
@@ -59,8 +59,8 @@ pub(super) struct Step {
     /// The size of what the caller wants to write.
     pub(super) bytes: usize,
     pub(super) facts: StoreFacts,
-    pub(super) by: Deadline,
-    pub(super) time_limit: Duration,
+    pub(super) deadline: Deadline,
+    pub(super) timeout: Duration,
     /// Runs the rules, and returns `false` if nothing of what they decided must be written.
     pub(super) decide: Box<dyn Fn(&mut Snapshot) -> bool + Send + Sync>,
 }
@@ -95,13 +95,13 @@ impl<D: Database> Steps<D> {
             None | Some(ClockSource::Server) => transaction.now().await?,
             Some(clock) => clock.local().now(),
         };
-        let (mut written, mut news) = (BTreeSet::new(), Vec::new());
+        let (mut written, mut feed_items) = (BTreeSet::new(), Vec::new());
         for step in steps {
             // Each step sees what the ones before it have decided.
             let scope = step.needs.scope();
             let mut at = rows::snapshot(&step.facts, &scope, found.values(), now);
             if (step.decide)(&mut at) {
-                news.extend(rows::news(&at));
+                feed_items.extend(rows::feed_items(&at));
                 for row in rows::written(&step.facts, &at) {
                     written.insert(row.id);
                     found.insert(row.id, row);
@@ -112,7 +112,7 @@ impl<D: Database> Steps<D> {
         let (mut part, mut bytes) = (Vec::new(), 0);
         for row in written.iter().filter_map(|id| found.remove(id)) {
             let more = FIXED_BYTES + row.data.len();
-            if bytes + more > WRITTEN_AT_ONCE && !part.is_empty() {
+            if bytes + more > MAX_WRITE_BYTES && !part.is_empty() {
                 transaction.write(&part).await?;
                 (part, bytes) = (Vec::new(), 0);
             }
@@ -122,17 +122,27 @@ impl<D: Database> Steps<D> {
         if !part.is_empty() {
             transaction.write(&part).await?;
         }
-        if !news.is_empty() {
-            transaction.publish(&news).await?;
+        if !feed_items.is_empty() {
+            transaction.publish(&feed_items).await?;
         }
         Ok((transaction, !written.is_empty()))
     }
 
     /// Takes steps in one statement, on their callers' copies, or else in one transaction. Returns
     /// `false` if another transaction came first.
-    async fn swap_or_take(&self, steps: &[Arc<Step>], by: Deadline) -> Result<bool, BatchFailure> {
+    async fn swap_or_take(
+        &self,
+        steps: &[Arc<Step>],
+        deadline: Deadline,
+    ) -> Result<bool, BatchFailure> {
         if let Some(swaps) = swaps(steps) {
-            match within(self.name, by, retried(self.database.swap(&swaps))).await {
+            match within(
+                self.name,
+                deadline,
+                unless_overtaken(self.database.swap(&swaps)),
+            )
+            .await
+            {
                 Ok(Some(true)) => return Ok(true),
                 // A transaction of them all would wait for the same lock again.
                 Ok(None) => return Ok(false),
@@ -141,31 +151,33 @@ impl<D: Database> Steps<D> {
                 Err(error) => return Err(BatchFailure::All(error.unknown())),
             }
         }
-        self.take(steps, by).await
+        self.take(steps, deadline).await
     }
 
     /// Takes steps in one transaction. Returns `false` if another one came first.
     pub(super) async fn take(
         &self,
         steps: &[Arc<Step>],
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<bool, BatchFailure> {
         // Up to the commit, a transaction that fails or is late is dropped, and leaves nothing
         // behind.
         let writes = AtomicBool::new(false);
-        let preparing = retried(self.prepared(steps, &writes));
-        let prepared = within(self.name, by, preparing).await.map_err(|error| {
-            // The database may refuse a single row, such as one that is too large for it: the rows
-            // of other callers must not fail with it. A missing right concerns them all.
-            match writes.load(Ordering::Relaxed) && error.kind() != ErrorKind::Config {
-                true => BatchFailure::OneOfThem(error),
-                false => BatchFailure::All(error),
-            }
-        });
+        let preparing = unless_overtaken(self.prepared(steps, &writes));
+        let prepared = within(self.name, deadline, preparing)
+            .await
+            .map_err(|error| {
+                // The database may refuse a single row, such as one that is too large for it: the rows
+                // of other callers must not fail with it. A missing right concerns them all.
+                match writes.load(Ordering::Relaxed) && error.kind() != ErrorKind::Config {
+                    true => BatchFailure::OneOfThem(error),
+                    false => BatchFailure::All(error),
+                }
+            });
         let Some((transaction, has_changes)) = prepared? else {
             return Ok(false);
         };
-        match within(self.name, by, retried(transaction.commit())).await {
+        match within(self.name, deadline, unless_overtaken(transaction.commit())).await {
             Ok(None) if has_changes => Ok(false),
             Err(error) if has_changes => Err(BatchFailure::All(error.unknown())),
             // Without changes, it only gave the locks back.
@@ -184,12 +196,12 @@ fn swaps(steps: &[Arc<Step>]) -> Option<Vec<Swap>> {
         let mut guess = Snapshot::new(seen.last_seen_at()).with_session(live);
         // A statement reads the clock before it waits for the rows, so the session must outlive any
         // wait. A copy justifies no refusal.
-        (step.decide)(&mut guess).then(|| rows::swap(&guess, step.time_limit))?
+        (step.decide)(&mut guess).then(|| rows::swap(&guess, step.timeout))?
     });
     let swaps: Vec<Swap> = swaps.collect::<Option<_>>()?;
     let ids: BTreeSet<_> = swaps.iter().map(|it| it.id).collect();
     let bytes: usize = swaps.iter().map(|it| FIXED_BYTES + it.data.len()).sum();
-    (ids.len() == swaps.len() && (bytes <= WRITTEN_AT_ONCE || swaps.len() == 1)).then_some(swaps)
+    (ids.len() == swaps.len() && (bytes <= MAX_WRITE_BYTES || swaps.len() == 1)).then_some(swaps)
 }
 
 /// The rows to read for some steps.
@@ -212,18 +224,18 @@ pub(super) async fn read(
     select: &Select,
 ) -> Result<Vec<Row>, Failure> {
     let rows = transaction.read(select).await?;
-    if !matches!(select, Select::Subject(_)) || !rows.iter().any(rows::is_cut) {
+    if !matches!(select, Select::Subject(_)) || !rows.iter().any(rows::is_truncated) {
         return Ok(rows);
     }
     // The labels of some sign-ins are long.
-    let (cut, mut rows): (Vec<_>, Vec<_>) = rows.into_iter().partition(rows::is_cut);
-    let whole = Select::Ids(cut.iter().map(|row| row.id).collect());
+    let (truncated, mut rows): (Vec<_>, Vec<_>) = rows.into_iter().partition(rows::is_truncated);
+    let whole = Select::Ids(truncated.iter().map(|row| row.id).collect());
     rows.extend(transaction.read(&whole).await?);
     Ok(rows)
 }
 
 /// `None` if another transaction came first.
-pub(super) async fn retried<T>(
+pub(super) async fn unless_overtaken<T>(
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<Option<T>, Failure> {
     match work.await {
@@ -271,9 +283,9 @@ impl<D: Database> BatchSender for Steps<D> {
         (): (),
         steps: &[Arc<Step>],
     ) -> Result<Vec<Result<bool, StoreError>>, BatchFailure> {
-        let by = steps.iter().map(|step| step.by).max();
-        let by = by.ok_or_else(|| BatchFailure::All(overdue(self.name)))?;
-        let is_taken = self.swap_or_take(steps, by).await?;
+        let deadline = steps.iter().map(|step| step.deadline).max();
+        let deadline = deadline.ok_or_else(|| BatchFailure::All(timed_out(self.name)))?;
+        let is_taken = self.swap_or_take(steps, deadline).await?;
         Ok(steps.iter().map(|_| Ok(is_taken)).collect())
     }
 }

@@ -15,7 +15,7 @@ use crate::store::change::Change;
 use crate::store::contract::SessionStore;
 use crate::store::database::rows::{self, millis};
 use crate::store::database::steps::{self, Find, Finds, Needs, Step, Steps};
-use crate::store::database::{Database, Failure, Row, Select, Transaction, overdue, within};
+use crate::store::database::{Database, Failure, Row, Select, Transaction, timed_out, within};
 use crate::store::error::{Applied, StoreError, skip_corrupt};
 use crate::store::facts::{ClockSource, StoreFacts};
 use crate::store::outcome::{
@@ -31,7 +31,7 @@ use crate::time::Timestamp;
 
 /// The largest number of rows that are removed or looked through at once, because they may be
 /// large.
-const AT_ONCE: usize = 16;
+const PAGE_ROWS: usize = 16;
 
 /// A store on any [`Database`]. It can purge and scan.
 ///
@@ -75,8 +75,8 @@ impl<D: Database> DatabaseStore<D> {
 
     /// Sets the time within which every call returns a result or `Unavailable`.
     #[must_use]
-    pub const fn time_limit(mut self, time_limit: Duration) -> Self {
-        self.facts.time_limit = time_limit;
+    pub const fn time_limit(mut self, timeout: Duration) -> Self {
+        self.facts.time_limit = timeout;
         self
     }
 
@@ -91,7 +91,7 @@ impl<D: Database> DatabaseStore<D> {
         bytes: usize,
         decide: impl Fn(&mut Snapshot) -> Result<T, StoreError> + Send + Sync + 'static,
     ) -> Result<T, StoreError> {
-        let by = Deadline::after(self.facts.time_limit);
+        let deadline = Deadline::after(self.facts.time_limit);
         let outcome = Arc::new(Mutex::new(None));
         let decided = Arc::clone(&outcome);
         let step = Arc::new(Step {
@@ -99,8 +99,8 @@ impl<D: Database> DatabaseStore<D> {
             needs,
             bytes,
             facts: self.facts.clone(),
-            by,
-            time_limit: self.facts.time_limit,
+            deadline,
+            timeout: self.facts.time_limit,
             decide: Box::new(move |at| {
                 let outcome = decide(at);
                 let is_decided = outcome.is_ok();
@@ -109,24 +109,31 @@ impl<D: Database> DatabaseStore<D> {
             }),
         });
         let taking = async {
-            if self.contended.is_taken(&shard) || !self.steps.call(Arc::clone(&step), by).await? {
+            if self.contended.is_taken(&shard)
+                || !self.steps.call(Arc::clone(&step), deadline).await?
+            {
                 Box::pin(self.step_alone(step)).await?;
             }
             Ok(())
         };
         taking.await.map_err(StoreError::in_use)?;
         let outcome = outcome.lock().take();
-        outcome.unwrap_or_else(|| Err(overdue(self.facts.name)))
+        outcome.unwrap_or_else(|| Err(timed_out(self.facts.name)))
     }
 
     /// Takes a step in a transaction of its own, until the deadline. So a shard whose lock is held
     /// takes one connection, and delays no other shard.
     async fn step_alone(&self, step: Arc<Step>) -> Result<(), StoreError> {
-        let (shard, by) = (step.shard, step.by);
-        let turn = by.within(self.contended.turn(shard)).await.flatten();
-        let mut error = overdue(self.facts.name);
-        while turn.is_some() && !by.has_passed() {
-            match self.steps.sender().take(&[Arc::clone(&step)], by).await {
+        let (shard, deadline) = (step.shard, step.deadline);
+        let turn = deadline.within(self.contended.turn(shard)).await.flatten();
+        let mut error = timed_out(self.facts.name);
+        while turn.is_some() && !deadline.has_passed() {
+            match self
+                .steps
+                .sender()
+                .take(&[Arc::clone(&step)], deadline)
+                .await
+            {
                 Ok(true) => return Ok(()),
                 Ok(false) => {}
                 Err(BatchFailure::All(failure) | BatchFailure::OneOfThem(failure)) => {
@@ -136,7 +143,7 @@ impl<D: Database> DatabaseStore<D> {
             }
         }
         // One shard that stays locked is no outage. Several are.
-        let has_waited = by.has_passed() && error.applied() == Applied::No;
+        let has_waited = deadline.has_passed() && error.applied() == Applied::No;
         match has_waited && !self.contended.is_any_taken_besides(&shard) {
             true => Err(error.contention()),
             false => Err(error),
@@ -149,12 +156,12 @@ impl<D: Database> DatabaseStore<D> {
         &self,
         shard: Shard,
         needs: Needs,
-        answer: impl Fn(&mut Snapshot) -> Result<T, StoreError> + Send + Sync + 'static,
+        query: impl Fn(&mut Snapshot) -> Result<T, StoreError> + Send + Sync + 'static,
     ) -> Result<T, StoreError> {
-        let by = Deadline::after(self.facts.time_limit);
+        let deadline = Deadline::after(self.facts.time_limit);
         let (rows, now) = match &needs.sessions {
             Some(subject) => {
-                self.select(Select::Subject(subject.as_str().to_owned()), by)
+                self.select(Select::Subject(subject.as_str().to_owned()), deadline)
                     .await?
             }
             None => {
@@ -164,7 +171,7 @@ impl<D: Database> DatabaseStore<D> {
                     id: id.unwrap_or(SessionId::from_bytes([0; 16])),
                     clock: self.facts.clock.clone(),
                 };
-                let found = self.finds.call(find, by).await;
+                let found = self.finds.call(find, deadline).await;
                 let (row, now) = found.map_err(StoreError::in_use)?;
                 (row.into_iter().collect(), now)
             }
@@ -173,30 +180,30 @@ impl<D: Database> DatabaseStore<D> {
             .iter()
             .any(|row| rows::is_in_doubt(&self.facts, row, now))
         {
-            return self.step(shard, needs, 0, answer).await;
+            return self.step(shard, needs, 0, query).await;
         }
-        answer(&mut rows::snapshot(&self.facts, &needs.scope(), &rows, now))
+        query(&mut rows::snapshot(&self.facts, &needs.scope(), &rows, now))
     }
 
     /// Reads rows, and the time before that.
     async fn select(
         &self,
         select: Select,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<(Vec<Row>, Timestamp), StoreError> {
         let read_once = async || {
             let (mut transaction, now) = self.begin(&[]).await?;
             Ok((steps::read(&mut transaction, &select).await?, now))
         };
         let reading = async {
-            while !by.has_passed() {
-                if let Some(read) = steps::retried(read_once()).await? {
+            while !deadline.has_passed() {
+                if let Some(read) = steps::unless_overtaken(read_once()).await? {
                     return Ok(read);
                 }
             }
-            Err(overdue(self.facts.name).into())
+            Err(timed_out(self.facts.name).into())
         };
-        let read = within(self.facts.name, by, reading).await;
+        let read = within(self.facts.name, deadline, reading).await;
         read.map_err(StoreError::in_use)
     }
 
@@ -215,19 +222,19 @@ impl<D: Database> DatabaseStore<D> {
         batch: usize,
         purged: &mut Vec<(SessionId, Record)>,
     ) -> Result<(), StoreError> {
-        let by = Deadline::after(self.facts.time_limit);
+        let deadline = Deadline::after(self.facts.time_limit);
         while purged.len() < batch {
-            let limit = AT_ONCE.min(batch - purged.len());
+            let limit = PAGE_ROWS.min(batch - purged.len());
             let searching = async {
                 let (mut transaction, now) = self.begin(&[]).await?;
                 let (now, limit) = (millis(now), i64::try_from(limit)?);
                 transaction.read(&Select::Expired { now, limit }).await
             };
-            let expired = within(self.facts.name, by, searching).await?;
+            let expired = within(self.facts.name, deadline, searching).await?;
             if expired.is_empty() {
                 break;
             }
-            for row in self.remove(&expired, by).await? {
+            for row in self.remove(&expired, deadline).await? {
                 let id = SessionId::from_bytes(row.id);
                 purged.extend(skip_corrupt(id, rows::session(&self.facts, &row))?);
             }
@@ -236,7 +243,7 @@ impl<D: Database> DatabaseStore<D> {
     }
 
     /// Removes those of these rows that have expired, and returns them.
-    async fn remove(&self, expired: &[Row], by: Deadline) -> Result<Vec<Row>, StoreError> {
+    async fn remove(&self, expired: &[Row], deadline: Deadline) -> Result<Vec<Row>, StoreError> {
         let mut ids: Vec<_> = expired.iter().map(|row| row.id).collect();
         ids.sort_unstable();
         let mut shards: Vec<_> = ids
@@ -256,8 +263,8 @@ impl<D: Database> DatabaseStore<D> {
             }
             Ok((transaction, due))
         };
-        let (transaction, due) = within(self.facts.name, by, removing).await?;
-        let committing = within(self.facts.name, by, transaction.commit());
+        let (transaction, due) = within(self.facts.name, deadline, removing).await?;
+        let committing = within(self.facts.name, deadline, transaction.commit());
         committing.await.map_err(StoreError::unknown)?;
         Ok(due)
     }
@@ -398,18 +405,20 @@ impl<D: Database> Scan for DatabaseStore<D> {
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let (mut after, mut sessions) = (after, Vec::new());
         while sessions.len() < limit {
-            let by = Deadline::after(self.facts.time_limit);
+            let deadline = Deadline::after(self.facts.time_limit);
             let select = Select::After {
                 id: after.map(|id| *id.as_bytes()),
-                limit: i64::try_from(AT_ONCE).unwrap_or(i64::MAX),
+                limit: i64::try_from(PAGE_ROWS).unwrap_or(i64::MAX),
             };
-            let (rows, now) = self.select(select, by).await?;
+            let (rows, now) = self.select(select, deadline).await?;
             for row in rows.iter().filter(|row| !rows::is_due(row, now)) {
                 let id = SessionId::from_bytes(row.id);
                 sessions.extend(skip_corrupt(id, rows::session(&self.facts, row))?);
             }
             match rows.last() {
-                Some(last) if rows.len() == AT_ONCE => after = Some(SessionId::from_bytes(last.id)),
+                Some(last) if rows.len() == PAGE_ROWS => {
+                    after = Some(SessionId::from_bytes(last.id))
+                }
                 _ => break,
             }
         }

@@ -116,7 +116,7 @@ impl Record {
         let edits = entries::packed_order(change.edits().iter(), |(name, _)| name.is_reserved());
         for (name, value) in edits {
             let name = name.as_str();
-            let (before, after) = match stored.place(name.as_bytes()) {
+            let (before, after) = match stored.search(name.as_bytes()) {
                 Ok(at) => (at, at + 1),
                 Err(at) => (at, at),
             };
@@ -148,8 +148,8 @@ impl Fixed {
         ];
         let packed = layout::put(rest, header);
         for (offset, field) in fields {
-            if let Some(place) = packed.get_mut(offset..offset + 8) {
-                place.copy_from_slice(&field.to_be_bytes());
+            if let Some(target) = packed.get_mut(offset..offset + 8) {
+                target.copy_from_slice(&field.to_be_bytes());
             }
         }
     }

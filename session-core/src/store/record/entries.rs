@@ -49,7 +49,7 @@ impl<'a> Entries<'a> {
                 return Err(Corrupt("an entry is not UTF-8 text"));
             };
             check_name(name).map_err(|_| Corrupt("the name of an entry is not valid"))?;
-            if last.is_some_and(|last| place_of(last.as_bytes()) >= place_of(name.as_bytes())) {
+            if last.is_some_and(|last| sort_key(last.as_bytes()) >= sort_key(name.as_bytes())) {
                 return Err(Corrupt("its entries are out of order"));
             }
             last = Some(name);
@@ -96,11 +96,11 @@ impl<'a> Entries<'a> {
     }
 
     /// The row of a name; or, as an error, the row before which it would be inserted.
-    pub(super) fn place(self, name: &[u8]) -> Result<usize, usize> {
+    pub(super) fn search(self, name: &[u8]) -> Result<usize, usize> {
         let (mut low, mut high) = (0, self.len());
         while low < high {
             let middle = low.midpoint(high);
-            match place_of(self.name_bytes(middle)).cmp(&place_of(name)) {
+            match sort_key(self.name_bytes(middle)).cmp(&sort_key(name)) {
                 std::cmp::Ordering::Less => low = middle + 1,
                 std::cmp::Ordering::Greater => high = middle,
                 std::cmp::Ordering::Equal => return Ok(middle),
@@ -110,7 +110,7 @@ impl<'a> Entries<'a> {
     }
 
     pub(super) fn get(self, name: &str) -> Option<&'a str> {
-        let row = self.place(name.as_bytes()).ok()?;
+        let row = self.search(name.as_bytes()).ok()?;
         str::from_utf8(self.value_bytes(row)).ok()
     }
 
@@ -177,7 +177,7 @@ impl<'a> Entries<'a> {
 }
 
 /// The sort key of a name in a packed block.
-fn place_of(name: &[u8]) -> (bool, &[u8]) {
+fn sort_key(name: &[u8]) -> (bool, &[u8]) {
     (!is_reserved(name), name)
 }
 

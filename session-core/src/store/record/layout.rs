@@ -102,11 +102,11 @@ pub(super) fn packed(len: usize, pack: impl FnOnce(&mut &mut [u8])) -> Arc<[u8]>
 
 /// Packs `part` next, and returns its place in the buffer.
 pub(super) fn put<'a>(rest: &mut &'a mut [u8], part: &[u8]) -> &'a mut [u8] {
-    let place = rest.split_off_mut(..part.len()).unwrap_or_default();
-    if place.len() == part.len() {
-        place.copy_from_slice(part);
+    let target = rest.split_off_mut(..part.len()).unwrap_or_default();
+    if target.len() == part.len() {
+        target.copy_from_slice(part);
     }
-    place
+    target
 }
 
 pub(super) fn entries_at(bytes: &[u8]) -> usize {

@@ -251,10 +251,10 @@ impl Record {
         // An automatic renewal leaves the secret that it replaces accepted; any other leaves none.
         let mut accepted_until = Timestamp::MIN;
         self.slots().any(|slot| {
-            let is_cut = is_known && accepted_until <= slot.issued_at;
+            let is_revoked = is_known && accepted_until <= slot.issued_at;
             is_known |= slot.hash == *secret;
             accepted_until = accepted_until.max(slot.accepted_until);
-            is_cut
+            is_revoked
         })
     }
 

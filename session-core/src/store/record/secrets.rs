@@ -175,7 +175,7 @@ pub(super) fn promote(slots: &mut [Slot], secret: &SecretHash, now: Timestamp) {
 }
 
 /// Revokes all secrets from `now` on.
-fn cut(slots: &mut [Slot], now: Timestamp) {
+fn revoke_all(slots: &mut [Slot], now: Timestamp) {
     for slot in slots.iter_mut() {
         slot.state = match slot.state {
             SecretState::Unpresented | SecretState::Withdrawn => SecretState::Withdrawn,
@@ -206,7 +206,7 @@ pub(super) fn renew(slots: &mut Vec<Slot>, renewal: &Renewal, now: Timestamp) ->
         return false;
     }
     if !renewal.soft {
-        cut(slots, now);
+        revoke_all(slots, now);
     }
     if slots.len() == MAX_SLOTS {
         let oldest = slots

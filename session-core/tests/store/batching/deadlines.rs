@@ -9,7 +9,7 @@ use session_core::store::batch::Batching;
 use session_core::store::wait::Deadline;
 use session_core::store::{Applied, ErrorKind};
 
-use super::{LIMIT, Server, begin, call, operation, over, poisoned, settle};
+use super::{Server, TIMEOUT, begin, call, operation, over, poisoned, settle};
 #[tokio::test(start_paused = true)]
 async fn beyond_what_may_wait_a_call_is_refused_at_once() {
     let few = Batching {
@@ -110,7 +110,7 @@ async fn what_nobody_waits_for_any_more_is_not_sent_again() {
 #[tokio::test(start_paused = true)]
 async fn a_line_that_comes_at_the_deadline_comes_too_late() {
     let server = Server {
-        line_takes: LIMIT,
+        connect_delay: TIMEOUT,
         ..Server::open()
     };
     let (server, calls) = over(server, Batching::default());
@@ -124,7 +124,7 @@ async fn a_line_that_comes_at_the_deadline_comes_too_late() {
 #[tokio::test(start_paused = true)]
 async fn a_call_that_arrives_while_others_wait_for_a_line_waits_until_its_own_deadline() {
     let server = Server {
-        line_takes: Duration::from_secs(4),
+        connect_delay: Duration::from_secs(4),
         ..Server::open()
     };
     let bounds = Batching {

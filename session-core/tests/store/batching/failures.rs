@@ -70,7 +70,7 @@ async fn who_is_not_answered_hears_that_it_is_unknown() {
 #[tokio::test(start_paused = true)]
 async fn without_a_line_nothing_was_sent() {
     let server = Server {
-        line_fails: true,
+        connect_fails: true,
         ..Server::open()
     };
     let (server, calls) = over(server, Batching::default());

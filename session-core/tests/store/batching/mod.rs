@@ -17,7 +17,7 @@ use session_core::store::wait::Deadline;
 use session_core::store::{Applied, ErrorKind, SessionId, StoreError};
 use tokio::sync::Semaphore;
 
-const LIMIT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug)]
 struct Operation {
@@ -60,9 +60,9 @@ enum Fault {
 /// A server that answers with the number, once the gate lets the batch through.
 struct Server {
     gate: Semaphore,
-    line_takes: Duration,
+    connect_delay: Duration,
     takes: Duration,
-    line_fails: bool,
+    connect_fails: bool,
     worth_sending: usize,
     faults: Mutex<Vec<Fault>>,
     /// The batches that arrived.
@@ -77,9 +77,9 @@ impl Server {
     fn closed() -> Self {
         Self {
             gate: Semaphore::new(0),
-            line_takes: Duration::ZERO,
+            connect_delay: Duration::ZERO,
             takes: Duration::ZERO,
-            line_fails: false,
+            connect_fails: false,
             worth_sending: 1,
             faults: Mutex::default(),
             batches: Mutex::default(),
@@ -149,8 +149,8 @@ impl BatchSender for To {
     }
 
     async fn connection(&self, _: Deadline) -> Result<(), StoreError> {
-        tokio::time::sleep(self.0.line_takes).await;
-        if self.0.line_fails {
+        tokio::time::sleep(self.0.connect_delay).await;
+        if self.0.connect_fails {
             return Err(StoreError::new("test", ErrorKind::Unavailable));
         }
         Ok(())
@@ -200,7 +200,7 @@ fn over(server: Server, bounds: Batching) -> (Arc<Server>, Arc<Calls>) {
 }
 
 async fn call(calls: &Calls, operation: Operation) -> Result<usize, StoreError> {
-    calls.call(operation, Deadline::after(LIMIT)).await
+    calls.call(operation, Deadline::after(TIMEOUT)).await
 }
 
 /// Begins calls in order, each on its own task.

@@ -11,7 +11,7 @@ use session_core::store::batch::Batching;
 use session_core::store::wait::Deadline;
 use session_core::store::{Applied, SessionId};
 
-use super::{Calls, Fault, LIMIT, Operation, Server, over};
+use super::{Calls, Fault, Operation, Server, TIMEOUT, over};
 #[derive(Clone, Copy, Debug)]
 struct Step {
     pause: u64,
@@ -136,7 +136,7 @@ async fn run(
                 operation,
                 Deadline::after(Duration::from_millis(step.limit)),
             );
-            let stays = step.leaves_after.map_or(LIMIT, Duration::from_millis);
+            let stays = step.leaves_after.map_or(TIMEOUT, Duration::from_millis);
             let outcome = tokio::time::timeout(stays, calling).await.ok();
             outcome.map(|outcome| outcome.map_err(|error| error.applied()))
         }));
