@@ -26,43 +26,43 @@
 //! An application that only answers can use this crate with `default-features = false`, which
 //! leaves out the command.
 
-mod answer;
-#[cfg(unix)]
-mod answers;
+mod admin;
 #[cfg(feature = "command")]
 mod command;
+mod reply;
 mod request;
-mod staff;
+#[cfg(unix)]
+mod server;
 
 #[cfg(unix)]
-pub use self::answers::{Answers, Listening};
+pub use self::server::{Answers, Listening};
 
 #[cfg(feature = "command")]
 #[doc(hidden)]
 pub use self::command::main;
 
 /// Carries out a request without a socket, for tests in simulated time, and returns the lines of
-/// the answer. With `is_outside`, it does so as the command does on a store itself.
+/// the answer. With `is_external`, it does so as the command does on a store itself.
 #[doc(hidden)]
 pub async fn carry_out(
     sessions: session_core::Sessions,
-    is_outside: bool,
+    is_external: bool,
     request: &str,
 ) -> serde_json::Result<Vec<String>> {
     let request = serde_json::from_str(request)?;
-    let staff = staff::Staff {
+    let admin = admin::Admin {
         sessions,
         forget: None,
-        is_outside,
+        is_external,
     };
-    let (to, mut answers) = tokio::sync::mpsc::channel(1);
-    let answer = async move { staff.answer(request, &to).await };
+    let (to, mut replies) = tokio::sync::mpsc::channel(1);
+    let execute = async move { admin.handle(request, &to).await };
     let read = async {
         let mut lines = Vec::new();
-        while let Some(answer) = answers.recv().await {
-            lines.push(serde_json::to_string(&answer));
+        while let Some(reply) = replies.recv().await {
+            lines.push(serde_json::to_string(&reply));
         }
         lines.into_iter().collect()
     };
-    futures_util::future::join(answer, read).await.1
+    futures_util::future::join(execute, read).await.1
 }

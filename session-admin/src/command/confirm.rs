@@ -2,8 +2,8 @@
 
 use std::io::{self, IsTerminal as _, Write as _};
 
-use super::text::plain;
-use crate::answer::Failure;
+use super::text::escaped;
+use crate::reply::Failure;
 use crate::request::Whose;
 
 /// Asks whether to go on, if this would end several sessions.
@@ -19,7 +19,7 @@ pub(super) fn ending(whose: &Whose, count: Option<u64>) -> Result<(), Failure> {
     };
     let whom = match whose {
         Whose::These(_) => "whoever uses them".to_owned(),
-        Whose::User(user) => plain(user),
+        Whose::User(user) => escaped(user),
         Whose::Everybody => "everybody".to_owned(),
     };
     let question = format!("This ends {sessions}, and signs out {whom}.");

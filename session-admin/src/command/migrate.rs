@@ -4,18 +4,18 @@ use std::io::{self, Write as _};
 
 use store_url::AnyStore;
 
-use super::{ask, print};
-use crate::answer::Failure;
+use super::{print, source};
+use crate::reply::Failure;
 
 /// Creates or updates the tables, or prints the SQL for it.
 pub(super) async fn migrate(url: &str, is_printed: bool, json: bool) -> Result<(), Failure> {
-    if ask::is_application(url) {
+    if source::is_application(url) {
         let why =
             "a running application has nothing to migrate: give the URL of its store with --store";
         return Err(Failure::Refused(why.to_owned()));
     }
     let print =
-        |text: &str| write!(io::stdout(), "{text}").map_err(|error| print::unwritten(&error));
+        |text: &str| write!(io::stdout(), "{text}").map_err(|error| print::write_failure(&error));
     if is_printed {
         let sql = AnyStore::migration(url)?;
         return if json {
@@ -29,6 +29,6 @@ pub(super) async fn migrate(url: &str, is_printed: bool, json: bool) -> Result<(
     if json {
         return print("{\"ready\":true}\n");
     }
-    print::remark("the store is ready for this release");
+    print::note("the store is ready for this release");
     Ok(())
 }

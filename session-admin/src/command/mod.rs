@@ -1,10 +1,10 @@
 //! The program: reads the arguments, asks, and prints.
 
 mod arguments;
-mod ask;
 mod confirm;
 mod migrate;
 mod print;
+mod source;
 mod text;
 
 use std::process::ExitCode;
@@ -16,13 +16,13 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
 use self::arguments::{Action, Arguments};
-use self::ask::Source;
 use self::print::Printer;
-use crate::answer::{Answer, Failure};
+use self::source::Source;
+use crate::reply::{Failure, Reply};
 use crate::request::{Author, Request, Whose};
 
 /// The longest wait for a store to close.
-const CLOSING: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The exit codes, which `--help` lists.
 mod exit {
@@ -52,7 +52,7 @@ pub fn main() -> ExitCode {
             let done = runtime.block_on(run(arguments));
             // SQLite tidies up beside its file. A store that does not answer must not keep the
             // command from ending.
-            runtime.shutdown_timeout(CLOSING);
+            runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
             done
         }
         Err(error) => Err(Failure::Refused(error.to_string())),
@@ -63,7 +63,7 @@ pub fn main() -> ExitCode {
         Err(Failure::Refused(why)) => (exit::REFUSED, why),
         Err(Failure::Store(why)) => (exit::STORE, why),
     };
-    print::complain(&why);
+    print::error(&why);
     ExitCode::from(code)
 }
 
@@ -77,7 +77,7 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         Some(url) => url,
         None => store_url::from_env()?,
     };
-    ask::check(&url)?;
+    source::check(&url)?;
     // Migrating needs no store: there may be no tables yet.
     let Some(request) = action.request(json) else {
         let is_printed = matches!(action, Action::Migrate { print: true });
@@ -95,20 +95,20 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         confirm::ending(&whose, count(&source, &whose).await?)?;
     }
     // Sessions are printed as they arrive, so that a million of them need no memory.
-    let mut answers = source.ask(request).await?;
+    let mut replies = source.send(request).await?;
     let mut printer = Printer::new(json, &action);
     let mut listed = 0;
     loop {
-        match answers.next().await? {
-            Answer::Session(session) => {
+        match replies.next().await? {
+            Reply::Session(session) => {
                 listed += 1;
                 printer.session(&session)?;
             }
-            Answer::Count(count) => printer.count(count)?,
-            Answer::Estimate(count) => print::remark(&format!("about {count}; counting them all")),
-            Answer::Warning(what) => print::warn(&what),
-            Answer::Failed(failure) => return Err(failure),
-            Answer::Done => break,
+            Reply::Count(count) => printer.count(count)?,
+            Reply::Estimate(count) => print::note(&format!("about {count}; counting them all")),
+            Reply::Warning(what) => print::warn(&what),
+            Reply::Failed(failure) => return Err(failure),
+            Reply::Done => break,
         }
     }
     printer.finish()?;
@@ -122,7 +122,7 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         return Err(Failure::NotFound(format!("{user:?} has no session")));
     }
     if action.limit(json) == Some(listed) {
-        print::remark(&format!("the first {listed}: --limit 0 lists all"));
+        print::note(&format!("the first {listed}: --limit 0 lists all"));
     }
     Ok(())
 }
@@ -136,13 +136,13 @@ async fn count(source: &Source, whose: &Whose) -> Result<Option<u64>, Failure> {
         Whose::Everybody => return Ok(None),
     };
     let request = Request::Count { user: Some(user) };
-    let mut answers = source.ask(request).await?;
+    let mut replies = source.send(request).await?;
     loop {
-        match answers.next().await? {
-            Answer::Count(count) => return Ok(Some(count)),
-            Answer::Failed(failure) => return Err(failure),
-            Answer::Done => return Ok(None),
-            Answer::Session(_) | Answer::Estimate(_) | Answer::Warning(_) => {}
+        match replies.next().await? {
+            Reply::Count(count) => return Ok(Some(count)),
+            Reply::Failed(failure) => return Err(failure),
+            Reply::Done => return Ok(None),
+            Reply::Session(_) | Reply::Estimate(_) | Reply::Warning(_) => {}
         }
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use session_core::{Clock as _, SystemClock, Timestamp};
 
 use super::arguments::Action;
-use super::text::{plain, plain_json};
-use crate::answer::{Failure, Shown};
+use super::text::{escaped, escaped_json};
+use crate::reply::{Failure, SessionView};
 
 /// Prints answers.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    pub(super) fn session(&mut self, session: &Shown) -> Result<(), Failure> {
+    pub(super) fn session(&mut self, session: &SessionView) -> Result<(), Failure> {
         let text = match self.action {
             _ if self.json => json(session)?,
             Action::Show { .. } => self.details(session)?,
@@ -60,13 +60,13 @@ impl<'a> Printer<'a> {
 
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         if self.is_first && !self.json && matches!(self.action, Action::List { .. }) {
-            remark("there are no such sessions");
+            note("there are no such sessions");
         }
-        self.to.flush().map_err(|error| unwritten(&error))
+        self.to.flush().map_err(|error| write_failure(&error))
     }
 
     /// A line of a list. Text that users chose comes last, so that it cannot shift anything else.
-    fn row(&self, session: &Shown) -> String {
+    fn row(&self, session: &SessionView) -> String {
         let head = if self.is_first {
             format!("{:32}  {:>9}  {:>7}  USER\n", "ID", "LAST USED", "EXPIRES")
         } else {
@@ -74,7 +74,7 @@ impl<'a> Printer<'a> {
         };
         let (user, labels) = (user(session), session.labels.iter());
         let labels: String = labels
-            .map(|(name, value)| format!("  {}={}", plain(name), plain(value)))
+            .map(|(name, value)| format!("  {}={}", escaped(name), escaped(value)))
             .collect();
         let ago = format!("{} ago", short(self.now.since(session.last_seen_at)));
         let left = format!("in {}", short(session.expires_at.since(self.now)));
@@ -82,7 +82,7 @@ impl<'a> Printer<'a> {
     }
 
     /// A session in several lines.
-    fn details(&self, session: &Shown) -> Result<String, Failure> {
+    fn details(&self, session: &SessionView) -> Result<String, Failure> {
         let mut lines = vec![
             ("id", session.id.to_string()),
             ("user", user(session)),
@@ -93,12 +93,12 @@ impl<'a> Printer<'a> {
         ];
         let labels = session.labels.iter();
         lines.extend(
-            labels.map(|(name, value)| ("label", format!("{}: {}", plain(name), plain(value)))),
+            labels.map(|(name, value)| ("label", format!("{}: {}", escaped(name), escaped(value)))),
         );
         for (name, value) in session.contents.iter().flatten() {
             lines.push((
                 "entry",
-                format!("{}: {}", plain(name), plain_json(value.get())),
+                format!("{}: {}", escaped(name), escaped_json(value.get())),
             ));
         }
         let lines = lines
@@ -108,23 +108,23 @@ impl<'a> Printer<'a> {
     }
 
     fn line(&mut self, text: &str) -> Result<(), Failure> {
-        writeln!(self.to, "{text}").map_err(|error| unwritten(&error))
+        writeln!(self.to, "{text}").map_err(|error| write_failure(&error))
     }
 }
 
 /// Names who is signed in; `-` stands for a visitor.
-fn user(session: &Shown) -> String {
-    let user = session.user.as_deref().map_or("-".to_owned(), plain);
+fn user(session: &SessionView) -> String {
+    let user = session.user.as_deref().map_or("-".to_owned(), escaped);
     match &session.actor {
-        Some(actor) => format!("{user} ({} acts as this user)", plain(actor)),
+        Some(actor) => format!("{user} ({} acts as this user)", escaped(actor)),
         None if session.web_view => format!("{user} (web view)"),
         None => user,
     }
 }
 
-fn json(session: &Shown) -> Result<String, Failure> {
+fn json(session: &SessionView) -> Result<String, Failure> {
     let json = serde_json::to_string(session);
-    json.map(|json| plain_json(&json))
+    json.map(|json| escaped_json(&json))
         .map_err(|error| Failure::Store(error.to_string()))
 }
 
@@ -147,7 +147,7 @@ fn short(time: Duration) -> String {
 
 /// Distinguishes a reader that has seen enough, such as `head`, from output that is lost, as on a
 /// full disk.
-pub(super) fn unwritten(error: &io::Error) -> Failure {
+pub(super) fn write_failure(error: &io::Error) -> Failure {
     match error.kind() {
         io::ErrorKind::BrokenPipe => Failure::Unread,
         _ => Failure::Store(format!("the output cannot be written: {error}")),
@@ -155,18 +155,18 @@ pub(super) fn unwritten(error: &io::Error) -> Failure {
 }
 
 /// Prints an error.
-pub(super) fn complain(why: &str) {
+pub(super) fn error(why: &str) {
     // Nothing more can be done if standard error is closed.
-    let _ = writeln!(io::stderr(), "error: {}", plain(why));
+    let _ = writeln!(io::stderr(), "error: {}", escaped(why));
 }
 
 /// Prints what failed although the rest succeeded.
 pub(super) fn warn(what: &str) {
-    let _ = writeln!(io::stderr(), "warning: {}", plain(what));
+    let _ = writeln!(io::stderr(), "warning: {}", escaped(what));
 }
 
 /// Prints a remark for a person.
-pub(super) fn remark(text: &str) {
+pub(super) fn note(text: &str) {
     if io::stderr().is_terminal() {
         let _ = writeln!(io::stderr(), "{text}");
     }

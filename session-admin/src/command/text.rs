@@ -11,33 +11,33 @@ fn is_harmful(letter: char) -> bool {
 }
 
 /// Writes harmful characters as escapes: `\u{1b}`.
-pub(super) fn plain(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
+pub(super) fn escaped(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
         if is_harmful(letter) {
-            plain.extend(letter.escape_unicode());
+            escaped.extend(letter.escape_unicode());
         } else {
-            plain.push(letter);
+            escaped.push(letter);
         }
     }
-    plain
+    escaped
 }
 
 /// Writes harmful characters in a JSON text as JSON does: `\u001b`. The text must have no
 /// tab or line break between its tokens.
-pub(super) fn plain_json(json: &str) -> String {
-    let mut plain = String::with_capacity(json.len());
+pub(super) fn escaped_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
     for letter in json.chars() {
         if is_harmful(letter) {
             for unit in letter.encode_utf16(&mut [0; 2]) {
                 // Writing to a string cannot fail.
-                let _ = write!(plain, "\\u{unit:04x}");
+                let _ = write!(escaped, "\\u{unit:04x}");
             }
         } else {
-            plain.push(letter);
+            escaped.push(letter);
         }
     }
-    plain
+    escaped
 }
 
 #[cfg(test)]
@@ -48,12 +48,12 @@ mod tests {
     fn no_text_moves_the_cursor_or_turns_what_follows() {
         let hostile = "zoë\n\u{1b}[2J\u{9b}1m\u{202e}\u{2028}\u{e0041}";
         assert_eq!(
-            plain(hostile),
+            escaped(hostile),
             "zoë\\u{a}\\u{1b}[2J\\u{9b}1m\\u{202e}\\u{2028}\\u{e0041}"
         );
         let json = serde_json::to_string(hostile).unwrap();
-        let plain = plain_json(&json);
-        assert!(!plain.chars().any(is_harmful), "{plain}");
-        assert_eq!(serde_json::from_str::<String>(&plain).unwrap(), hostile);
+        let escaped = escaped_json(&json);
+        assert!(!escaped.chars().any(is_harmful), "{escaped}");
+        assert_eq!(serde_json::from_str::<String>(&escaped).unwrap(), hostile);
     }
 }

@@ -6,26 +6,26 @@ use session_core::Sessions;
 use store_url::AnyStore;
 use tokio::sync::mpsc;
 
-use crate::answer::{Answer, Failure};
+use crate::admin::Admin;
+use crate::reply::{Failure, Reply};
 use crate::request::Request;
-use crate::staff::Staff;
 
 /// The longest time to wait for the next answer. Counting may take a while.
-const PATIENCE: Duration = Duration::from_secs(5 * 60);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The number of answers that are ready before they are printed.
-const AHEAD: usize = 64;
+const BUFFERED_REPLIES: usize = 64;
 
 /// Whoever answers.
 #[derive(Debug)]
 pub(super) enum Source {
-    Store(Staff),
+    Store(Admin),
     #[cfg(unix)]
     Application(std::path::PathBuf),
 }
 
 /// The answers to one request.
 #[derive(Debug)]
-pub(super) struct Answers(mpsc::Receiver<Answer>);
+pub(super) struct Replies(mpsc::Receiver<Reply>);
 
 const IN_MEMORY: &str = "these sessions are in the memory of the application. It can answer on a socket: see \
                          `session_admin::Answers`, and say --store app:PATH";
@@ -67,20 +67,20 @@ impl Source {
         let sessions = Sessions::shared_builder(store.into_shared())
             .upkeep(None)
             .build();
-        Ok(Self::Store(Staff {
+        Ok(Self::Store(Admin {
             sessions,
             forget: None,
-            is_outside: true,
+            is_external: true,
         }))
     }
 
     /// Sends a request.
-    pub(super) async fn ask(&self, request: Request) -> Result<Answers, Failure> {
-        let (to, answers) = mpsc::channel(AHEAD);
+    pub(super) async fn send(&self, request: Request) -> Result<Replies, Failure> {
+        let (to, replies) = mpsc::channel(BUFFERED_REPLIES);
         match self {
-            Self::Store(staff) => {
-                let staff = staff.clone();
-                tokio::spawn(async move { staff.answer(request, &to).await });
+            Self::Store(admin) => {
+                let admin = admin.clone();
+                tokio::spawn(async move { admin.handle(request, &to).await });
             }
             #[cfg(unix)]
             Self::Application(path) => {
@@ -95,20 +95,20 @@ impl Source {
                 tokio::spawn(async move {
                     let failed = relay(stream, &request, &to).await.err();
                     let why = failed.map_or("it stopped".to_owned(), |error| error.to_string());
-                    let cut =
+                    let interrupted =
                         Failure::Store(format!("the application's answer was cut off: {why}"));
                     // After the last answer nobody reads this.
-                    let _ = to.send(Answer::Failed(cut)).await;
+                    let _ = to.send(Reply::Failed(interrupted)).await;
                 });
             }
         }
-        Ok(Answers(answers))
+        Ok(Replies(replies))
     }
 }
 
-impl Answers {
-    pub(super) async fn next(&mut self) -> Result<Answer, Failure> {
-        let next = tokio::time::timeout(PATIENCE, self.0.recv()).await;
+impl Replies {
+    pub(super) async fn next(&mut self) -> Result<Reply, Failure> {
+        let next = tokio::time::timeout(REPLY_TIMEOUT, self.0.recv()).await;
         let next = next.map_err(|_| Failure::Store("no answer in time".to_owned()))?;
         next.ok_or_else(|| Failure::Store("there is no answer".to_owned()))
     }
@@ -119,7 +119,7 @@ impl Answers {
 async fn relay(
     mut stream: tokio::net::UnixStream,
     request: &Request,
-    to: &mpsc::Sender<Answer>,
+    to: &mpsc::Sender<Reply>,
 ) -> std::io::Result<()> {
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 

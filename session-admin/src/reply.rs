@@ -11,8 +11,8 @@ use session_core::{ErrorKind, Identity, Record, SessionError, StoreError, Timest
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Answer {
-    Session(Box<Shown>),
+pub(crate) enum Reply {
+    Session(Box<SessionView>),
     /// The number of sessions that there are, or that have ended.
     Count(u64),
     /// Roughly the number of sessions, while they are being counted.
@@ -26,7 +26,7 @@ pub(crate) enum Answer {
 
 /// A session, without its secrets.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Shown {
+pub(crate) struct SessionView {
     pub(crate) id: SessionId,
     /// The user who is signed in; `None` for a visitor.
     pub(crate) user: Option<String>,
@@ -50,7 +50,7 @@ pub(crate) struct Shown {
     pub(crate) contents: Option<BTreeMap<String, Box<RawValue>>>,
 }
 
-impl Shown {
+impl SessionView {
     /// Entries that are reserved hold a CSRF token and the like, and are never shown.
     pub(crate) fn of(id: SessionId, record: &Record, with_contents: bool) -> Self {
         let identity = Identity::of(record);
@@ -110,8 +110,8 @@ impl From<&StoreError> for Failure {
     fn from(error: &StoreError) -> Self {
         match error.source() {
             // The cause says what to change.
-            Some(cause) if error.kind() == ErrorKind::Config => Self::Refused(in_words(cause)),
-            _ => Self::Store(in_words(error)),
+            Some(cause) if error.kind() == ErrorKind::Config => Self::Refused(error_chain(cause)),
+            _ => Self::Store(error_chain(error)),
         }
     }
 }
@@ -127,23 +127,23 @@ impl From<SessionError> for Failure {
         match error {
             SessionError::Name(error) => Self::Refused(format!("the user's name: {error}")),
             SessionError::Store(error) => Self::from(&*error),
-            error => Self::Store(in_words(&error)),
+            error => Self::Store(error_chain(&error)),
         }
     }
 }
 
 /// Returns an error with its causes, each once.
-fn in_words(error: &dyn Error) -> String {
-    let mut words = error.to_string();
+fn error_chain(error: &dyn Error) -> String {
+    let mut message = error.to_string();
     let mut cause = error.source();
     while let Some(because) = cause {
         let text = because.to_string();
-        if !words.contains(&text) {
-            words = format!("{words}: {text}");
+        if !message.contains(&text) {
+            message = format!("{message}: {text}");
         }
         cause = because.source();
     }
-    words
+    message
 }
 
 /// Instants as scripts read them: `2026-12-22T16:20:00Z`.

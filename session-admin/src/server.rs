@@ -17,23 +17,23 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::answer::{Answer, Failure};
+use crate::admin::Admin;
+use crate::reply::{Failure, Reply};
 use crate::request::Request;
-use crate::staff::Staff;
 
 /// The number of commands that are answered at the same time. Others wait.
-const AT_ONCE: usize = 64;
+const MAX_CONNECTIONS: usize = 64;
 /// The number of them that may list everybody's sessions. A pager keeps such a list open for long,
 /// and `end` must not wait behind it.
-const LISTS: usize = 4;
+const MAX_LISTS: usize = 4;
 /// The longest wait for a request, and for one of those lists to finish.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest request, which may name many sessions.
-const LONGEST: u64 = 1 << 20;
+const MAX_REQUEST_BYTES: u64 = 1 << 20;
 /// The longest time to wait for the reader of an answer, who may be leafing through it.
-const PATIENCE: Duration = Duration::from_secs(10 * 60);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// The number of answers that are ready before the reader takes them.
-const AHEAD: usize = 64;
+const BUFFERED_REPLIES: usize = 64;
 
 /// Answers the command `sessions` for a running application.
 ///
@@ -51,7 +51,7 @@ const AHEAD: usize = 64;
 /// ```
 #[derive(Clone, Debug)]
 #[must_use = "nothing is answered until `listen`"]
-pub struct Answers(Staff);
+pub struct Answers(Admin);
 
 /// Answers as long as it exists.
 #[derive(Debug)]
@@ -64,10 +64,10 @@ pub struct Listening {
 impl Answers {
     /// Answers for these sessions.
     pub const fn new(sessions: Sessions) -> Self {
-        Self(Staff {
+        Self(Admin {
             sessions,
             forget: None,
-            is_outside: false,
+            is_external: false,
         })
     }
 
@@ -98,21 +98,21 @@ impl Answers {
                 format!("another process answers at {}", path.display()),
             ));
         }
-        let listener = private(&path).map_err(|error| {
+        let listener = bind_private(&path).map_err(|error| {
             let why = format!("cannot listen at {}: {error}", path.display());
             io::Error::new(error.kind(), why)
         })?;
         let task = tokio::spawn(async move {
-            let room = Arc::new(Semaphore::new(AT_ONCE));
-            let lists = Arc::new(Semaphore::new(LISTS));
-            while let Ok(one) = Arc::clone(&room).acquire_owned().await {
+            let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+            let lists = Arc::new(Semaphore::new(MAX_LISTS));
+            while let Ok(permit) = Arc::clone(&connections).acquire_owned().await {
                 match listener.accept().await {
                     Ok((stream, _)) => {
-                        let (staff, lists) = (self.0.clone(), Arc::clone(&lists));
+                        let (admin, lists) = (self.0.clone(), Arc::clone(&lists));
                         tokio::spawn(async move {
                             // An error ends this connection, and the command reports it.
-                            let _ = answer(&staff, &lists, stream).await;
-                            drop(one);
+                            let _ = serve(&admin, &lists, stream).await;
+                            drop(permit);
                         });
                     }
                     // Such as too many open files.
@@ -126,7 +126,7 @@ impl Answers {
 
 /// Creates the socket in a folder that nobody else can enter, and moves it to its place once it is
 /// closed to others. It also replaces the socket of a process that was killed.
-fn private(path: &Path) -> io::Result<UnixListener> {
+fn bind_private(path: &Path) -> io::Result<UnixListener> {
     if fs::symlink_metadata(path).is_ok_and(|there| !there.file_type().is_socket()) {
         let why = "there is a file that is not a socket";
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, why));
@@ -148,10 +148,10 @@ fn private(path: &Path) -> io::Result<UnixListener> {
 }
 
 /// Reads a request, and sends the answers, each in a line.
-async fn answer(staff: &Staff, lists: &Semaphore, stream: UnixStream) -> io::Result<()> {
+async fn serve(admin: &Admin, lists: &Semaphore, stream: UnixStream) -> io::Result<()> {
     let (reader, writer) = stream.into_split();
     let mut line = String::new();
-    let mut reader = BufReader::new(reader.take(LONGEST));
+    let mut reader = BufReader::new(reader.take(MAX_REQUEST_BYTES));
     timeout(TIMEOUT, reader.read_line(&mut line)).await??;
     let request: Request = serde_json::from_str(&line)?;
 
@@ -161,28 +161,28 @@ async fn answer(staff: &Staff, lists: &Semaphore, stream: UnixStream) -> io::Res
     };
     let is_busy = matches!(permit, Some(Err(_)));
 
-    let (to, mut answers) = mpsc::channel::<Answer>(AHEAD);
+    let (to, mut replies) = mpsc::channel::<Reply>(BUFFERED_REPLIES);
     let mut writer = BufWriter::new(writer);
     let write = async move {
-        while let Some(answer) = answers.recv().await {
-            let mut line = serde_json::to_vec(&answer)?;
+        while let Some(reply) = replies.recv().await {
+            let mut line = serde_json::to_vec(&reply)?;
             line.push(b'\n');
-            timeout(PATIENCE, writer.write_all(&line)).await??;
-            if answers.is_empty() {
-                timeout(PATIENCE, writer.flush()).await??;
+            timeout(WRITE_TIMEOUT, writer.write_all(&line)).await??;
+            if replies.is_empty() {
+                timeout(WRITE_TIMEOUT, writer.flush()).await??;
             }
         }
         Ok(())
     };
-    let carry_out = async move {
+    let execute = async move {
         if is_busy {
-            let why = format!("{LISTS} other lists are still being read, perhaps in pagers");
-            let _ = to.send(Answer::Failed(Failure::Store(why))).await;
+            let why = format!("{MAX_LISTS} other lists are still being read, perhaps in pagers");
+            let _ = to.send(Reply::Failed(Failure::Store(why))).await;
         } else {
-            staff.answer(request, &to).await;
+            admin.handle(request, &to).await;
         }
     };
-    let ((), written) = tokio::join!(carry_out, write);
+    let ((), written) = tokio::join!(execute, write);
     written
 }
 

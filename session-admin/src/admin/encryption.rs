@@ -6,15 +6,15 @@ use session_core::store::{RecordFilter, Sharding, Subject};
 use session_core::{Record, SessionError};
 use tokio::sync::mpsc::Sender;
 
-use super::{Staff, say};
-use crate::answer::{Answer, Failure};
+use super::{Admin, reply};
+use crate::reply::{Failure, Reply};
 
 /// The number of sessions that are examined if a store has no list of keys.
 const SAMPLE: usize = 256;
 
 const ADVICE: &str = "ask an application that has the key, by --store app:PATH";
 
-impl Staff {
+impl Admin {
     /// Returns what encryption hides. Older applications register no keys, so a sample has a say.
     pub(super) async fn hidden(&self) -> Result<Hidden, Failure> {
         let registered = encryption::hidden(&**self.sessions.store()).await?;
@@ -46,7 +46,7 @@ impl Staff {
     /// An application takes no sample: that is slow behind its encryption layer, and shows nothing.
     async fn sample(&self, size: usize, is_wanted: RecordFilter) -> Result<Vec<Record>, Failure> {
         let scan = self.sessions.store().abilities().scan;
-        let Some(scan) = scan.filter(|_| self.is_outside) else {
+        let Some(scan) = scan.filter(|_| self.is_external) else {
             return Ok(Vec::new());
         };
         let sample = scan.some(size, is_wanted).await?;
@@ -70,7 +70,7 @@ pub(super) fn user(name: &str, hidden: Hidden) -> Result<Subject, Failure> {
 pub(super) async fn refuse_or_warn(
     hidden: Hidden,
     contents: bool,
-    to: &Sender<Answer>,
+    to: &Sender<Reply>,
 ) -> Result<(), Failure> {
     let lacking = match hidden {
         Hidden::Nothing => return Ok(()),
@@ -82,7 +82,7 @@ pub(super) async fn refuse_or_warn(
         "the sessions are encrypted, so {lacking} are missing, and web views and staff who act as \
          a user are taken for visitors: {ADVICE}"
     );
-    say(to, Answer::Warning(warning)).await
+    reply(to, Reply::Warning(warning)).await
 }
 
 pub(super) fn contents_are_hidden() -> Failure {

@@ -1,7 +1,7 @@
 //! Requests, carried out on the sessions themselves: by the command, or by the application that it
 //! asks.
 //!
-//! The other methods of `Staff` are in `encryption`, `end` and `list`.
+//! The other methods of `Admin` are in `encryption`, `end` and `list`.
 
 mod encryption;
 mod end;
@@ -14,11 +14,11 @@ use std::sync::Arc;
 use session_core::{Sessions, StoreError};
 use tokio::sync::mpsc::Sender;
 
-use crate::answer::{Answer, Failure};
+use crate::reply::{Failure, Reply};
 use crate::request::Request;
 
 /// The number of sessions that are read, or ended, at the same time.
-const AT_ONCE: usize = 32;
+const CONCURRENCY: usize = 32;
 
 /// A function that makes a cluster give up on a node, and returns `false` if no node of that name
 /// has failed.
@@ -28,32 +28,32 @@ pub(crate) type Forget = Arc<
 
 /// The sessions of an application, as staff see them.
 #[derive(Clone)]
-pub(crate) struct Staff {
+pub(crate) struct Admin {
     pub(crate) sessions: Sessions,
     pub(crate) forget: Option<Forget>,
     /// Set in a program other than the application. The log of the application then hears of it by
     /// a notice.
-    pub(crate) is_outside: bool,
+    pub(crate) is_external: bool,
 }
 
-impl fmt::Debug for Staff {
+impl fmt::Debug for Admin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Staff").field(&self.sessions).finish()
+        f.debug_tuple("Admin").field(&self.sessions).finish()
     }
 }
 
-impl Staff {
-    /// Carries out a request. The last answer is [`Answer::Done`] or [`Answer::Failed`].
-    pub(crate) async fn answer(&self, request: Request, to: &Sender<Answer>) {
-        let last = match self.carry_out(request, to).await {
-            Ok(()) => Answer::Done,
-            Err(failure) => Answer::Failed(failure),
+impl Admin {
+    /// Carries out a request. The last answer is [`Reply::Done`] or [`Reply::Failed`].
+    pub(crate) async fn handle(&self, request: Request, to: &Sender<Reply>) {
+        let last = match self.execute(request, to).await {
+            Ok(()) => Reply::Done,
+            Err(failure) => Reply::Failed(failure),
         };
         // If nobody reads it, nobody misses it.
         let _ = to.send(last).await;
     }
 
-    async fn carry_out(&self, request: Request, to: &Sender<Answer>) -> Result<(), Failure> {
+    async fn execute(&self, request: Request, to: &Sender<Reply>) -> Result<(), Failure> {
         let count = match request {
             Request::List {
                 user: Some(user),
@@ -86,12 +86,12 @@ impl Staff {
                 1
             }
         };
-        say(to, Answer::Count(count)).await
+        reply(to, Reply::Count(count)).await
     }
 }
 
-async fn say(to: &Sender<Answer>, answer: Answer) -> Result<(), Failure> {
-    to.send(answer).await.map_err(|_| Failure::Unread)
+async fn reply(to: &Sender<Reply>, reply: Reply) -> Result<(), Failure> {
+    to.send(reply).await.map_err(|_| Failure::Unread)
 }
 
 fn number(count: usize) -> u64 {
@@ -115,24 +115,24 @@ mod tests {
         let ticket = sessions.begin_sign_in("alice").await.unwrap();
         session.sign_in(SignIn::new(ticket)).await.unwrap();
         session.commit(HandlerOutcome::Answered).await;
-        let staff = Staff {
+        let admin = Admin {
             sessions,
             forget: None,
-            is_outside: true,
+            is_external: true,
         };
         let by = Author {
             name: "root".to_owned(),
             reason: None,
         };
         let whose = Whose::Everybody;
-        let (to, mut answers) = mpsc::channel(9);
-        staff.answer(Request::End { whose, by }, &to).await;
-        let warning = answers.recv().await;
+        let (to, mut replies) = mpsc::channel(9);
+        admin.handle(Request::End { whose, by }, &to).await;
+        let warning = replies.recv().await;
         assert!(
-            matches!(&warning, Some(Answer::Warning(why)) if why.contains("log")),
+            matches!(&warning, Some(Reply::Warning(why)) if why.contains("log")),
             "{warning:?}"
         );
-        assert!(matches!(answers.recv().await, Some(Answer::Count(1))));
-        assert!(matches!(answers.recv().await, Some(Answer::Done)));
+        assert!(matches!(replies.recv().await, Some(Reply::Count(1))));
+        assert!(matches!(replies.recv().await, Some(Reply::Done)));
     }
 }

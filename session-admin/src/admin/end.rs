@@ -10,8 +10,8 @@ use session_core::{Client, Identity, Record, SessionError};
 use tokio::sync::mpsc::Sender;
 
 use super::encryption::{has_alias, user};
-use super::{AT_ONCE, Staff, number, say};
-use crate::answer::{Answer, Failure};
+use super::{Admin, CONCURRENCY, number, reply};
+use crate::reply::{Failure, Reply};
 use crate::request::{Author, Whose};
 
 /// The number of sessions that `end --all` holds in memory.
@@ -20,15 +20,15 @@ const PAGE: usize = 256;
 /// Sessions with their users, who can no longer be looked up once the sessions have ended.
 type Ended = Vec<(SessionId, Option<Subject>)>;
 
-impl Staff {
+impl Admin {
     /// Ends sessions, and returns their number.
     pub(super) async fn end(
         &self,
         whose: Whose,
         by: &Author,
-        to: &Sender<Answer>,
+        to: &Sender<Reply>,
     ) -> Result<u64, Failure> {
-        let staff = Self {
+        let admin = Self {
             sessions: self.sessions.for_client(Client::staff(&by.to_string())),
             ..self.clone()
         };
@@ -38,7 +38,7 @@ impl Staff {
                 let mut ended = Vec::new();
                 for id in ids {
                     let record = self.sessions.record_of(id).await.ok().flatten();
-                    match staff.end_one(id, record.as_ref()).await {
+                    match admin.end_one(id, record.as_ref()).await {
                         Ok(these) if these.is_empty() => missing.push(id.to_string()),
                         Ok(these) => ended.extend(these),
                         // What has ended by now is reported all the same.
@@ -50,11 +50,11 @@ impl Staff {
                 }
                 ended
             }
-            Whose::User(name) => staff.end_user(&name).await?,
-            Whose::Everybody => return staff.end_all(to).await,
+            Whose::User(name) => admin.end_user(&name).await?,
+            Whose::Everybody => return admin.end_all(to).await,
         };
         if !ended.is_empty() {
-            staff.report(&ended, to).await;
+            admin.report(&ended, to).await;
         }
         if let Some(error) = failed {
             return Err(error);
@@ -68,7 +68,7 @@ impl Staff {
             return Err(Failure::NotFound(why));
         }
         if !missing.is_empty() {
-            say(to, Answer::Warning(why)).await?;
+            reply(to, Reply::Warning(why)).await?;
         }
         Ok(number(ended.len()))
     }
@@ -87,7 +87,7 @@ impl Staff {
     async fn end_user(&self, name: &str) -> Result<Ended, Failure> {
         // If the keys are unreachable, the sign-out below knows whether it can do without them.
         let hidden = match self.hidden().await {
-            Err(_) if !self.is_outside => Hidden::Nothing,
+            Err(_) if !self.is_external => Hidden::Nothing,
             hidden => hidden?,
         };
         let user = user(name, hidden)?;
@@ -104,7 +104,7 @@ impl Staff {
         Ok(ended.chain(children).collect())
     }
 
-    async fn end_all(&self, to: &Sender<Answer>) -> Result<u64, Failure> {
+    async fn end_all(&self, to: &Sender<Reply>) -> Result<u64, Failure> {
         // Unlike `Sessions::all`, the store also lists what no request could open here.
         let scan = self.sessions.store().abilities().scan;
         let scan =
@@ -123,11 +123,11 @@ impl Staff {
             let Some(after) = after else { break };
             page = scan.scan(Some(after), PAGE).await?;
         }
-        if self.is_outside
+        if self.is_external
             && let Err(why) = self.remove_keys().await
         {
             let warning = format!("the list of encryption keys could not be removed: {why}");
-            say(to, Answer::Warning(warning)).await?;
+            reply(to, Reply::Warning(warning)).await?;
         }
         Ok(number(ended))
     }
@@ -135,7 +135,7 @@ impl Staff {
     async fn end_listed(&self, listed: Vec<(SessionId, Record)>) -> Result<usize, Failure> {
         stream::iter(listed)
             .map(|(id, record)| async move { self.end_one(id, Some(&record)).await })
-            .buffer_unordered(AT_ONCE)
+            .buffer_unordered(CONCURRENCY)
             .try_fold(0, |count, ended| ready(Ok(count + ended.len())))
             .await
     }
@@ -162,15 +162,15 @@ impl Staff {
     /// Writes who ended which sessions to the application's log. An empty list stands for all. A
     /// store without room for the notice must not keep anybody signed in, so a failure is only a
     /// warning.
-    async fn report(&self, ended: &[(SessionId, Option<Subject>)], to: &Sender<Answer>) {
+    async fn report(&self, ended: &[(SessionId, Option<Subject>)], to: &Sender<Reply>) {
         // The client has cut it to one short line.
         let by = self.sessions.client().by.as_deref().unwrap_or_default();
-        if self.is_outside {
+        if self.is_external {
             if let Err(error) = self.sessions.leave_notice(by, ended).await {
                 let why = Failure::from(error);
                 let warning = format!("this could not be written to the application's log: {why}");
                 // Whether or not somebody reads it, the sessions end.
-                let _ = to.send(Answer::Warning(warning)).await;
+                let _ = to.send(Reply::Warning(warning)).await;
             }
         } else if ended.is_empty() {
             tracing::warn!(target: "sessions", by, "staff is ending everybody's sessions");

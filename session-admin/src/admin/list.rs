@@ -9,8 +9,8 @@ use session_core::{Identity, Record, StoreError};
 use tokio::sync::mpsc::Sender;
 
 use super::encryption::{contents_are_hidden, refuse_or_warn, user};
-use super::{AT_ONCE, Staff, say};
-use crate::answer::{Answer, Failure, Shown};
+use super::{Admin, CONCURRENCY, reply};
+use crate::reply::{Failure, Reply, SessionView};
 
 /// The longest list for which any sessions will do.
 const SCREEN: usize = 1_000;
@@ -18,15 +18,15 @@ const SCREEN: usize = 1_000;
 /// With at least this many sessions, an estimate is shown first.
 const MANY: u64 = 50_000;
 
-impl Staff {
-    pub(super) async fn count(&self, to: &Sender<Answer>) -> Result<u64, Failure> {
+impl Admin {
+    pub(super) async fn count(&self, to: &Sender<Reply>) -> Result<u64, Failure> {
         if let Some(scan) = self.sessions.store().abilities().scan
             && let Ok(Some(estimate @ MANY..)) = scan.estimate(0..=u16::MAX).await
         {
             // A sample is good for two digits.
             let unit = 10_u64.pow(estimate.ilog10() - 1);
             let rounded = estimate.saturating_add(unit / 2) / unit * unit;
-            say(to, Answer::Estimate(rounded)).await?;
+            reply(to, Reply::Estimate(rounded)).await?;
         }
         Ok(self.sessions.count().await?)
     }
@@ -36,7 +36,7 @@ impl Staff {
         signed_in: bool,
         contents: bool,
         limit: Option<usize>,
-        to: &Sender<Answer>,
+        to: &Sender<Reply>,
     ) -> Result<(), Failure> {
         refuse_or_warn(self.hidden().await?, contents, to).await?;
         let mut listed = self.sessions.all().boxed();
@@ -70,7 +70,7 @@ impl Staff {
         name: &str,
         contents: bool,
         limit: Option<usize>,
-        to: &Sender<Answer>,
+        to: &Sender<Reply>,
     ) -> Result<(), Failure> {
         // The store's list has no contents.
         self.live(self.ids_of(name, contents, to).await?)
@@ -85,7 +85,7 @@ impl Staff {
         &self,
         name: &str,
         contents: bool,
-        to: &Sender<Answer>,
+        to: &Sender<Reply>,
     ) -> Result<Vec<SessionId>, Failure> {
         let hidden = self.hidden().await?;
         let user = user(name, hidden)?;
@@ -97,7 +97,7 @@ impl Staff {
         &self,
         id: SessionId,
         contents: bool,
-        to: &Sender<Answer>,
+        to: &Sender<Reply>,
     ) -> Result<(), Failure> {
         let record = self.sessions.record_of(id).await?;
         let record = record.filter(|it| !it.is_reserved()).ok_or_else(|| {
@@ -121,7 +121,7 @@ impl Staff {
                 let record = self.sessions.record_of(id).await;
                 record.map(|record| Some((id, record?))).transpose()
             })
-            .buffered(AT_ONCE)
+            .buffered(CONCURRENCY)
             .filter_map(ready)
     }
 }
@@ -130,12 +130,12 @@ async fn send(
     id: SessionId,
     record: &Record,
     contents: bool,
-    to: &Sender<Answer>,
+    to: &Sender<Reply>,
 ) -> Result<(), Failure> {
     // A sample may have missed that some sessions are encrypted.
     if contents && key_of(record).is_some() {
         return Err(contents_are_hidden());
     }
-    let shown = Shown::of(id, record, contents);
-    say(to, Answer::Session(Box::new(shown))).await
+    let shown = SessionView::of(id, record, contents);
+    reply(to, Reply::Session(Box::new(shown))).await
 }

@@ -1,0 +1,99 @@
+//! The command on the socket of a running application.
+
+use serde_json::json;
+use session_admin::Answers;
+use session_core::adapter::{HandlerOutcome, Presented};
+use session_core::store::{Remember, SessionStore as _};
+use session_core::{SessionHandle, Sessions};
+use store_memory::MemoryStore;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use crate::support::{id_of, run, sign_in, socket};
+
+async fn web_view(phone: &SessionHandle) -> SessionHandle {
+    let view = phone.sessions().open(Presented::nothing());
+    let code = phone.web_view_code().await.unwrap();
+    view.open_web_view(&code).await.unwrap();
+    view
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn web_views_and_impersonations_are_shown_and_counted_while_they_are_live() {
+    let folder = tempfile::tempdir().unwrap();
+    let sessions = Sessions::new(MemoryStore::new());
+    let answers = Answers::new(sessions.clone());
+    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+    let store = &socket(folder.path(), "s");
+    let phone = sign_in(&sessions, "alice").await;
+    let view = web_view(&phone).await;
+    let address = serde_json::value::RawValue::from_string("{\r\n\t\"a\": \"\\n\"\n}".to_owned());
+    view.insert("address", &address.unwrap()).await.unwrap();
+    view.commit(HandlerOutcome::Answered).await;
+    let exported = run(store, &["export", "--user", "alice"]).json();
+    assert_eq!(exported[1]["contents"]["address"], json!({"a": "\n"}));
+    assert_eq!(exported[1]["web_view"], true);
+    assert_eq!(run(store, &["count", "--user", "alice"]).stdout, "2\n");
+
+    sign_in(&sessions, "bob")
+        .await
+        .act_as("alice")
+        .await
+        .unwrap();
+    assert!(run(store, &["list"]).stdout.contains("bob acts as"));
+    let ended = run(store, &["end", "--user", "bob"]);
+    assert_eq!(ended.stdout, "2 sessions ended\n", "{}", ended.stderr);
+    assert_eq!(run(store, &["count"]).stdout, "2\n");
+
+    // The last release ends an outer session alone.
+    let outer = phone.id().await.unwrap().unwrap();
+    sessions.store().delete(outer, Remember::Id).await.unwrap();
+    assert_eq!(run(store, &["list"]).stdout, "");
+    assert_eq!(run(store, &["list", "--json"]).stdout, "");
+    let view = id_of(&view).await;
+    assert_eq!(run(store, &["show", &view]).code, 1);
+    assert_eq!(run(store, &["end", &view]).code, 0);
+
+    // Several pages, with children before, beside and after their outer sessions.
+    for user in 0..200 {
+        let phone = sign_in(&sessions, &format!("user {user}")).await;
+        web_view(&phone).await;
+        phone.act_as("alice").await.unwrap();
+    }
+    let ended = run(store, &["end", "--all", "--yes"]);
+    assert_eq!(ended.stdout, "600 sessions ended\n", "{}", ended.stderr);
+    assert_eq!(run(store, &["count"]).stdout, "0\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ending_does_not_wait_behind_pagers() {
+    let folder = tempfile::tempdir().unwrap();
+    let (sessions, path) = (Sessions::new(MemoryStore::new()), folder.path().join("s"));
+    let session = sign_in(&sessions, "alice").await;
+    session.insert("a", &"x".repeat(900_000)).await.unwrap();
+    session.commit(HandlerOutcome::Answered).await;
+    let _answers = Answers::new(sessions).listen(&path).await.unwrap();
+    let mut pagers = Vec::new();
+    for _ in 0..4 {
+        let mut pager = tokio::net::UnixStream::connect(&path).await.unwrap();
+        let export = b"{\"list\":{\"signed_in\":false,\"contents\":true}}\n";
+        pager.write_all(export).await.unwrap();
+        pager.read_u8().await.unwrap();
+        pagers.push(pager);
+    }
+    let ended = run(&socket(folder.path(), "s"), &["end", "--user", "alice"]);
+    assert_eq!(ended.stdout, "1 session ended\n", "{}", ended.stderr);
+    drop(pagers);
+}
+
+#[tokio::test]
+async fn a_socket_replaces_no_other_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("shop.db");
+    std::fs::write(&file, "precious").unwrap();
+    for path in [&file, &folder.path().join("missing/shop.sock")] {
+        let answers = Answers::new(Sessions::new(MemoryStore::new()));
+        let error = answers.listen(path).await.unwrap_err().to_string();
+        assert!(error.contains(path.to_str().unwrap()), "{error}");
+    }
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), "precious");
+}

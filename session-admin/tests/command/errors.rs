@@ -1,0 +1,65 @@
+//! Invalid arguments, files of other programs, and output that cannot be written.
+
+use std::process::Command;
+
+use session_core::Sessions;
+
+use crate::support::{fill, run};
+
+#[test]
+fn mistakes_are_answered_with_what_would_be_right() {
+    let long = "x".repeat(200);
+    for (store, arguments, expected) in [
+        ("app:/run/a.sock", &["migrate"][..], "nothing to migrate"),
+        ("sqlite:", &["count"], "names no file"),
+        (
+            "sqlite:/missing/a.db",
+            &["migrate"],
+            "error: there is no folder /missing",
+        ),
+        (
+            "postgres:/x",
+            &["count"],
+            "error: the URL does not begin with postgres://",
+        ),
+        ("mysql://", &["count"], "error: the URL names no database"),
+        ("mongodb://me:hunter2@db/app", &["count"], "app:PATH"),
+        ("sqlite:a.db", &["end"], "--user <NAME>|--all"),
+        ("sqlite:a.db", &["end", "--all", "--by", &long], "keeps 200"),
+        (
+            "sqlite:a.db",
+            &["end", "--all", "--reason", &long],
+            "keeps 200",
+        ),
+    ] {
+        let refused = run(store, arguments);
+        assert_eq!((refused.code, &*refused.stdout), (2, ""), "{store}");
+        assert!(refused.stderr.contains(expected), "{}", refused.stderr);
+        assert!(!refused.stderr.contains("hunter2"));
+    }
+}
+
+#[test]
+fn a_file_of_another_program_is_left_as_it_is() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("other.db");
+    std::fs::write(&file, "").unwrap();
+    let refused = run(&format!("sqlite:{}", file.display()), &["count"]);
+    assert_ne!(refused.code, 0);
+    assert!(refused.stderr.contains("no tables"), "{}", refused.stderr);
+    assert_eq!(std::fs::metadata(&file).unwrap().len(), 0);
+    assert_eq!(folder.path().read_dir().unwrap().count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_that_does_not_fit_on_the_disk_fails() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = format!("sqlite:{}", folder.path().join("a.db").display());
+    fill(&Sessions::new(store_url::open(&store).await.unwrap())).await;
+    let full = std::fs::File::options().write(true).open("/dev/full");
+    let status = Command::new(env!("CARGO_BIN_EXE_sessions"))
+        .args(["--store", &store, "export", "--all"])
+        .stdout(full.unwrap())
+        .status();
+    assert_eq!(status.unwrap().code(), Some(3));
+}

@@ -1,0 +1,14 @@
+//! The command `sessions`, as people and scripts call it.
+
+#![cfg(unix)]
+#![allow(
+    clippy::indexing_slicing,
+    clippy::unwrap_used,
+    reason = "a test may panic"
+)]
+
+mod application;
+mod encryption;
+mod errors;
+mod stores;
+mod support;

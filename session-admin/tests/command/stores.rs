@@ -1,0 +1,115 @@
+//! Every subcommand on each store.
+
+use std::time::Duration;
+
+use session_admin::Answers;
+use session_core::Sessions;
+use store_cluster::ClusterStore;
+use store_memory::MemoryStore;
+
+use crate::support::{fill, run, socket, try_all};
+
+async fn try_url(url: &str) {
+    let missing = run(url, &["count"]);
+    assert_ne!(missing.code, 0, "{url} is there already");
+    assert_eq!(
+        run(url, &["migrate", "--json"]).stdout,
+        "{\"ready\":true}\n"
+    );
+    fill(&Sessions::new(store_url::open(url).await.unwrap())).await;
+    try_all(url);
+}
+
+#[test]
+fn a_migration_leaves_one_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = format!("sqlite:{}", folder.path().join("a.db").display());
+    assert_eq!(run(&store, &["migrate"]).code, 0);
+    assert_eq!(folder.path().read_dir().unwrap().count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_sqlite() {
+    let folder = tempfile::tempdir().unwrap();
+    try_url(&format!("sqlite:{}", folder.path().join("a.db").display())).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_postgres() {
+    let url = test_servers::postgres().url();
+    let separator = if url.contains('?') { '&' } else { '?' };
+    let schema = format!("command_{}", std::process::id());
+    let url = format!("{url}{separator}schema={schema}");
+    let printed = run(&url, &["migrate", "--print"]);
+    assert!(printed.stdout.contains("CREATE TABLE") && printed.stdout.contains(&schema));
+    try_url(&url).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_mysql() {
+    let (url, prefix) = (test_servers::mysql().url(), std::process::id());
+    let url = format!("{url}?table_prefix=command_{prefix}_");
+    let printed = run(&url, &["migrate", "--print"]);
+    assert!(printed.stdout.contains("CREATE TABLE") && printed.stdout.contains("command_"));
+    try_url(&url).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_redis() {
+    let url = format!(
+        "{}?prefix=command{}:",
+        test_servers::redis().url(),
+        std::process::id()
+    );
+    fill(&Sessions::new(store_url::open(&url).await.unwrap())).await;
+    try_all(&url);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_the_memory_of_an_application() {
+    let folder = tempfile::tempdir().unwrap();
+    let sessions = Sessions::new(MemoryStore::new());
+    fill(&sessions).await;
+    let path = folder.path().join("shop.sock");
+    let answers = Answers::new(sessions.clone()).listen(&path).await.unwrap();
+    assert!(Answers::new(sessions).listen(&path).await.is_err());
+    try_all(&socket(folder.path(), "shop.sock"));
+    drop(answers);
+    let nobody = run(&socket(folder.path(), "shop.sock"), &["count"]);
+    assert_eq!((nobody.code, &*nobody.stdout), (3, ""));
+    let refused = run("memory:", &["count"]);
+    assert!(refused.code == 2 && refused.stderr.contains("app:PATH"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_a_cluster_of_two() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = async |seeds: Vec<String>| {
+        let node = ClusterStore::builder("shop")
+            .listen("127.0.0.1:0")
+            .time_limit(Duration::from_secs(60))
+            .insecure_plaintext();
+        let node = node
+            .seeds(seeds.iter().map(String::as_str))
+            .start()
+            .await
+            .unwrap();
+        node.ready().await;
+        node
+    };
+    let first = node(vec![]).await;
+    let second = node(vec![first.address().to_string()]).await;
+    let is_ready = async || first.members().iter().any(|it| it.is_linked && it.is_ready);
+    test_servers::eventually("the first node writes to the second", is_ready).await;
+    fill(&Sessions::new(first)).await;
+    let path = folder.path().join("cluster.sock");
+    let _answers = Answers::new(Sessions::new(second.clone()))
+        .forget(move |node| {
+            let store = second.clone();
+            async move { store.forget(&node).await }
+        })
+        .listen(path)
+        .await
+        .unwrap();
+    try_all(&socket(folder.path(), "cluster.sock"));
+}
