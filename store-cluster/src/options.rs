@@ -182,8 +182,8 @@ impl ClusterStoreBuilder {
 
     /// Sets the time limit of every call, by default 1 s. Half of it is available for asking other
     /// nodes about an unknown session.
-    pub const fn time_limit(mut self, limit: Duration) -> Self {
-        self.facts.time_limit = limit;
+    pub const fn time_limit(mut self, timeout: Duration) -> Self {
+        self.facts.time_limit = timeout;
         self
     }
 
@@ -277,7 +277,7 @@ impl ClusterStoreBuilder {
             max_skew: self.max_skew,
             max_sessions: self.max_sessions,
             max_bytes,
-            lookup_limit: self.facts.time_limit / 2,
+            lookup_timeout: self.facts.time_limit / 2,
             // What is kept for peers that are behind must fit beside the sessions.
             ring_bytes: defaults.ring_bytes.min((max_bytes / 8).max(1 << 20)),
             log_len: defaults.log_len.min((max_bytes / 512).max(1 << 14)),

@@ -17,7 +17,7 @@ impl Status for ClusterStore {
         status.fullness = self
             .max_bytes()
             .map(|max| StoreStatus::share(usage.bytes, max));
-        status.figures = self.own_figures();
+        status.figures = self.own_metrics();
         status.figures.extend(obstacles(&present));
         status
             .figures
@@ -30,9 +30,9 @@ impl Status for ClusterStore {
 }
 
 impl ClusterStore {
-    fn own_figures(&self) -> Vec<Figure> {
+    fn own_metrics(&self) -> Vec<Figure> {
         let (usage, local) = (self.usage(), &self.node().mesh.local);
-        let mut figures = vec![
+        let mut metrics = vec![
             Figure::new(
                 "session_cluster_ready",
                 "1 if this node has copied all sessions from the other nodes",
@@ -62,16 +62,16 @@ impl ClusterStore {
             .label("node", local.peer.node.as_str())
             .label("address", self.address().to_string()),
         ];
-        figures.extend(self.max_bytes().map(|max| {
+        metrics.extend(self.max_bytes().map(|max| {
             let help = "The bytes beyond which new sessions are refused, and those of visitors at four fifths";
             Figure::new("session_cluster_max_bytes", help, number(max))
         }));
-        figures.extend(self.certificate_expires_at().map(|expires_at| {
+        metrics.extend(self.certificate_expires_at().map(|expires_at| {
             let name = "session_cluster_certificate_expires_seconds";
             let help = "Expiry of this node's certificate, as Unix time";
             Figure::new(name, help, expires_at.as_millis() / 1_000)
         }));
-        figures
+        metrics
     }
 }
 
@@ -100,24 +100,24 @@ fn obstacles(present: &[Obstacle]) -> impl Iterator<Item = Figure> {
 }
 
 fn member(member: &MemberStatus) -> [Figure; 4] {
-    let figure = |name, help, value| Figure::new(name, help, value).label("node", &member.node);
+    let metric = |name, help, value| Figure::new(name, help, value).label("node", &member.node);
     [
-        figure(
+        metric(
             "session_cluster_member_up",
             "1 if the other node is alive",
             member.is_up.into(),
         ),
-        figure(
+        metric(
             "session_cluster_member_linked",
             "1 if this node exchanges sessions with the other node",
             member.is_linked.into(),
         ),
-        figure(
+        metric(
             "session_cluster_member_ready",
             "1 if the other node has copied all sessions",
             member.is_ready.into(),
         ),
-        figure(
+        metric(
             "session_cluster_member_lag",
             "Changes of this node that the other node has not acknowledged",
             member.lag,

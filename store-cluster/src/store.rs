@@ -50,7 +50,7 @@ impl ClusterStore {
         &self.0.node
     }
 
-    pub(crate) fn time_limit(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         self.0.facts.time_limit
     }
 
@@ -231,7 +231,7 @@ impl ClusterStore {
         if let Some(seq) = written.seq {
             self.wait_for_acks(seq, ack).await?;
         }
-        Ok(written.answer)
+        Ok(written.outcome)
     }
 
     /// Runs a step. If this node does not have the session, asks the others for it and runs the

@@ -14,11 +14,11 @@ use session_core::store::{
 use tokio::time::{sleep, timeout};
 
 /// The pause after the first failure. It doubles with each further one.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 /// The longest pause between two attempts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_BACKOFF: Duration = Duration::from_secs(5);
 /// The time limit of an attempt, longer than any store's own.
-const LIMIT: Duration = Duration::from_secs(60);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Opens another store in the background, and keeps trying until it succeeds. So an application can
 /// start while its store is down, and serve what needs no session. Until then, all calls fail with
@@ -95,9 +95,9 @@ where
     F: Fn() -> O + Send + Sync + 'static,
     O: Future<Output = Result<S, StoreError>> + Send,
 {
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = INITIAL_BACKOFF;
     while shared.strong_count() > 0 {
-        let opened = timeout(LIMIT, open()).await;
+        let opened = timeout(ATTEMPT_TIMEOUT, open()).await;
         let Some(shared) = shared.upgrade() else {
             return;
         };
@@ -115,8 +115,8 @@ where
             }
         }
         drop(shared);
-        sleep(pause).await;
-        pause = LONGEST_PAUSE.min(pause * 2);
+        sleep(backoff).await;
+        backoff = MAX_BACKOFF.min(backoff * 2);
     }
 }
 

@@ -1,9 +1,15 @@
-//! The optional abilities of the store, except the [feed](crate::feed).
+//! The optional capabilities of the store: purge, feed, scan and status.
 
 use async_trait::async_trait;
-use session_core::store::{PurgeExpired, Record, Scan, SessionId, StoreError};
+use session_core::store::feed::{Feed, FeedItem};
+use session_core::store::{
+    PurgeExpired, Record, Scan, SessionId, Status, StoreError, StoreStatus, Watch,
+};
 
 use crate::store::MemoryStore;
+
+/// The number of items by which a reader of the feed may lag behind before it receives a gap.
+pub(crate) const FEED_CAPACITY: usize = 1024;
 
 /// Memory is freed by this call, or when the store is full. Sessions that were removed because it
 /// was full are not returned by a later call.
@@ -32,5 +38,34 @@ impl Scan for MemoryStore {
 
     async fn count(&self) -> Result<u64, StoreError> {
         Ok(self.stripes().count())
+    }
+}
+
+/// The feed also reports changed entries, shortened deadlines and settled predecessors, but neither
+/// touches nor new sessions.
+///
+/// Items are sent under the lock of the session's stripe, so they arrive in the order in which the
+/// session changed.
+#[async_trait]
+impl Watch for MemoryStore {
+    fn watch(&self) -> Feed {
+        self.stripes().context().feed.subscribe()
+    }
+
+    async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
+        self.stripes().context().feed.send(FeedItem::Echo(nonce));
+        Ok(())
+    }
+}
+
+/// It always serves, and always knows how full it is.
+#[async_trait]
+impl Status for MemoryStore {
+    async fn status(&self) -> Result<StoreStatus, StoreError> {
+        let mut status = StoreStatus::default();
+        status.sessions = u64::try_from(self.usage().sessions).ok();
+        status.fullness = Some(self.stripes().context().capacity.fullness());
+        status.obstacles = Some(Vec::new());
+        Ok(status)
     }
 }

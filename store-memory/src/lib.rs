@@ -49,11 +49,8 @@
 //! room that it needs, and only then changes anything. No call waits for anything else.
 
 mod abilities;
-mod elsewhere;
-mod error;
-mod feed;
+mod duplicates;
 mod options;
-mod status;
 mod store;
 mod table;
 

@@ -3,9 +3,8 @@
 use session_core::store::StoreFacts;
 use session_core::store::feed::FeedPublisher;
 
-use crate::error::NAME;
-use crate::feed;
-use crate::store::MemoryStore;
+use crate::abilities::FEED_CAPACITY;
+use crate::store::{MemoryStore, NAME};
 use crate::table::capacity::Capacity;
 use crate::table::stripe::Context;
 use crate::table::stripes::Stripes;
@@ -81,7 +80,7 @@ impl MemoryStoreBuilder {
     pub fn build(self) -> MemoryStore {
         MemoryStore::over(Stripes::new(Context {
             capacity: Capacity::new(self.max_sessions, self.max_bytes),
-            feed: FeedPublisher::new(feed::CAPACITY),
+            feed: FeedPublisher::new(FEED_CAPACITY),
             facts: self.facts,
         }))
     }

@@ -11,9 +11,12 @@ use session_core::store::{
     Subject, Ticket,
 };
 
-use crate::elsewhere;
+use crate::duplicates;
 use crate::table::capacity::Usage;
 use crate::table::stripes::Stripes;
+
+/// The store's name in errors, logs and metrics.
+pub(crate) const NAME: &str = "memory";
 
 /// A store that keeps sessions in this process, until it ends. Clones share the sessions.
 ///
@@ -47,7 +50,7 @@ impl MemoryStore {
 
     pub(crate) fn over(stripes: Stripes) -> Self {
         let stripes = Arc::new(stripes);
-        elsewhere::note(&stripes);
+        duplicates::note(&stripes);
         Self(stripes)
     }
 
@@ -93,13 +96,13 @@ impl SessionStore for MemoryStore {
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
         self.0
-            .step_with_room(id.shard(), |at| rules::create(at, self.facts(), id, record))
+            .step_or_purge(id.shard(), |at| rules::create(at, self.facts(), id, record))
     }
 
     async fn load(&self, id: SessionId, _: Freshness) -> Result<LoadOutcome, StoreError> {
         let loaded = self.0.read(id.shard(), |stripe, now| stripe.load(id, now));
         if matches!(loaded, LoadOutcome::Absent) {
-            elsewhere::look_for(id, &self.0);
+            duplicates::look_for(id, &self.0);
         }
         Ok(loaded)
     }
@@ -111,7 +114,7 @@ impl SessionStore for MemoryStore {
         _: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
         self.0
-            .step_with_room(id.shard(), |at| rules::apply(at, self.facts(), id, change))
+            .step_or_purge(id.shard(), |at| rules::apply(at, self.facts(), id, change))
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
@@ -131,7 +134,7 @@ impl SessionStore for MemoryStore {
         record: &NewRecord,
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
-        self.0.step_with_room(id.shard(), |at| {
+        self.0.step_or_purge(id.shard(), |at| {
             let limit = at.context.capacity.limit(limit);
             rules::sign_in(at, self.facts(), ticket, id, record, limit)
         })

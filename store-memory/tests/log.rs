@@ -43,9 +43,9 @@ async fn a_session_in_another_store_of_the_process_is_noticed() {
     let id = SessionId::generate(Shard::random());
     let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
     workers[1].create(id, &record).await.unwrap();
-    let stranger = SessionId::generate(Shard::random());
+    let unknown = SessionId::generate(Shard::random());
     for worker in &workers {
-        worker.load(stranger, Freshness::Any).await.unwrap();
+        worker.load(unknown, Freshness::Any).await.unwrap();
     }
     workers[1].load(id, Freshness::Any).await.unwrap();
     assert_eq!(log.lines(), 0);

@@ -28,10 +28,10 @@ impl PurgeExpired for SqliteStore {
         let step = STEP.min(batch);
         for _ in 0..MAX_STEPS {
             let purge = move |at: &Step<'_>| {
-                at.forget_fences(at.now - memory, step)?;
+                at.purge_fences(at.now - memory, step)?;
                 at.purge(step)
             };
-            let (looked, expired) = shared.writer.take(0, purge).await?;
+            let (looked, expired) = shared.writer.run(0, purge).await?;
             if !expired.is_empty() || looked < step.max(1) {
                 return Ok(expired);
             }
@@ -61,15 +61,15 @@ impl Scan for SqliteStore {
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let lister = &self.shared().lister;
-        lister.take(0, move |at| at.scan(after, limit)).await
+        lister.run(0, move |at| at.scan(after, limit)).await
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
         let lister = &self.shared().lister;
         let (mut count, mut after) = (0, Some(0));
-        while let Some(place) = after {
+        while let Some(rowid) = after {
             let part;
-            (part, after) = lister.take(0, move |at| at.count(place)).await?;
+            (part, after) = lister.run(0, move |at| at.count(rowid)).await?;
             count += part;
         }
         Ok(count)

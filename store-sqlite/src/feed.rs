@@ -21,7 +21,7 @@ const PERIOD: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(crate) struct FeedPublisher {
     follower: Follower,
-    news: Arc<Notify>,
+    wakeup: Arc<Notify>,
     following: JoinHandle<()>,
 }
 
@@ -33,11 +33,11 @@ impl FeedPublisher {
             source: feed::FeedPublisher::new(CAPACITY),
             last: Arc::new(Mutex::new(last)),
         };
-        let news = Arc::new(Notify::new());
-        let following = tokio::spawn(follower.clone().follow(Arc::clone(&news)));
+        let wakeup = Arc::new(Notify::new());
+        let following = tokio::spawn(follower.clone().follow(Arc::clone(&wakeup)));
         Self {
             follower,
-            news,
+            wakeup,
             following,
         }
     }
@@ -47,8 +47,8 @@ impl FeedPublisher {
     }
 
     /// Makes the task read the table immediately.
-    pub(crate) fn has_news(&self) {
-        self.news.notify_one();
+    pub(crate) fn wake(&self) {
+        self.wakeup.notify_one();
     }
 
     /// Sends `nonce` after everything that was recorded before this call.
@@ -76,7 +76,7 @@ struct Follower {
 }
 
 impl Follower {
-    async fn follow(self, news: Arc<Notify>) {
+    async fn follow(self, wakeup: Arc<Notify>) {
         let mut could_read = true;
         loop {
             let caught_up = self.catch_up().await;
@@ -86,7 +86,7 @@ impl Follower {
                 tracing::warn!(%error, "the feed of sessions cannot be read; trying again");
             }
             could_read = caught_up.is_ok();
-            let _ = tokio::time::timeout(PERIOD, news.notified()).await;
+            let _ = tokio::time::timeout(PERIOD, wakeup.notified()).await;
         }
     }
 
@@ -94,7 +94,7 @@ impl Follower {
         let (source, last) = (self.source.clone(), Arc::clone(&self.last));
         let catch_up = move |at: &Step<'_>| {
             let mut last = last.lock();
-            for (number, item) in at.told_since(*last)? {
+            for (number, item) in at.feed_since(*last)? {
                 if number != *last + 1 {
                     source.send(FeedItem::Gap);
                 }
@@ -103,6 +103,6 @@ impl Follower {
             }
             Ok(())
         };
-        self.reader.take(0, catch_up).await
+        self.reader.run(0, catch_up).await
     }
 }

@@ -71,8 +71,8 @@ impl SqliteStoreBuilder {
 
     /// Sets the time within which every call returns a result or `Unavailable`. The default is 5
     /// seconds. This is also the time for which a call waits while another process holds the file.
-    pub const fn time_limit(mut self, limit: Duration) -> Self {
-        self.facts.time_limit = limit;
+    pub const fn time_limit(mut self, timeout: Duration) -> Self {
+        self.facts.time_limit = timeout;
         self
     }
 
@@ -101,7 +101,7 @@ impl SqliteStoreBuilder {
     ///
     /// Outside a tokio runtime with time enabled.
     pub async fn open(self) -> Result<SqliteStore, StoreError> {
-        let by = Deadline::after(self.facts.time_limit);
+        let deadline = Deadline::after(self.facts.time_limit);
         let (path, synchronous) = (file::resolve(&self.path), self.synchronous);
         file::check_options(&path)
             .map_err(|why| StoreError::new(NAME, ErrorKind::Config).because(why))?;
@@ -113,14 +113,14 @@ impl SqliteStoreBuilder {
                 return Err(StoreError::new(NAME, ErrorKind::Config)
                     .because("the file has no tables of a session store"));
             }
-            let open = || connection::open(&path, synchronous, by);
+            let open = || connection::open(&path, synchronous, deadline);
             let writer = open()?;
             if connection::is_private(&writer) {
                 return Ok((writer, None));
             }
             Ok::<_, StoreError>((writer, Some([open()?, open()?, open()?])))
         });
-        let Some(Ok(opened)) = by.within(opening).await else {
+        let Some(Ok(opened)) = deadline.within(opening).await else {
             return Err(unavailable(
                 "the file could not be opened within the time limit",
             ));
@@ -128,7 +128,7 @@ impl SqliteStoreBuilder {
         let (writer, others) = opened?;
         let mut settings = Settings {
             clock: self.facts.clock.local(),
-            time_limit: self.facts.time_limit,
+            timeout: self.facts.time_limit,
             batching: self.batching,
             checkpointer: None,
             file: OpenFile::of(&writer),
@@ -158,14 +158,14 @@ impl SqliteStoreBuilder {
         let sharding = self.facts.sharding.clone();
         let migrate = move |at: &Step<'_>| {
             at.migrate(&sharding)?;
-            at.last_told()
+            at.last_in_feed()
         };
-        let last_told = writer.take(0, migrate).await?;
+        let last_in_feed = writer.run(0, migrate).await?;
         if let Some(checkpointer) = &settings.checkpointer {
             // The tables are in the file from the start.
             checkpointer.start();
         }
-        let feed = FeedPublisher::new(lister.clone(), last_told);
+        let feed = FeedPublisher::new(lister.clone(), last_in_feed);
         Ok(SqliteStore::over(Shared {
             facts: self.facts,
             writer,

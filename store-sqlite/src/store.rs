@@ -82,11 +82,11 @@ impl SessionStore for SqliteStore {
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
         let (facts, new) = (self.0.facts.clone(), record.clone());
         let create = move |mut at: &Step<'_>| rules::create(&mut at, &facts, id, &new);
-        self.0.writer.take(packed_len(record), create).await
+        self.0.writer.run(packed_len(record), create).await
     }
 
     async fn load(&self, id: SessionId, _: Freshness) -> Result<LoadOutcome, StoreError> {
-        self.0.loader.take(0, move |at| at.load(id)).await
+        self.0.loader.run(0, move |at| at.load(id)).await
     }
 
     async fn apply(
@@ -99,19 +99,19 @@ impl SessionStore for SqliteStore {
         let bytes = values.map(|value| value.as_str().len()).sum();
         let (facts, edit) = (self.0.facts.clone(), change.clone());
         let apply = move |mut at: &Step<'_>| rules::apply(&mut at, &facts, id, &edit);
-        let outcome = self.0.writer.take(bytes, apply).await?;
+        let outcome = self.0.writer.run(bytes, apply).await?;
         if let ApplyOutcome::Applied { previous, record } = &outcome
             && is_news(change, previous, record)
         {
-            self.0.feed.has_news();
+            self.0.feed.wake();
         }
         Ok(outcome)
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         let delete = move |mut at: &Step<'_>| at.end(id, remember);
-        let was_live = self.0.writer.take(0, delete).await?;
-        self.0.feed.has_news();
+        let was_live = self.0.writer.run(0, delete).await?;
+        self.0.feed.wake();
         Ok(was_live)
     }
 
@@ -121,7 +121,7 @@ impl SessionStore for SqliteStore {
             let fence = Fence::from_u64(at.fence(&subject)?);
             Ok(Ticket::new(subject.clone(), fence, at.now))
         };
-        self.0.loader.take(0, ticket).await
+        self.0.loader.run(0, ticket).await
     }
 
     async fn sign_in(
@@ -134,15 +134,15 @@ impl SessionStore for SqliteStore {
         let (facts, ticket, new) = (self.0.facts.clone(), ticket.clone(), record.clone());
         let sign_in =
             move |mut at: &Step<'_>| rules::sign_in(&mut at, &facts, &ticket, id, &new, limit);
-        let outcome = self.0.writer.take(packed_len(record), sign_in).await?;
-        self.0.feed.has_news();
+        let outcome = self.0.writer.run(packed_len(record), sign_in).await?;
+        self.0.feed.wake();
         Ok(outcome)
     }
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let subject = subject.clone();
         let list = move |at: &Step<'_>| at.sessions_of(&subject);
-        self.0.lister.take(0, list).await
+        self.0.lister.run(0, list).await
     }
 
     async fn revoke(
@@ -152,8 +152,8 @@ impl SessionStore for SqliteStore {
     ) -> Result<Vec<SessionId>, StoreError> {
         let subject = subject.clone();
         let revoke = move |mut at: &Step<'_>| rules::revoke(&mut at, &subject, except);
-        let ended = self.0.writer.take(0, revoke).await?;
-        self.0.feed.has_news();
+        let ended = self.0.writer.run(0, revoke).await?;
+        self.0.feed.wake();
         Ok(ended)
     }
 }

@@ -17,19 +17,19 @@ const RESOLVE_SOON: Duration = Duration::from_secs(1);
 /// The number of times that names are resolved soon after the start.
 const SOON: u32 = 60;
 /// The time limit for resolving a name.
-const RESOLVE_LIMIT: Duration = Duration::from_secs(5);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of addresses of one name.
 const PER_NAME: usize = 64;
 
 /// The addresses of a name, none if it does not exist, or the reason why there was no answer yet.
-pub(crate) type Answer = Result<HashSet<SocketAddr>, String>;
+pub(crate) type Resolution = Result<HashSet<SocketAddr>, String>;
 
 /// IP addresses, and DNS names whose addresses may change.
 #[derive(Debug, Default)]
 pub(crate) struct Seeds {
     addrs: Vec<SocketAddr>,
     names: Vec<Box<str>>,
-    answers: Mutex<Vec<Answer>>,
+    resolutions: Mutex<Vec<Resolution>>,
 }
 
 impl fmt::Display for Seeds {
@@ -58,7 +58,7 @@ impl Seeds {
             parsed.names.push(seed.into());
         }
         let unknown = Err("it is being resolved".to_owned());
-        parsed.answers = Mutex::new(vec![unknown; parsed.names.len()]);
+        parsed.resolutions = Mutex::new(vec![unknown; parsed.names.len()]);
         Some(parsed)
     }
 
@@ -77,27 +77,29 @@ impl Seeds {
 
     /// Returns the names about which the DNS has not answered, with the reason.
     pub(crate) fn unresolved(&self) -> Vec<(String, String)> {
-        let answers = self.answers.lock();
-        let names = self.names.iter().zip(answers.iter());
+        let resolutions = self.resolutions.lock();
+        let names = self.names.iter().zip(resolutions.iter());
         names
-            .filter_map(|(name, answer)| Some((name.to_string(), answer.as_ref().err()?.clone())))
+            .filter_map(|(name, resolution)| {
+                Some((name.to_string(), resolution.as_ref().err()?.clone()))
+            })
             .collect()
     }
 
     /// Returns all known addresses.
     pub(crate) fn addrs(&self) -> HashSet<SocketAddr> {
-        let answers = self.answers.lock();
-        let found = answers.iter().flatten().flatten();
+        let resolutions = self.resolutions.lock();
+        let found = resolutions.iter().flatten().flatten();
         found.chain(&self.addrs).copied().collect()
     }
 
     /// Notes an answer about the name at this position.
-    pub(crate) fn answered(&self, at: usize, answer: Answer) {
-        let mut answers = self.answers.lock();
-        if let Some(known) = answers.get_mut(at)
-            && (answer.is_ok() || known.is_err())
+    pub(crate) fn set_resolution(&self, at: usize, resolution: Resolution) {
+        let mut resolutions = self.resolutions.lock();
+        if let Some(known) = resolutions.get_mut(at)
+            && (resolution.is_ok() || known.is_err())
         {
-            *known = answer;
+            *known = resolution;
         }
     }
 
@@ -112,13 +114,13 @@ impl Seeds {
         let mut logged = vec![None; self.names.len()];
         loop {
             for ((at, name), logged) in self.names.iter().enumerate().zip(&mut logged) {
-                let answer = resolve(name).await;
-                let problem = answer.as_ref().err().cloned();
+                let resolution = resolve(name).await;
+                let problem = resolution.as_ref().err().cloned();
                 if let Some(error) = problem.as_ref().filter(|_| problem != *logged) {
                     tracing::warn!(%name, %error, "cannot resolve a seed");
                 }
                 *logged = problem;
-                self.answered(at, answer);
+                self.set_resolution(at, resolution);
             }
             rounds = rounds.saturating_add(1);
             let is_soon = rounds < SOON || !self.unresolved().is_empty();
@@ -129,7 +131,7 @@ impl Seeds {
 
 /// Asks for the addresses of a name with a port. The standard library does not distinguish a name
 /// that does not exist from a DNS that does not answer.
-async fn resolve(name: &str) -> Answer {
+async fn resolve(name: &str) -> Resolution {
     let name = name.to_owned();
     let lookup = spawn_blocking(move || {
         let (host, port) = name.rsplit_once(':').unwrap_or((&name, "0"));
@@ -148,8 +150,8 @@ async fn resolve(name: &str) -> Answer {
             },
         }
     });
-    match timeout(RESOLVE_LIMIT, lookup).await {
-        Ok(answer) => answer.unwrap_or_else(|error| Err(error.to_string())),
+    match timeout(RESOLVE_TIMEOUT, lookup).await {
+        Ok(resolution) => resolution.unwrap_or_else(|error| Err(error.to_string())),
         Err(_) => Err("the DNS does not answer".to_owned()),
     }
 }
@@ -183,11 +185,11 @@ mod tests {
         let seeds = Seeds::parse(["sessions.shop.svc:7000"]).unwrap();
         assert_eq!(seeds.unresolved().len(), 1);
         let addr = "10.0.0.1:7000".parse().unwrap();
-        seeds.answered(0, Ok(HashSet::from([addr])));
-        seeds.answered(0, Err("no answer".to_owned()));
+        seeds.set_resolution(0, Ok(HashSet::from([addr])));
+        seeds.set_resolution(0, Err("no answer".to_owned()));
         assert_eq!(seeds.addrs(), HashSet::from([addr]));
         assert_eq!(seeds.unresolved(), []);
-        seeds.answered(0, Ok(HashSet::new()));
+        seeds.set_resolution(0, Ok(HashSet::new()));
         assert_eq!(seeds.addrs(), HashSet::new());
     }
 

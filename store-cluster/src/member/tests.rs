@@ -25,7 +25,7 @@ use crate::wire::Protocol;
 struct Members {
     roster: Arc<Mutex<Roster>>,
     events: mpsc::Sender<Event>,
-    heard: Arc<Mutex<Vec<Bytes>>>,
+    datagrams: Arc<Mutex<Vec<Bytes>>>,
 }
 
 impl Members {
@@ -50,7 +50,7 @@ impl MeshHandler for Members {
     fn retired(&self) {}
 
     fn datagram_received(&self, datagram: Bytes) {
-        self.heard.lock().push(datagram.clone());
+        self.datagrams.lock().push(datagram.clone());
         self.happened(Event::Datagram(datagram));
     }
 
@@ -70,7 +70,7 @@ struct Node {
     mesh: Arc<Mesh>,
     events: mpsc::Sender<Event>,
     reported: Arc<Mutex<Vec<(u64, Presence)>>>,
-    heard: Arc<Mutex<Vec<Bytes>>>,
+    datagrams: Arc<Mutex<Vec<Bytes>>>,
     _tasks: JoinSet<()>,
 }
 
@@ -115,11 +115,11 @@ impl Node {
             seeds,
             Box::new(report),
         );
-        let heard: Arc<Mutex<Vec<_>>> = Arc::default();
+        let datagrams: Arc<Mutex<Vec<_>>> = Arc::default();
         let handler = Members {
             roster,
             events: events.clone(),
-            heard: Arc::clone(&heard),
+            datagrams: Arc::clone(&datagrams),
         };
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&mesh).run(listener, Arc::new(handler)));
@@ -129,7 +129,7 @@ impl Node {
             mesh,
             events,
             reported,
-            heard,
+            datagrams,
             _tasks: tasks,
         }
     }
@@ -210,16 +210,16 @@ async fn a_run_that_was_replaced_and_still_lives_is_no_longer_sent_anything() {
         node.sees(&replaced.peer, Presence::Gone).await;
         node.sees(&two.peer, Presence::Up).await;
     }
-    let heard = || replaced.heard.lock().len();
+    let datagrams = || replaced.datagrams.lock().len();
     let becomes_quiet = async {
         let mut before = usize::MAX;
-        while heard() != before {
-            before = heard();
+        while datagrams() != before {
+            before = datagrams();
             sleep(Duration::from_secs(2)).await;
         }
     };
     let waited = timeout(Duration::from_secs(30), becomes_quiet).await;
-    assert!(waited.is_ok(), "it has heard {} datagrams", heard());
+    assert!(waited.is_ok(), "it has heard {} datagrams", datagrams());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -265,10 +265,10 @@ async fn damaged_datagrams_break_nothing() {
     let seed = 20_261_125;
     println!("seed {seed}");
     let mut rng = fastrand::Rng::with_seed(seed);
-    let heard = one.heard.lock().clone();
-    assert!(!heard.is_empty());
+    let datagrams = one.datagrams.lock().clone();
+    assert!(!datagrams.is_empty());
     for _ in 0..20_000 {
-        let mut datagram = heard[rng.usize(..heard.len())].to_vec();
+        let mut datagram = datagrams[rng.usize(..datagrams.len())].to_vec();
         for _ in 0..=rng.u8(..3) {
             let at = rng.usize(..datagram.len().max(1));
             match rng.u8(..3) {

@@ -10,9 +10,9 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::connection::{self, Established, SILENCE};
+use super::connection::{self, Established, IDLE_TIMEOUT};
 use super::frame::{self, FrameReader, kind};
-use super::handshake::{Channel, HANDSHAKE_LIMIT, Handshake, Refusal};
+use super::handshake::{Channel, HANDSHAKE_TIMEOUT, Handshake, Refusal};
 use super::link::Link;
 use super::mesh::{MAX_NODES, Mesh, MeshHandler};
 use super::stream;
@@ -46,7 +46,7 @@ pub(super) async fn run(mesh: &Arc<Mesh>, listener: TcpListener, handler: &Arc<d
         };
         let (mesh, handler) = (Arc::clone(mesh), Arc::clone(handler));
         tasks.spawn(async move {
-            let accepted = timeout(HANDSHAKE_LIMIT, accept(&mesh, &*handler, tcp, addr)).await;
+            let accepted = timeout(HANDSHAKE_TIMEOUT, accept(&mesh, &*handler, tcp, addr)).await;
             drop(permit);
             match accepted {
                 Ok(Some((link, established))) => {
@@ -88,7 +88,7 @@ async fn accept(
         }
     };
     // A stranger may take a small frame's worth of memory, and a short time.
-    let mut frames = FrameReader::new(stream, SILENCE);
+    let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
     let first = match frames.next().await {
         Ok(first) => first,
         Err(error) => {

@@ -19,10 +19,10 @@ use super::skew::Skew;
 use super::stream::Stream;
 use crate::wire::Protocol;
 
-/// The interval between two pings, a third of [`SILENCE`].
+/// The interval between two pings, a third of [`IDLE_TIMEOUT`].
 const PING_EVERY: Duration = Duration::from_secs(2);
 /// The time without any progress after which a connection is closed.
-pub(super) const SILENCE: Duration = Duration::from_secs(6);
+pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(6);
 /// The number of bytes that are written under one time limit.
 const PIECE: usize = 16 << 10;
 /// The capacity that the write buffer keeps between two writes.
@@ -125,7 +125,7 @@ impl Connection<'_> {
     fn is_clock_apart(&self, wall: Timestamp, now: Timestamp) -> bool {
         let max_skew = self.mesh.local.terms.max_skew;
         // A ping may arrive late by as long as a connection may be silent.
-        wall.since(now) > max_skew || now.since(wall) > max_skew + SILENCE
+        wall.since(now) > max_skew || now.since(wall) > max_skew + IDLE_TIMEOUT
     }
 
     /// Keeps the difference of the clocks for the status, and logs its beginning and its end.
@@ -167,9 +167,9 @@ impl Connection<'_> {
                 continue;
             }
             for piece in out.chunks(PIECE) {
-                timeout(SILENCE, writer.write_all(piece)).await??;
+                timeout(IDLE_TIMEOUT, writer.write_all(piece)).await??;
             }
-            timeout(SILENCE, writer.flush()).await??;
+            timeout(IDLE_TIMEOUT, writer.flush()).await??;
             if self.channel == Channel::Control {
                 self.link.wrote_posts();
             }

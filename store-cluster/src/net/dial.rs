@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
-use super::connection::{self, Established, SILENCE};
+use super::connection::{self, Established, IDLE_TIMEOUT};
 use super::frame::{self, Frame, FrameReader, kind};
-use super::handshake::{Channel, HANDSHAKE_LIMIT, Handshake, Refusal};
+use super::handshake::{Channel, HANDSHAKE_TIMEOUT, Handshake, Refusal};
 use super::link::{Link, Reachability};
 use super::mesh::{Mesh, MeshHandler};
 use super::peer::Peer;
@@ -48,7 +48,7 @@ impl Link {
                 Err(error) => {
                     if channel == Channel::Control {
                         self.attempted(error.reachability());
-                        *self.clock_warning.lock() = error.is_of_clocks().then(|| {
+                        *self.clock_warning.lock() = error.is_clock_skew().then(|| {
                             let addr = self.addr;
                             format!("the node at {addr} is not linked: {}", Refusal::Clock)
                         });
@@ -60,7 +60,7 @@ impl Link {
                     let reason = error.to_string();
                     self.set_problem(&reason);
                     if logged.as_ref() != Some(&reason) {
-                        if error.is_of_a_stop() {
+                        if error.is_shutdown() {
                             tracing::info!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
                         } else {
                             tracing::warn!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
@@ -88,7 +88,7 @@ impl Link {
             (Channel::Data, _) => return Ok(redial()),
             (Channel::Control, _) => {}
         }
-        let established = match timeout(HANDSHAKE_LIMIT, self.connect(mesh, channel)).await? {
+        let established = match timeout(HANDSHAKE_TIMEOUT, self.connect(mesh, channel)).await? {
             Err(ConnectError::RefusedByPeer(Refusal::SameNode)) => {
                 self.attempted(Reachability::Elsewhere);
                 return Ok(REDIAL_OTHER);
@@ -112,7 +112,7 @@ impl Link {
 
     /// Connects to the address, and performs the handshake.
     async fn connect(&self, mesh: &Mesh, channel: Channel) -> Result<Established, ConnectError> {
-        let connecting = timeout(HANDSHAKE_LIMIT / 2, stream::connect(self.addr)).await;
+        let connecting = timeout(HANDSHAKE_TIMEOUT / 2, stream::connect(self.addr)).await;
         let tcp = connecting
             .unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "nobody answers")))
             .map_err(ConnectError::Connect)?;
@@ -125,12 +125,12 @@ impl Link {
         frame::append(&mut out, kind::HANDSHAKE, &own.encode());
         stream.write_all(&out).await?;
         stream.flush().await?;
-        let mut frames = FrameReader::new(stream, SILENCE);
-        let answer = frames.next().await?;
+        let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
+        let reply = frames.next().await?;
         let now = mesh.local.clock.now();
         // The peer has read its clock about half-way between the question and the answer.
         let then = own.wall + now.since(own.wall) / 2;
-        let (peer, protocol) = read_answer(answer, |theirs| own.negotiate(theirs, then))
+        let (peer, protocol) = read_reply(reply, |theirs| own.negotiate(theirs, then))
             .inspect_err(|error| {
                 if let ConnectError::RefusedPeer(refusal) = error {
                     mesh.counters.refusal(*refusal);
@@ -162,7 +162,7 @@ enum ConnectError {
 }
 
 impl ConnectError {
-    const fn is_of_clocks(&self) -> bool {
+    const fn is_clock_skew(&self) -> bool {
         matches!(
             self,
             Self::RefusedByPeer(Refusal::Clock) | Self::RefusedPeer(Refusal::Clock)
@@ -172,7 +172,7 @@ impl ConnectError {
     /// Returns true if a node that is stopped or restarted causes the error. The membership reports
     /// it if the node stays away. The address of a container that ends is gone with it, and then
     /// nobody refuses the connection.
-    fn is_of_a_stop(&self) -> bool {
+    fn is_shutdown(&self) -> bool {
         use io::ErrorKind::{
             BrokenPipe, ConnectionRefused, ConnectionReset, HostUnreachable, TimedOut,
             UnexpectedEof,
@@ -210,18 +210,18 @@ impl ConnectError {
 }
 
 /// Reads the answer to a handshake: the peer, and what both sides understand.
-fn read_answer(
-    answer: Option<Frame>,
+fn read_reply(
+    reply: Option<Frame>,
     negotiate: impl FnOnce(&Handshake) -> Result<Protocol, Refusal>,
 ) -> Result<(Peer, Protocol), ConnectError> {
-    let answer = answer.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
-    if answer.kind == kind::REFUSAL {
-        let code = answer.body.first().copied().unwrap_or(u8::MAX);
+    let reply = reply.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
+    if reply.kind == kind::REFUSAL {
+        let code = reply.body.first().copied().unwrap_or(u8::MAX);
         return Err(ConnectError::RefusedByPeer(Refusal::from_code(code)));
     }
-    let theirs = Some(answer)
-        .filter(|answer| answer.kind == kind::HANDSHAKE)
-        .and_then(|answer| Handshake::decode(&answer.body))
+    let theirs = Some(reply)
+        .filter(|reply| reply.kind == kind::HANDSHAKE)
+        .and_then(|reply| Handshake::decode(&reply.body))
         .ok_or(ConnectError::RefusedPeer(Refusal::Malformed))?;
     match negotiate(&theirs) {
         Ok(protocol) => Ok((theirs.peer, protocol)),

@@ -98,18 +98,18 @@ pub(crate) struct FrameReader<R> {
     stream: R,
     buffer: BytesMut,
     max: usize,
-    patience: Duration,
+    idle_timeout: Duration,
 }
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// Creates a reader that accepts frames of at most [`MAX_FIRST_FRAME`], and fails when no byte
-    /// arrives for `patience`.
-    pub(crate) fn new(stream: R, patience: Duration) -> Self {
+    /// arrives for `idle_timeout`.
+    pub(crate) fn new(stream: R, idle_timeout: Duration) -> Self {
         Self {
             stream,
             buffer: BytesMut::new(),
             max: MAX_FIRST_FRAME,
-            patience,
+            idle_timeout,
         }
     }
 
@@ -132,7 +132,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             }
             self.buffer.reserve(READ.min(4 + self.max));
             let read = self.stream.read_buf(&mut self.buffer);
-            if timeout(self.patience, read).await?? == 0 {
+            if timeout(self.idle_timeout, read).await?? == 0 {
                 return if self.buffer.is_empty() {
                     Ok(None)
                 } else {
@@ -156,7 +156,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> FrameReader<S> {
             stream: reader,
             buffer: self.buffer,
             max: self.max,
-            patience: self.patience,
+            idle_timeout: self.idle_timeout,
         };
         (reader, writer)
     }

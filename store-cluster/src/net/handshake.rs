@@ -27,7 +27,7 @@ use crate::wire::Protocol;
 const MAGIC: [u8; 4] = *b"sess";
 
 /// The time limit of a handshake, including the time to connect.
-pub(super) const HANDSHAKE_LIMIT: Duration = Duration::from_secs(3);
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The purpose of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -120,12 +120,12 @@ impl Refusal {
     /// an empty cluster. It waits if it is told that the versions differ.
     pub(crate) fn code_for(self, level: u8) -> u8 {
         let is_known = usize::from(self.code()) < Self::ALL.len();
-        let told = if is_known || level > 0 {
+        let sent = if is_known || level > 0 {
             self
         } else {
             Self::Version
         };
-        told.code()
+        sent.code()
     }
 
     pub(crate) fn from_code(code: u8) -> Self {

@@ -10,7 +10,7 @@ use tokio::sync::{Mutex as Turn, MutexGuard, Notify, watch};
 use tokio::time::timeout;
 
 use super::frame;
-use super::handshake::{Channel, HANDSHAKE_LIMIT};
+use super::handshake::{Channel, HANDSHAKE_TIMEOUT};
 use super::peer::Peer;
 
 /// The maximum number of posts that wait for a link. Beyond it the oldest are dropped: the
@@ -214,7 +214,7 @@ impl Link {
         });
         number?;
         let mut newest = slot.newest.subscribe();
-        let turn = timeout(HANDSHAKE_LIMIT, slot.turn.lock()).await.ok()?;
+        let turn = timeout(HANDSHAKE_TIMEOUT, slot.turn.lock()).await.ok()?;
         let is_newest = *newest.borrow_and_update() == number;
         is_newest.then_some(SlotGuard {
             slot,

@@ -100,13 +100,13 @@ impl Node {
     /// Runs a step of the replica, and performs its effects.
     pub(crate) fn step<T>(&self, step: impl FnOnce(&mut Replica, Now, &mut Effects) -> T) -> T {
         let mut effects = Effects::new();
-        let answer = {
+        let outcome = {
             let mut replica = self.replica.lock();
             let now = Now {
                 wall: self.clock.now(),
                 uptime: self.uptime.read(),
             };
-            let answer = step(&mut replica, now, &mut effects);
+            let outcome = step(&mut replica, now, &mut effects);
             // Performed under the lock: readers of the feed hear of a change before any caller sees
             // it, and calls wait for a peer from the moment at which it is ready.
             effects.retain(|effect| match effect {
@@ -120,12 +120,12 @@ impl Node {
                 }
                 _ => true,
             });
-            answer
+            outcome
         };
         for effect in effects {
             self.perform(effect);
         }
-        answer
+        outcome
     }
 
     /// Runs a step for a caller of the store, unless the other nodes have replaced or forgotten
@@ -196,7 +196,7 @@ impl Node {
                 if replica.is_ready() {
                     return None;
                 }
-                let obstacles = self.against_starting(replica, now.uptime);
+                let obstacles = self.bootstrap_obstacles(replica, now.uptime);
                 if obstacles.is_empty() {
                     self.start_alone(replica, now, effects);
                 }

@@ -72,7 +72,7 @@ impl Node {
             if replica.is_ready() {
                 return Vec::new();
             }
-            self.against_starting(replica, now.uptime)
+            self.bootstrap_obstacles(replica, now.uptime)
         });
         if obstacles.is_empty() {
             obstacles.push(Obstacle::Copying);
@@ -87,7 +87,7 @@ impl Node {
     /// nothing listens, of another cluster, or of a DNS that does not know the name. The silence of
     /// a DNS or of a process says nothing, however long it lasts. A silent host cannot be told from
     /// one that is off, and is waited for as long as for other nodes.
-    pub(super) fn against_starting(&self, replica: &Replica, uptime: Duration) -> Vec<Obstacle> {
+    pub(super) fn bootstrap_obstacles(&self, replica: &Replica, uptime: Duration) -> Vec<Obstacle> {
         let mut members = replica.members.values();
         if members.any(|member| match &member.link {
             Some(_) => !member.is_fetching(),

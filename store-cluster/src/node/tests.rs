@@ -81,7 +81,7 @@ async fn a_node_that_lost_the_link_to_a_ready_peer_is_not_the_first_until_the_pe
     let is_closed = || one.mesh.reachability(closed) == Reachability::PortClosed;
     eventually(is_closed, "its seed does not run").await;
     let is_first =
-        || node.step(|replica, now, _| node.against_starting(replica, now.uptime).is_empty());
+        || node.step(|replica, now, _| node.bootstrap_obstacles(replica, now.uptime).is_empty());
     assert!(!is_first());
     node.link_closed(peer);
     assert!(!is_first());
@@ -148,14 +148,15 @@ async fn a_name_that_the_dns_does_not_know_is_an_answer_and_its_silence_is_none(
         expected: None,
     };
     let node = Node::new(replica(), Arc::clone(&bare.mesh), seeds, events, start);
-    let obstacles = |secs| node.against_starting(&replica(), Duration::from_secs(secs));
-    node.seeds.answered(0, Err("it does not answer".to_owned()));
+    let obstacles = |secs| node.bootstrap_obstacles(&replica(), Duration::from_secs(secs));
+    node.seeds
+        .set_resolution(0, Err("it does not answer".to_owned()));
     let silent = Obstacle::Seed {
         seed: "shop.example:7001".to_owned(),
         reason: "it does not answer".to_owned(),
     };
     assert_eq!(obstacles(3600), [silent]);
-    node.seeds.answered(0, Ok(HashSet::new()));
+    node.seeds.set_resolution(0, Ok(HashSet::new()));
     assert_eq!(obstacles(4), [Obstacle::Looking]);
     assert_eq!(obstacles(5), []);
 }

@@ -45,8 +45,8 @@ impl Replica {
             if record.last_seen_at() > previous.last_seen_at() {
                 self.touch(now, id, record.last_seen_at(), effects);
             }
-            let answer = ApplyOutcome::Applied { previous, record };
-            return Ok(Written::nothing(answer));
+            let outcome = ApplyOutcome::Applied { previous, record };
+            return Ok(Written::nothing(outcome));
         }
         // Only the registers that the change touches travel, so that changes on two nodes are both
         // kept.
@@ -59,12 +59,12 @@ impl Replica {
             if changed.entries.len() > MAX_REMOVED + self.options.bounds.entries {
                 return Err(ReplicaError::Full);
             }
-            self.make_room(now, &changed, &[id])?;
+            self.ensure_capacity(now, &changed, &[id])?;
         }
         let (seq, _) = self.commit(now, vec![Item::live(id, part)], effects);
         let record = self.committed(id)?;
-        let answer = ApplyOutcome::Applied { previous, record };
-        Ok(Written::as_op(answer, seq))
+        let outcome = ApplyOutcome::Applied { previous, record };
+        Ok(Written::as_op(outcome, seq))
     }
 
     /// Updates the last use on this node at once. Other nodes receive it with the next batch of

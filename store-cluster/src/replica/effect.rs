@@ -44,19 +44,19 @@ pub(crate) struct LookupId(pub(crate) u64);
 /// The answer of a verb, and the operation that other nodes must acknowledge first.
 #[derive(Clone, Debug)]
 pub(crate) struct Written<T> {
-    pub(crate) answer: T,
+    pub(crate) outcome: T,
     /// The number of the operation. `None` if nothing was changed.
     pub(crate) seq: Option<u64>,
 }
 
 impl<T> Written<T> {
-    pub(crate) const fn nothing(answer: T) -> Self {
-        Self { answer, seq: None }
+    pub(crate) const fn nothing(outcome: T) -> Self {
+        Self { outcome, seq: None }
     }
 
-    pub(crate) const fn as_op(answer: T, seq: u64) -> Self {
+    pub(crate) const fn as_op(outcome: T, seq: u64) -> Self {
         Self {
-            answer,
+            outcome,
             seq: Some(seq),
         }
     }

@@ -67,13 +67,13 @@ impl Replica {
 
     /// Makes sure that there is room for `live` once the `leaving` sessions have ended. Removes all
     /// expired sessions if that is necessary.
-    pub(super) fn make_room(
+    pub(super) fn ensure_capacity(
         &mut self,
         now: Now,
         live: &Live,
         leaving: &[SessionId],
     ) -> Result<(), ReplicaError> {
-        if self.has_room(live, leaving) {
+        if self.has_capacity(live, leaving) {
             return Ok(());
         }
         if self.timers.first_expiry <= now.wall {
@@ -95,7 +95,7 @@ impl Replica {
                 .min()
                 .unwrap_or(Timestamp::MAX);
         }
-        if self.has_room(live, leaving) {
+        if self.has_capacity(live, leaving) {
             Ok(())
         } else {
             Err(ReplicaError::Full)
@@ -112,7 +112,7 @@ impl Replica {
     }
 
     /// Visitors' sessions may use four fifths of the room, so that they cannot prevent sign-ins.
-    fn has_room(&self, live: &Live, leaving: &[SessionId]) -> bool {
+    fn has_capacity(&self, live: &Live, leaving: &[SessionId]) -> bool {
         let (max_sessions, max_bytes) = (self.options.max_sessions, self.options.max_bytes);
         if max_sessions == usize::MAX && max_bytes == usize::MAX {
             return true;

@@ -16,7 +16,7 @@ use crate::wire::Message;
 /// only a part has arrived.
 pub(super) const UNATTENDED: u64 = 0;
 /// The time limit of catching up, after which the caller tries again.
-const CATCH_UP_LIMIT: Duration = Duration::from_secs(10);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replica {
     /// Returns an error unless this node can answer now that a session does not exist.
@@ -50,30 +50,30 @@ impl Replica {
         if !self.lookups.take_tokens(now) {
             return Err(ReplicaError::Uncertain);
         }
-        let question = |LookupId(lookup)| Message::Lookup { lookup, id };
-        let until = now.uptime + self.options.lookup_limit;
-        Ok(self.ask_peers(until, self.can_ask_all(), question, effects))
+        let request = |LookupId(lookup)| Message::Lookup { lookup, id };
+        let until = now.uptime + self.options.lookup_timeout;
+        Ok(self.query_peers(until, self.can_reach_all(), request, effects))
     }
 
     /// Asks all peers what they have, and waits until it has arrived here: then this node has
     /// everything that was done anywhere before the call. The result is not certain if a peer
     /// cannot be asked, or if the time limit is reached.
     pub(crate) fn flush(&mut self, now: Now, effects: &mut Effects) -> LookupId {
-        let until = now.uptime + self.options.lookup_limit;
-        self.ask_for_heads(now, until, self.can_ask_all(), effects)
+        let until = now.uptime + self.options.lookup_timeout;
+        self.request_heads(now, until, self.can_reach_all(), effects)
     }
 
     /// Waits for everything that the linked peers have done without waiting for this node, which
     /// was still fetching sessions. The result is not certain if a link closes meanwhile.
     pub(crate) fn catch_up(&mut self, now: Now, effects: &mut Effects) -> LookupId {
-        self.ask_for_heads(now, now.uptime + CATCH_UP_LIMIT, true, effects)
+        self.request_heads(now, now.uptime + CATCH_UP_TIMEOUT, true, effects)
     }
 
-    fn can_ask_all(&self) -> bool {
+    fn can_reach_all(&self) -> bool {
         self.is_ready && self.members.values().all(|member| member.link.is_some())
     }
 
-    fn ask_for_heads(
+    fn request_heads(
         &mut self,
         now: Now,
         until: Duration,
@@ -88,23 +88,23 @@ impl Replica {
                 link.send(status.clone());
             }
         }
-        let question = |LookupId(lookup)| Message::HeadRequest { lookup };
-        self.ask_peers(until, is_certain, question, effects)
+        let request = |LookupId(lookup)| Message::HeadRequest { lookup };
+        self.query_peers(until, is_certain, request, effects)
     }
 
     /// Asks all linked peers. `is_certain` is false if another peer cannot be asked.
-    fn ask_peers(
+    fn query_peers(
         &mut self,
         until: Duration,
         is_certain: bool,
-        question: impl Fn(LookupId) -> Message,
+        request: impl Fn(LookupId) -> Message,
         effects: &mut Effects,
     ) -> LookupId {
         let lookup = self.lookups.next_id();
         let mut peers = BTreeSet::new();
         for (peer, member) in &mut self.members {
             if let Some(link) = &mut member.link {
-                link.send(question(lookup));
+                link.send(request(lookup));
                 peers.insert(*peer);
                 effects.push(Effect::Wake(*peer));
             }
@@ -182,7 +182,7 @@ impl Replica {
             }
         }
         self.lookups
-            .answered(LookupId(lookup), peer, is_certain, effects);
+            .replied(LookupId(lookup), peer, is_certain, effects);
     }
 
     /// Merges the state in a reply. With `replicates`, news becomes an operation of this replica,

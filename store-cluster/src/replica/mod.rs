@@ -4,7 +4,7 @@
 //! | file | content |
 //! |---|---|
 //! | `mod.rs` | the type [`Replica`]: its fields, its peers, its timers |
-//! | `verbs.rs`, `apply.rs`, `sign_in.rs` | the verbs of the contract |
+//! | `calls.rs`, `apply.rs`, `sign_in.rs` | the verbs of the contract |
 //! | `limit.rs` | the limit on a subject's sessions, when they come from several nodes |
 //! | `commit.rs`, `merge.rs` | local operations, and the one way in which anything changes |
 //! | `table.rs`, `rows.rs`, `row.rs` | the sessions as they are stored |
@@ -14,6 +14,7 @@
 //! | `gc.rs`, `verify.rs` | removing what is over, comparing two nodes |
 
 mod apply;
+mod calls;
 mod clock;
 mod commit;
 mod effect;
@@ -36,7 +37,6 @@ mod sync;
 mod table;
 #[cfg(test)]
 pub(crate) mod tests;
-mod verbs;
 mod verify;
 
 use std::collections::{BTreeMap, BTreeSet};

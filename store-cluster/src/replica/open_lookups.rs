@@ -81,7 +81,7 @@ impl Lookups {
     }
 
     /// Notes that a peer has answered.
-    pub(crate) fn answered(
+    pub(crate) fn replied(
         &mut self,
         lookup: LookupId,
         peer: Incarnation,

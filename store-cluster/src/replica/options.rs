@@ -38,7 +38,7 @@ pub(crate) struct ReplicaOptions {
     /// The interval at which touches are replicated.
     pub(crate) touches_every: Duration,
     /// The time limit of a lookup.
-    pub(crate) lookup_limit: Duration,
+    pub(crate) lookup_timeout: Duration,
     /// The maximum number of lookups in a second, and at once.
     pub(crate) lookups_per_second: u32,
     /// The time between the last acknowledgement of an end and the removal of its tombstone.
@@ -65,7 +65,7 @@ impl ReplicaOptions {
             chunk_items: 256,
             gossip_every: Duration::from_millis(500),
             touches_every: Duration::from_secs(1),
-            lookup_limit: Duration::from_millis(250),
+            lookup_timeout: Duration::from_millis(250),
             lookups_per_second: 10_000,
             settle: Duration::from_secs(60),
             // All buckets within ten minutes. With a million sessions, one takes a few

@@ -22,7 +22,7 @@ pub(crate) struct Rows(BTreeMap<SessionId, Vec<(SessionId, Row)>>);
 impl Rows {
     pub(crate) fn get(&self, id: SessionId) -> Option<&Row> {
         let (_, run) = self.0.range(..=id).next_back()?;
-        let at = place(run, id).ok()?;
+        let at = search(run, id).ok()?;
         run.get(at).map(|(_, row)| row)
     }
 
@@ -32,7 +32,7 @@ impl Rows {
             Some((_, run)) => run,
             None => self.0.entry(FIRST).or_default(),
         };
-        let at = match place(run, id) {
+        let at = match search(run, id) {
             Ok(at) => return run.get_mut(at).map(|(_, old)| std::mem::replace(old, row)),
             Err(at) => at,
         };
@@ -52,7 +52,7 @@ impl Rows {
 
     pub(crate) fn remove(&mut self, id: SessionId) -> Option<Row> {
         let (key, run) = self.0.range_mut(..=id).next_back()?;
-        let at = place(run, id).ok()?;
+        let at = search(run, id).ok()?;
         let (_, row) = run.remove(at);
         if run.is_empty() {
             let key = *key;
@@ -68,14 +68,14 @@ impl Rows {
         let run = self.0.range(..=first).next_back();
         let runs = self.0.range(run.map_or(FIRST, |(key, _)| *key)..);
         let rows = runs.flat_map(move |(_, run)| {
-            let at = place(run, first).unwrap_or_else(|at| at);
+            let at = search(run, first).unwrap_or_else(|at| at);
             run.get(at..).unwrap_or_default()
         });
         rows.map(|(id, row)| (*id, row))
     }
 }
 
-fn place(run: &[(SessionId, Row)], id: SessionId) -> Result<usize, usize> {
+fn search(run: &[(SessionId, Row)], id: SessionId) -> Result<usize, usize> {
     run.binary_search_by_key(&id, |(id, _)| *id)
 }
 

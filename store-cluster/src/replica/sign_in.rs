@@ -59,7 +59,7 @@ impl Replica {
         if let Some(limit) = limit {
             live.set_limit(limit);
         }
-        self.make_room(now, &live, &ended)?;
+        self.ensure_capacity(now, &live, &ended)?;
         // Only now, so that a session still fits into the room of the one that it ends.
         if limit.is_some() {
             live.set_ends(self.ends_before_sign_in(now.wall, subject, &ended));

@@ -12,7 +12,7 @@ use crate::state::{Incarnation, Item, VersionVector};
 use crate::wire::Message;
 
 /// The time after which a sync without progress is requested again, from this peer or another.
-const SYNC_LIMIT: Duration = Duration::from_secs(10);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of keys that a sync adds to the logs. If there are more, peers that lack the
 /// same are sent everything.
 const MAX_RECORDED: usize = 1 << 16;
@@ -43,7 +43,7 @@ impl Replica {
         let (me, is_ready) = (self.me(), self.is_ready);
         let is_syncing = |member: &Member| {
             let since = member.link.as_ref().and_then(|link| link.sync_requested_at);
-            since.is_some_and(|since| now.uptime < since + SYNC_LIMIT)
+            since.is_some_and(|since| now.uptime < since + SYNC_TIMEOUT)
         };
         if !is_ready && self.members.values().any(is_syncing) {
             return;
@@ -213,12 +213,12 @@ impl Replica {
         let was_requested = link.sync_requested_at.take().is_some();
         let received = std::mem::take(&mut link.received);
         let of = |origin: &Incarnation| self.known.get(origin).copied().unwrap_or_default();
-        let news = claimed.iter();
-        let news = news.filter(|(origin, seq)| **origin != me && **seq > of(origin));
-        let news: Vec<_> = news.map(|(origin, seq)| (*origin, *seq)).collect();
+        let advanced = claimed.iter();
+        let advanced = advanced.filter(|(origin, seq)| **origin != me && **seq > of(origin));
+        let advanced: Vec<_> = advanced.map(|(origin, seq)| (*origin, *seq)).collect();
         // Any of the changes may be of any of these nodes, among them all earlier runs of each.
-        let is_logged = received.len() * news.len() <= MAX_RECORDED;
-        for (origin, seq) in news {
+        let is_logged = received.len() * advanced.len() <= MAX_RECORDED;
+        for (origin, seq) in advanced {
             // The log says what the operations changed, so that this node can pass them on.
             if is_logged {
                 for key in &received {

@@ -176,7 +176,7 @@ impl World {
             replica.sign_in(now, ticket, id, &draft, limit, effects)
         });
         let Some(Ok(written)) = admitted else { return };
-        if let SignInOutcome::Admitted { ended, .. } = &written.answer {
+        if let SignInOutcome::Admitted { ended, .. } = &written.outcome {
             for ended in ended {
                 self.ledger.get(*ended).may_be_over = true;
             }
@@ -245,10 +245,10 @@ impl World {
         }
         let revokes = self.ledger.revokes.entry(subject.clone()).or_default();
         revokes.merge(&dot);
-        for ended in &written.answer {
+        for ended in &written.outcome {
             self.ledger.get(*ended).may_be_over = true;
         }
-        let effect = Acked::Revoked(subject.clone(), dot, written.answer);
+        let effect = Acked::Revoked(subject.clone(), dot, written.outcome);
         self.wait(node, written.seq, true, effect);
         Ok(())
     }
@@ -284,9 +284,11 @@ impl World {
         id: SessionId,
         looked_up: LookedUp,
     ) -> Result<(), ReplicaError> {
-        let answer = self.act(node, |replica, now, _| replica.load(now, id, looked_up));
-        let Some(answer) = answer else { return Ok(()) };
-        let loaded = answer?;
+        let outcome = self.act(node, |replica, now, _| replica.load(now, id, looked_up));
+        let Some(outcome) = outcome else {
+            return Ok(());
+        };
+        let loaded = outcome?;
         let (incarnation, at) = (self.nodes[node].incarnation, self.now);
         let is_ready = self.nodes[node].readiness == Readiness::Ready;
         if let Err(what) = self.ledger.check(incarnation, is_ready, id, &loaded, at) {
@@ -317,12 +319,14 @@ impl World {
         } else {
             Remember::Id
         };
-        let answer = self.act(node, |replica, now, effects| {
+        let outcome = self.act(node, |replica, now, effects| {
             replica.delete(now, id, remember, looked_up, effects)
         });
-        let Some(answer) = answer else { return Ok(()) };
-        let written = answer?;
-        if written.answer {
+        let Some(outcome) = outcome else {
+            return Ok(());
+        };
+        let written = outcome?;
+        if written.outcome {
             self.ledger.get(id).may_be_over = true;
             self.wait(node, written.seq, true, Acked::Ended(id));
         }
@@ -393,23 +397,23 @@ impl World {
             }
             _ => change = change.touch(),
         }
-        let answer = self.act(node, |replica, now, effects| {
+        let outcome = self.act(node, |replica, now, effects| {
             replica.apply(now, id, &change, LookedUp::No, effects)
         });
-        let Some(Ok(answer)) = answer else {
+        let Some(Ok(written)) = outcome else {
             return Ok(());
         };
-        let ApplyOutcome::Applied { previous, record } = &answer.answer else {
+        let ApplyOutcome::Applied { previous, record } = &written.outcome else {
             return Ok(());
         };
-        if let (Some(renewal), Some(seq)) = (change.renewal(), answer.seq) {
+        if let (Some(renewal), Some(seq)) = (change.renewal(), written.seq) {
             let origin = self.nodes[node].incarnation;
             let revocations = &mut self.ledger.get(id).revocations;
             revocations.renewed(origin, seq, renewal, previous);
         }
         if is_cut {
             let refused = previous.slots().map(|slot| slot.hash).collect();
-            self.wait(node, answer.seq, false, Acked::Cut(id, refused));
+            self.wait(node, written.seq, false, Acked::Cut(id, refused));
         }
         if let Some(revision) = guard {
             let incarnation = self.nodes[node].incarnation;
@@ -424,7 +428,7 @@ impl World {
             }
         }
         let stamps = self.stamps(node, id, &written);
-        self.wait(node, answer.seq, false, Acked::Wrote(id, stamps));
+        self.wait(node, written.seq, false, Acked::Wrote(id, stamps));
         Ok(())
     }
 

@@ -59,8 +59,8 @@ impl World {
     /// Stops frames from `from` to `to`. If that lasts long, the connection breaks.
     fn cut(&mut self, from: usize, to: usize, lasts: u64) {
         self.network.get(from, to).stuck = true;
-        let patience = 500 + self.rng.u64(..4_000);
-        if patience < lasts {
+        let idle_timeout = 500 + self.rng.u64(..4_000);
+        if idle_timeout < lasts {
             let generation = self.network.generation(from, to);
             let at = if self.rng.bool() { from } else { to };
             let peer = from + to - at;
@@ -69,7 +69,7 @@ impl World {
                 peer,
                 generation,
             };
-            self.at(patience, event);
+            self.at(idle_timeout, event);
         }
     }
 

@@ -41,8 +41,8 @@ impl Host for Node {
         if world.nodes[self.index].paused_until > world.now {
             return Err(ReplicaError::Unavailable);
         }
-        let answer = world.act(self.index, step);
-        answer.unwrap_or(Err(ReplicaError::Unavailable))
+        let outcome = world.act(self.index, step);
+        outcome.unwrap_or(Err(ReplicaError::Unavailable))
     }
 }
 
@@ -111,11 +111,11 @@ impl Site {
         loop {
             let server = &self.servers[self.random(self.servers.len())];
             let session = open(server, self.id);
-            let answer = session.rotate(number, RULES).await;
+            let outcome = session.rotate(number, RULES).await;
             session.commit(HandlerOutcome::Answered).await;
-            match answer {
+            match outcome {
                 Err(SessionError::Store(_)) => self.pass(100),
-                answer => return answer,
+                outcome => return outcome,
             }
         }
     }

@@ -281,11 +281,11 @@ impl World {
     ) -> Option<T> {
         let now = self.clock(node);
         let mut effects = Effects::new();
-        let answer = step(self.nodes[node].replica.as_mut()?, now, &mut effects);
+        let outcome = step(self.nodes[node].replica.as_mut()?, now, &mut effects);
         for effect in effects {
             self.perform(node, effect);
         }
-        Some(answer)
+        Some(outcome)
     }
 
     fn perform(&mut self, node: usize, effect: Effect) {

@@ -16,7 +16,7 @@ const SHOWN: usize = 4;
 /// automatic renewals than another node makes while it has not heard of the revocation.
 const GAP: u64 = 1 << 16;
 /// The bits of a stamp's writer that number the secrets of one revocation.
-const PLACE: u16 = 0b111;
+const INDEX_BITS: u16 = 0b111;
 
 /// One secret, and the stamp that gives it its place among the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -138,16 +138,16 @@ impl Secrets {
     /// that those of two concurrent revocations do not interleave: the later drops the earlier.
     pub(crate) fn revoked(&self, after: impl Iterator<Item = Slot>, stamp: Stamp) -> Self {
         let time = stamp.time.max(self.latest().time.saturating_add(GAP));
-        let at = |place: u16| Stamp {
+        let at = |index: u16| Stamp {
             time,
-            writer: stamp.writer & !PLACE | place,
+            writer: stamp.writer & !INDEX_BITS | index,
         };
-        let secret = |(place, slot)| Secret {
-            issued: at(place),
+        let secret = |(index, slot)| Secret {
+            issued: at(index),
             slot,
         };
         Self {
-            list: (1..=PLACE).zip(after).map(secret).collect(),
+            list: (1..=INDEX_BITS).zip(after).map(secret).collect(),
             unpresented_floor: Stamp::ZERO,
             floor: at(0),
         }

@@ -78,15 +78,15 @@ impl Copies {
     /// The copy of a session, if there is a valid one and the session is live.
     pub(crate) fn get(&self, id: SessionId, now: SteadyTime) -> Option<Record> {
         let copy = self.held.get(&id)?;
-        let is_good = self.invalidations.is_good(id, copy.began.mark)
+        let is_valid = self.invalidations.is_valid(id, copy.began.mark)
             && now.is_before(copy.began.at.plus(self.max_age))
             && copy.record.is_live(now.time);
-        is_good.then_some(copy.record)
+        is_valid.then_some(copy.record)
     }
 
     /// Keeps the result of a load, unless the session was invalidated since the load began.
     pub(crate) fn install(&self, id: SessionId, record: Record, began: CallStart) {
-        if self.invalidations.is_good(id, began.mark) {
+        if self.invalidations.is_valid(id, began.mark) {
             self.held.insert(id, Snapshot { record, began });
         }
     }

@@ -7,7 +7,7 @@ use session_core::SessionId;
 /// The number of counters for ids, of eight bytes each. Ids that share a counter are invalidated
 /// together, which costs a load. With fewer counters than writes within the age of a copy, most
 /// copies would be lost this way.
-const PLACES: usize = 1 << 18;
+const COUNTERS: usize = 1 << 18;
 
 /// A position in the order. A load that began at it has seen every earlier invalidation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,7 +29,7 @@ impl Invalidations {
         Self {
             latest: AtomicU64::new(0),
             all: AtomicU64::new(0),
-            by_id: (0..PLACES).map(|_| AtomicU64::new(0)).collect(),
+            by_id: (0..COUNTERS).map(|_| AtomicU64::new(0)).collect(),
         }
     }
 
@@ -39,7 +39,7 @@ impl Invalidations {
     }
 
     /// Returns whether `id` has not been invalidated since `began`.
-    pub(crate) fn is_good(&self, id: SessionId, began: Mark) -> bool {
+    pub(crate) fn is_valid(&self, id: SessionId, began: Mark) -> bool {
         self.last_of(id).load(Ordering::SeqCst) <= began.0
             && self.all.load(Ordering::SeqCst) <= began.0
     }
@@ -79,7 +79,7 @@ impl Invalidations {
     fn last_of(&self, id: SessionId) -> &AtomicU64 {
         // The last bytes of an id are random.
         let [.., a, b, c, d] = *id.as_bytes();
-        &self.by_id[u32::from_be_bytes([a, b, c, d]) as usize % PLACES]
+        &self.by_id[u32::from_be_bytes([a, b, c, d]) as usize % COUNTERS]
     }
 }
 
@@ -101,14 +101,14 @@ mod tests {
     fn what_began_before_an_invalidation_is_not_good_after_it() {
         let (invalidations, (one, other)) = (Invalidations::new(), ids());
         let began = invalidations.begin();
-        assert!(invalidations.is_good(one, began));
+        assert!(invalidations.is_valid(one, began));
         invalidations.invalidate(one);
-        assert!(!invalidations.is_good(one, began));
-        assert!(invalidations.is_good(other, began));
-        assert!(invalidations.is_good(one, invalidations.begin()));
+        assert!(!invalidations.is_valid(one, began));
+        assert!(invalidations.is_valid(other, began));
+        assert!(invalidations.is_valid(one, invalidations.begin()));
         invalidations.invalidate_all();
-        assert!(!invalidations.is_good(other, began));
-        assert!(invalidations.is_good(one, invalidations.begin()));
+        assert!(!invalidations.is_valid(other, began));
+        assert!(invalidations.is_valid(one, invalidations.begin()));
     }
 
     #[test]
@@ -116,14 +116,14 @@ mod tests {
         let (invalidations, (id, _)) = (Invalidations::new(), ids());
         let before = invalidations.begin();
         let mark = invalidations.replace(id, before).unwrap();
-        assert!(!invalidations.is_good(id, before));
-        assert!(invalidations.is_good(id, mark));
+        assert!(!invalidations.is_valid(id, before));
+        assert!(invalidations.is_valid(id, mark));
 
         let (one, two) = (invalidations.begin(), invalidations.begin());
         let first = invalidations.replace(id, one).unwrap();
         assert_eq!(invalidations.replace(id, two), None);
-        assert!(!invalidations.is_good(id, first));
-        assert!(invalidations.is_good(id, invalidations.begin()));
+        assert!(!invalidations.is_valid(id, first));
+        assert!(invalidations.is_valid(id, invalidations.begin()));
     }
 
     #[test]

@@ -7,48 +7,48 @@ use parking_lot::Mutex;
 use session_core::store::{LoadOutcome, SessionId, StoreError};
 use tokio::sync::oneshot::{self, Receiver, Sender};
 
-pub(crate) type Answer = Result<LoadOutcome, StoreError>;
+pub(crate) type LoadResult = Result<LoadOutcome, StoreError>;
 
 /// The loads under way. Only one runs at a time for each id. Callers that arrive meanwhile share
 /// the next one, so each answer comes from a load that began after the call.
 #[derive(Debug, Default)]
 pub(crate) struct Loads {
     /// For each id with a running load, the callers that wait for the next one.
-    waiting: Mutex<HashMap<SessionId, Vec<Sender<Answer>>>>,
+    waiting: Mutex<HashMap<SessionId, Vec<Sender<LoadResult>>>>,
 }
 
 impl Loads {
     /// Waits for the next load of `id`. If none is running, also returns a turn, with which the
     /// caller must run it.
-    pub(crate) fn ask(self: &Arc<Self>, id: SessionId) -> (Receiver<Answer>, Option<Turn>) {
-        let (tell, answer) = oneshot::channel();
+    pub(crate) fn join(self: &Arc<Self>, id: SessionId) -> (Receiver<LoadResult>, Option<Loader>) {
+        let (sender, result) = oneshot::channel();
         let mut waiting = self.waiting.lock();
         let runs = waiting.contains_key(&id);
-        waiting.entry(id).or_default().push(tell);
-        let turn = (!runs).then(|| Turn {
+        waiting.entry(id).or_default().push(sender);
+        let loader = (!runs).then(|| Loader {
             loads: Arc::clone(self),
             id,
             is_over: false,
         });
-        (answer, turn)
+        (result, loader)
     }
 }
 
 /// The task to load a session for all waiting callers.
 #[derive(Debug)]
-pub(crate) struct Turn {
+pub(crate) struct Loader {
     loads: Arc<Loads>,
     id: SessionId,
     is_over: bool,
 }
 
-impl Turn {
+impl Loader {
     /// Takes the callers that the next load will answer. Returns `None`, and ends the turn, if
     /// there are none.
-    pub(crate) fn next(&mut self) -> Option<Vec<Sender<Answer>>> {
+    pub(crate) fn next(&mut self) -> Option<Vec<Sender<LoadResult>>> {
         let mut waiting = self.loads.waiting.lock();
         let mut next = std::mem::take(waiting.get_mut(&self.id)?);
-        next.retain(|tell| !tell.is_closed());
+        next.retain(|sender| !sender.is_closed());
         if next.is_empty() {
             waiting.remove(&self.id);
             self.is_over = true;
@@ -58,7 +58,7 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for Loader {
     /// If the turn ends early, its waiting callers receive an error.
     fn drop(&mut self) {
         if !self.is_over {
@@ -68,9 +68,9 @@ impl Drop for Turn {
 }
 
 /// Sends an answer to all callers that wait for it.
-pub(crate) fn answer_all(waited: Vec<Sender<Answer>>, answer: &Answer) {
-    for tell in waited {
+pub(crate) fn send_to_all(callers: Vec<Sender<LoadResult>>, result: &LoadResult) {
+    for sender in callers {
         // Fails only if the caller is gone.
-        let _ = tell.send(answer.clone());
+        let _ = sender.send(result.clone());
     }
 }

@@ -155,11 +155,11 @@ impl<S: SessionStore> SessionStore for Cached<S> {
 
     async fn load(&self, id: SessionId, freshness: Freshness) -> Result<LoadOutcome, StoreError> {
         if freshness == Freshness::Any
-            && let Some(record) = self.tier.recall(id)
+            && let Some(record) = self.tier.cached_record(id)
         {
             return Ok(LoadOutcome::Live(record));
         }
-        self.tier.ask_source(id).await
+        self.tier.load_from_source(id).await
     }
 
     async fn apply(

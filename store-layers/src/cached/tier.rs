@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 
 use super::copies::{CallStart, Copies, Write};
 use super::lease::Lease;
-use super::loads::{Answer, Loads, Turn, answer_all};
+use super::loads::{LoadResult, Loader, Loads, send_to_all};
 use super::time::SteadyClock;
 use super::usage::{CachedUsage, Counts};
 
@@ -49,7 +49,7 @@ impl<S: SessionStore> Tier<S> {
     }
 
     /// A live session from memory, if there is a valid copy and the lease holds.
-    pub(crate) fn recall(&self, id: SessionId) -> Option<Record> {
+    pub(crate) fn cached_record(&self, id: SessionId) -> Option<Record> {
         let now = self.clock.now();
         // The lease is checked first: every end that was received before it has been handled.
         let copy = self.lease.holds(now).then(|| self.copies.get(id, now))?;
@@ -60,31 +60,31 @@ impl<S: SessionStore> Tier<S> {
     }
 
     /// Asks the source, by a load that begins after this call.
-    pub(crate) async fn ask_source(self: &Arc<Self>, id: SessionId) -> Answer {
+    pub(crate) async fn load_from_source(self: &Arc<Self>, id: SessionId) -> LoadResult {
         Counts::add(&self.counts.misses);
-        let (answer, turn) = self.loads.ask(id);
-        if let Some(turn) = turn {
+        let (result, loader) = self.loads.join(id);
+        if let Some(loader) = loader {
             // A separate task, because the first caller may go away while others wait.
-            self.runtime.spawn(Arc::clone(self).load(id, turn));
+            self.runtime.spawn(Arc::clone(self).load(id, loader));
         }
-        answer.await.unwrap_or_else(|_| {
+        result.await.unwrap_or_else(|_| {
             let name = self.source.facts().name;
             Err(StoreError::new(name, ErrorKind::Unavailable).because("the load was interrupted"))
         })
     }
 
     /// Loads the session until no caller is waiting.
-    async fn load(self: Arc<Self>, id: SessionId, mut turn: Turn) {
-        while let Some(waited) = turn.next() {
+    async fn load(self: Arc<Self>, id: SessionId, mut loader: Loader) {
+        while let Some(callers) = loader.next() {
             Counts::add(&self.counts.loads);
             let began = self.begin();
-            let answer = self.source.load(id, Freshness::Source).await;
-            match &answer {
+            let result = self.source.load(id, Freshness::Source).await;
+            match &result {
                 Ok(LoadOutcome::Live(record)) => self.copies.install(id, record.clone(), began),
                 Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => self.copies.invalidate(id),
                 Err(_) => {}
             }
-            answer_all(waited, &answer);
+            send_to_all(callers, &result);
         }
     }
 

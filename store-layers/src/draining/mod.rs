@@ -203,33 +203,33 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
 
     /// Asks the store that probably has the session, then the other one if the answer is "no" or an
     /// error. Returns the error unless the other store has the session.
-    async fn ask<'a, T>(
+    async fn try_both<'a, T>(
         &'a self,
-        is_no: impl Fn(&T) -> bool + Send + 'a,
-        question: impl Fn(&'a dyn SessionStore) -> BoxFuture<'a, Result<T, StoreError>> + Send + 'a,
+        is_miss: impl Fn(&T) -> bool + Send + 'a,
+        call: impl Fn(&'a dyn SessionStore) -> BoxFuture<'a, Result<T, StoreError>> + Send + 'a,
     ) -> Result<T, StoreError> {
         let first = if self.0.found_in_old.load(Ordering::Relaxed) {
             Side::Old
         } else {
             Side::New
         };
-        let doubt = match question(self.at(first)).await {
-            Ok(answer) if is_no(&answer) => None,
-            Ok(answer) => return Ok(answer),
+        let first_error = match call(self.at(first)).await {
+            Ok(outcome) if is_miss(&outcome) => None,
+            Ok(outcome) => return Ok(outcome),
             Err(error) => Some(error),
         };
-        match (question(self.at(first.other())).await, doubt) {
-            (Ok(answer), doubt) if !is_no(&answer) => {
-                drop(doubt);
+        match (call(self.at(first.other())).await, first_error) {
+            (Ok(outcome), first_error) if !is_miss(&outcome) => {
+                drop(first_error);
                 let is_old = first.other() == Side::Old;
                 self.0.found_in_old.store(is_old, Ordering::Relaxed);
-                Ok(answer)
+                Ok(outcome)
             }
             (Ok(_), Some(error)) => Err(error),
-            (Err(error), Some(doubt)) if doubt.applied() == Applied::Unknown => {
+            (Err(error), Some(first_error)) if first_error.applied() == Applied::Unknown => {
                 Err(error.unknown())
             }
-            (answer, _) => answer,
+            (outcome, _) => outcome,
         }
     }
 
@@ -261,7 +261,7 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
 
     async fn load(&self, id: SessionId, freshness: Freshness) -> Result<LoadOutcome, StoreError> {
         let is_absent = |loaded: &LoadOutcome| matches!(loaded, LoadOutcome::Absent);
-        self.ask(is_absent, move |store| store.load(id, freshness))
+        self.try_both(is_absent, move |store| store.load(id, freshness))
             .await
     }
 
@@ -272,12 +272,12 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
         let is_absent = |applied: &ApplyOutcome| matches!(applied, ApplyOutcome::Absent);
-        self.ask(is_absent, move |store| store.apply(id, change, seen))
+        self.try_both(is_absent, move |store| store.apply(id, change, seen))
             .await
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
-        self.ask(|ended| !ended, move |store| store.delete(id, remember))
+        self.try_both(|ended| !ended, move |store| store.delete(id, remember))
             .await
     }
 

@@ -12,7 +12,7 @@ use session_core::store::{
 use super::store::Encrypted;
 
 /// The maximum number of attempts at a change while others are faster.
-const TRIES: usize = 64;
+const MAX_ATTEMPTS: usize = 64;
 
 impl<S: SessionStore> Encrypted<S> {
     /// A new session as the store gets it. One that is too large stays so: the store first sees
@@ -46,7 +46,7 @@ impl<S: SessionStore> Encrypted<S> {
             return self.opened_outcome(id, applied);
         }
         let mut judged = None;
-        for _ in 0..TRIES {
+        for _ in 0..MAX_ATTEMPTS {
             let LoadOutcome::Live(stored) = source.load(id, Freshness::Source).await? else {
                 return Ok(ApplyOutcome::Absent);
             };

@@ -80,18 +80,18 @@ impl EncryptionKey {
     /// session's size.
     pub(super) fn seal(&self, id: SessionId, name: &str, text: &str) -> Option<Vec<u8>> {
         let mut bytes = text.as_bytes().to_vec();
-        let place = Aad::from(place(id, name));
+        let aad = Aad::from(associated_data(id, name));
         let sealed = self
             .entries
-            .seal_in_place_append_tag(nonce(id), place, &mut bytes);
+            .seal_in_place_append_tag(nonce(id), aad, &mut bytes);
         sealed.ok().map(|()| bytes)
     }
 
     /// Decrypts the text of an entry. `None` if it was encrypted with another key, for another
     /// session or under another name, or if it was changed.
     pub(super) fn open(&self, id: SessionId, name: &str, mut bytes: Vec<u8>) -> Option<String> {
-        let place = Aad::from(place(id, name));
-        let opened = self.entries.open_in_place(nonce(id), place, &mut bytes);
+        let aad = Aad::from(associated_data(id, name));
+        let opened = self.entries.open_in_place(nonce(id), aad, &mut bytes);
         let len = opened.ok()?.len();
         bytes.truncate(len);
         String::from_utf8(bytes).ok()
@@ -114,7 +114,7 @@ fn nonce(id: SessionId) -> Nonce {
 }
 
 /// The place of an entry, to which its value is bound.
-fn place(id: SessionId, name: &str) -> Vec<u8> {
+fn associated_data(id: SessionId, name: &str) -> Vec<u8> {
     [id.as_bytes(), name.as_bytes()].concat()
 }
 

@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use session_core::LimitPolicy;
-use session_core::store::{Record, SignInLimit, StoreError, StoreStatus};
+use session_core::store::{ErrorKind, Record, SignInLimit, StoreError, StoreStatus};
 
-use crate::error::full;
+use crate::store::NAME;
 
 /// The content of a store, as its limits count it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,16 +27,16 @@ pub struct Usage {
 
 /// The bytes of a session besides its subject and its entries: the record's header with four
 /// secrets, its allocation, its slot, and its places in the indices and in the queue.
-const SESSION: usize = 400;
+const SESSION_BYTES: usize = 400;
 /// The largest number of bytes kept of an ended session, always fewer than the session had.
-const ENDED: usize = 272;
+const TOMBSTONE_BYTES: usize = 272;
 
 impl Usage {
     /// The room for the remains of an ended session.
-    pub(crate) const OF_ENDED: Self = Self {
+    pub(crate) const TOMBSTONE: Self = Self {
         sessions: 0,
         ended: 1,
-        bytes: ENDED,
+        bytes: TOMBSTONE_BYTES,
     };
 
     /// The room for a session. It only changes with the session's entries, so a renewal never fails
@@ -46,7 +46,7 @@ impl Usage {
         Self {
             sessions: 1,
             ended: 0,
-            bytes: SESSION + subject + record.entries_block().len(),
+            bytes: SESSION_BYTES + subject + record.entries_block().len(),
         }
     }
 
@@ -83,9 +83,9 @@ pub(crate) struct Capacity {
 /// Once the store is half full, one subject may use this fraction of it.
 const SHARE: usize = 16;
 /// The number of sessions that one subject may always have.
-const LEAST_SESSIONS: usize = 10;
+const MIN_SESSIONS: usize = 10;
 /// The number of bytes that one subject may always use.
-const LEAST_SHARE: usize = 64 << 10;
+const MIN_SHARE: usize = 64 << 10;
 
 impl Capacity {
     pub(crate) fn new(max_sessions: Option<usize>, max_bytes: usize) -> Self {
@@ -112,7 +112,7 @@ impl Capacity {
         if !self.is_half_full.load(Ordering::Relaxed) {
             return limit;
         }
-        let share = (self.max_sessions / SHARE).max(LEAST_SESSIONS);
+        let share = (self.max_sessions / SHARE).max(MIN_SESSIONS);
         let share = NonZeroUsize::new(share).unwrap_or(NonZeroUsize::MIN);
         match limit {
             Some(limit) if limit.max <= share => Some(limit),
@@ -128,7 +128,7 @@ impl Capacity {
         if !self.is_half_full.load(Ordering::Relaxed) {
             return Ok(());
         }
-        if used().bytes > (self.max_bytes / SHARE).max(LEAST_SHARE) {
+        if used().bytes > (self.max_bytes / SHARE).max(MIN_SHARE) {
             return Err(full());
         }
         Ok(())
@@ -184,4 +184,9 @@ impl Capacity {
     pub(crate) fn releases(&self) -> u64 {
         self.releases.load(Ordering::SeqCst)
     }
+}
+
+/// The error of a store that would exceed a limit.
+pub(crate) fn full() -> StoreError {
+    StoreError::new(NAME, ErrorKind::Full)
 }

@@ -11,7 +11,7 @@ use session_core::Timestamp;
 pub(crate) struct Queue {
     heap: Vec<Entry>,
     /// For each slot, its position in the heap.
-    places: Vec<u32>,
+    positions: Vec<u32>,
 }
 
 /// An entry of the heap. There is one for each session, and aligned to eight bytes it would take a
@@ -31,40 +31,40 @@ impl Queue {
 
     /// Adds `slot`, whose number must be the next one.
     pub(crate) fn push(&mut self, slot: u32, due: Timestamp) {
-        let place = self.heap.len();
+        let position = self.heap.len();
         grow(&mut self.heap);
-        grow(&mut self.places);
+        grow(&mut self.positions);
         self.heap.push(Entry { due, slot });
-        self.places.push(slot);
-        self.sift_up(place);
+        self.positions.push(slot);
+        self.sift_up(position);
     }
 
     /// The time of `slot`.
     pub(crate) fn due(&self, slot: u32) -> Option<Timestamp> {
-        self.heap.get(self.place(slot)?).map(|entry| entry.due)
+        self.heap.get(self.position(slot)?).map(|entry| entry.due)
     }
 
     /// Sets the time of `slot`.
     pub(crate) fn set(&mut self, slot: u32, due: Timestamp) {
-        if let Some(place) = self.place(slot)
-            && let Some(entry) = self.heap.get_mut(place)
+        if let Some(position) = self.position(slot)
+            && let Some(entry) = self.heap.get_mut(position)
         {
             entry.due = due;
-            self.sift(place);
+            self.sift(position);
         }
     }
 
     /// Removes `slot`. The last slot takes over its number.
     pub(crate) fn swap_remove(&mut self, slot: u32) {
-        let Some(place) = self.place(slot) else {
+        let Some(position) = self.position(slot) else {
             return;
         };
-        self.heap.swap_remove(place);
-        self.note(place);
-        self.sift(place);
-        self.places.swap_remove(slot as usize);
-        if let Some(place) = self.place(slot)
-            && let Some(moved) = self.heap.get_mut(place)
+        self.heap.swap_remove(position);
+        self.note(position);
+        self.sift(position);
+        self.positions.swap_remove(slot as usize);
+        if let Some(position) = self.position(slot)
+            && let Some(moved) = self.heap.get_mut(position)
         {
             moved.slot = slot;
         }
@@ -73,69 +73,71 @@ impl Queue {
     /// Frees the memory for more than `len` slots.
     pub(crate) fn shrink_to(&mut self, len: usize) {
         self.heap.shrink_to(len);
-        self.places.shrink_to(len);
+        self.positions.shrink_to(len);
     }
 
-    fn place(&self, slot: u32) -> Option<usize> {
-        self.places.get(slot as usize).map(|place| *place as usize)
+    fn position(&self, slot: u32) -> Option<usize> {
+        self.positions
+            .get(slot as usize)
+            .map(|position| *position as usize)
     }
 
-    fn sift(&mut self, place: usize) {
-        let place = self.sift_up(place);
-        self.sift_down(place);
+    fn sift(&mut self, position: usize) {
+        let position = self.sift_up(position);
+        self.sift_down(position);
     }
 
-    fn sift_up(&mut self, mut place: usize) -> usize {
-        while place > 0 {
-            let above = (place - 1) / 2;
-            if !self.is_before(place, above) {
+    fn sift_up(&mut self, mut position: usize) -> usize {
+        while position > 0 {
+            let above = (position - 1) / 2;
+            if !self.is_before(position, above) {
                 break;
             }
-            self.swap(place, above);
-            place = above;
+            self.swap(position, above);
+            position = above;
         }
-        self.note(place);
-        place
+        self.note(position);
+        position
     }
 
-    fn sift_down(&mut self, mut place: usize) {
+    fn sift_down(&mut self, mut position: usize) {
         loop {
-            let (left, right) = (place * 2 + 1, place * 2 + 2);
+            let (left, right) = (position * 2 + 1, position * 2 + 2);
             let first = if self.is_before(right, left) {
                 right
             } else {
                 left
             };
-            if !self.is_before(first, place) {
+            if !self.is_before(first, position) {
                 break;
             }
-            self.swap(place, first);
-            place = first;
+            self.swap(position, first);
+            position = first;
         }
-        self.note(place);
+        self.note(position);
     }
 
-    /// Returns whether both entries exist and the one at `place` comes before the one at `other`.
-    fn is_before(&self, place: usize, other: usize) -> bool {
-        match (self.heap.get(place), self.heap.get(other)) {
+    /// Returns whether both entries exist and the one at `position` comes before the one at `other`.
+    fn is_before(&self, position: usize, other: usize) -> bool {
+        match (self.heap.get(position), self.heap.get(other)) {
             (Some(&Entry { due, .. }), Some(&Entry { due: other, .. })) => due < other,
             _ => false,
         }
     }
 
-    fn swap(&mut self, place: usize, other: usize) {
-        self.heap.swap(place, other);
-        self.note(place);
+    fn swap(&mut self, position: usize, other: usize) {
+        self.heap.swap(position, other);
+        self.note(position);
         self.note(other);
     }
 
-    /// Updates the position of the slot at `place`.
-    fn note(&mut self, place: usize) {
-        if let Some(entry) = self.heap.get(place)
-            && let Some(noted) = self.places.get_mut(entry.slot as usize)
-            && let Ok(place) = u32::try_from(place)
+    /// Updates the position of the slot at `position`.
+    fn note(&mut self, position: usize) {
+        if let Some(entry) = self.heap.get(position)
+            && let Some(noted) = self.positions.get_mut(entry.slot as usize)
+            && let Ok(position) = u32::try_from(position)
         {
-            *noted = place;
+            *noted = position;
         }
     }
 }

@@ -7,7 +7,7 @@ use session_core::store::{Fence, Subject, Ticket, Timestamp};
 
 /// The largest number of fences in one stripe. If there are more, the oldest is forgotten early,
 /// and all tickets older than it are refused.
-const REMEMBERED_AT_MOST: usize = 1024;
+const MAX_FENCES: usize = 1024;
 
 /// The fences of one stripe's subjects.
 ///
@@ -76,7 +76,7 @@ impl Fences {
     }
 
     /// Takes at most `steps` towards forgetting fences that no longer make a difference.
-    pub(crate) fn forget(&mut self, now: Timestamp, life: Duration, steps: usize) {
+    pub(crate) fn prune(&mut self, now: Timestamp, life: Duration, steps: usize) {
         for _ in 0..steps {
             if self.first_due(life).is_none_or(|due| now < due) {
                 return;
@@ -86,7 +86,7 @@ impl Fences {
                 .front()
                 .is_some_and(|first| first.number <= self.floor)
             {
-                self.forget_first();
+                self.prune_first();
             } else if self.floor < self.issued {
                 self.floor = self.issued;
             } else {
@@ -103,8 +103,8 @@ impl Fences {
     }
 
     fn remember(&mut self, since: Timestamp, subject: Subject) -> u64 {
-        if self.queue.len() == REMEMBERED_AT_MOST {
-            self.forget_first();
+        if self.queue.len() == MAX_FENCES {
+            self.prune_first();
         }
         self.last += 1;
         self.queue.push_back(Remembered {
@@ -115,7 +115,7 @@ impl Fences {
         self.last
     }
 
-    fn forget_first(&mut self) {
+    fn prune_first(&mut self) {
         let Some(first) = self.queue.pop_front() else {
             return;
         };
@@ -157,8 +157,8 @@ mod tests {
     }
 
     /// Forgets as many fences as possible at `now`.
-    fn forget(fences: &mut Fences, now: Timestamp) {
-        fences.forget(now, LIFE, 10_000);
+    fn prune(fences: &mut Fences, now: Timestamp) {
+        fences.prune(now, LIFE, 10_000);
     }
 
     fn is_empty(fences: &Fences) -> bool {
@@ -193,13 +193,13 @@ mod tests {
         let before = fences.ticket(&alice, start());
         fences.raise(&alice, start());
         let last = start() + LIFE - MILLI;
-        forget(&mut fences, last);
+        prune(&mut fences, last);
         assert!(!before.is_stale(last, LIFE));
         assert!(!admits(&fences, &before, last));
         assert_eq!(fences.first_due(LIFE), Some(start() + LIFE));
-        forget(&mut fences, start() + LIFE);
+        prune(&mut fences, start() + LIFE);
         assert_eq!(fences.first_due(LIFE), Some(start() + LIFE * 2));
-        forget(&mut fences, start() + LIFE * 2);
+        prune(&mut fences, start() + LIFE * 2);
         assert!(is_empty(&fences));
         assert_eq!(fences.first_due(LIFE), None);
     }
@@ -219,7 +219,7 @@ mod tests {
             }
             issued.push_back(fences.ticket(&alice, now));
             issued.push_back(fences.ticket(&bob, now));
-            forget(&mut fences, now);
+            prune(&mut fences, now);
             issued.retain(|ticket| !ticket.is_stale(now, LIFE));
             for ticket in &issued {
                 assert!(admits(&fences, ticket, now), "in minute {minute}");
@@ -234,9 +234,9 @@ mod tests {
         let (mut fences, alice, _) = subjects();
         fences.raise(&alice, start());
         let with_fence = fences.ticket(&alice, start() + LIFE);
-        forget(&mut fences, start() + LIFE);
+        prune(&mut fences, start() + LIFE);
         let now = start() + LIFE * 2;
-        forget(&mut fences, now);
+        prune(&mut fences, now);
         assert!(is_empty(&fences));
         let without_fence = fences.ticket(&alice, now);
         fences.raise(&alice, now);
@@ -249,8 +249,8 @@ mod tests {
         let (mut fences, alice, _) = subjects();
         let before = fences.ticket(&alice, start());
         fences.raise(&alice, start());
-        forget(&mut fences, start() + LIFE);
-        forget(&mut fences, start() + LIFE * 2);
+        prune(&mut fences, start() + LIFE);
+        prune(&mut fences, start() + LIFE * 2);
         assert!(is_empty(&fences));
         assert!(!admits(&fences, &before, start() + MILLI));
         let after = fences.ticket(&alice, start() + MILLI);
@@ -264,7 +264,7 @@ mod tests {
         let ahead = fences.ticket(&alice, start() + hour);
         fences.raise(&alice, start());
         for minute in 0..=60 {
-            forget(&mut fences, start() + Duration::from_secs(60 * minute));
+            prune(&mut fences, start() + Duration::from_secs(60 * minute));
         }
         assert!(is_empty(&fences));
         assert!(!ahead.is_stale(start() + hour, LIFE));
@@ -274,14 +274,14 @@ mod tests {
     #[test]
     fn what_is_forgotten_early_for_want_of_room_refuses_rather_than_admits() {
         let mut fences = Fences::default();
-        let tickets: Vec<_> = (0..REMEMBERED_AT_MOST + 10)
+        let tickets: Vec<_> = (0..MAX_FENCES + 10)
             .map(|number| fences.ticket(&subject(&number.to_string()), start()))
             .collect();
         for ticket in &tickets {
             fences.raise(ticket.subject(), start());
         }
-        assert_eq!(fences.queue.len(), REMEMBERED_AT_MOST);
-        assert!(fences.raised.len() <= REMEMBERED_AT_MOST);
+        assert_eq!(fences.queue.len(), MAX_FENCES);
+        assert!(fences.raised.len() <= MAX_FENCES);
         for ticket in &tickets {
             assert!(!admits(&fences, ticket, start()));
         }
@@ -293,10 +293,10 @@ mod tests {
     fn one_subject_revoked_often_pushes_no_other_out() {
         let (mut fences, alice, bob) = subjects();
         let ticket = fences.ticket(&bob, start());
-        for _ in 0..REMEMBERED_AT_MOST * 2 {
+        for _ in 0..MAX_FENCES * 2 {
             fences.raise(&alice, start());
         }
-        assert_eq!(fences.queue.len(), REMEMBERED_AT_MOST);
+        assert_eq!(fences.queue.len(), MAX_FENCES);
         assert_eq!(fences.raised.len(), 1);
         assert!(admits(&fences, &ticket, start()));
     }

@@ -81,7 +81,7 @@ impl Sessions {
     }
 
     /// Returns whether another slot can be numbered.
-    pub(crate) fn has_room(&self) -> bool {
+    pub(crate) fn has_capacity(&self) -> bool {
         u32::try_from(self.slots.len()).is_ok_and(|len| len < u32::MAX)
     }
 

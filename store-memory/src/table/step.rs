@@ -7,8 +7,7 @@ use session_core::store::{
     Ticket, Timestamp,
 };
 
-use crate::error::full;
-use crate::table::capacity::Usage;
+use crate::table::capacity::{Usage, full};
 use crate::table::sessions::State;
 use crate::table::stripe::{Context, Stripe};
 
@@ -58,7 +57,7 @@ impl View for Step<'_> {
         record: &Record,
         leaving: &[SessionId],
     ) -> Result<(), StoreError> {
-        if !self.stripe.sessions.has_room() {
+        if !self.stripe.sessions.has_capacity() {
             return Err(full());
         }
         // An expired session may still be stored under this id.
@@ -68,13 +67,13 @@ impl View for Step<'_> {
         for id in leaving {
             if let Some(record) = self.live(*id)? {
                 before = before.plus(Usage::of(&record));
-                after = after.plus(Usage::OF_ENDED);
+                after = after.plus(Usage::TOMBSTONE);
                 ended.push((*id, record));
             }
         }
-        self.take_room(record, before, after)?;
+        self.reserve(record, before, after)?;
         for (id, record) in ended {
-            self.keep_remains(id, &record, Remember::Id);
+            self.keep_tombstone(id, &record, Remember::Id);
         }
         self.stripe.sessions.insert(id, record.clone());
         Ok(())
@@ -88,7 +87,7 @@ impl View for Step<'_> {
         after: &Record,
     ) -> Result<(), StoreError> {
         if change.has_edits() {
-            self.take_room(after, Usage::of(before), Usage::of(after))?;
+            self.reserve(after, Usage::of(before), Usage::of(after))?;
         }
         self.stripe.sessions.replace(id, after.clone());
         self.context.feed.send_change(id, change, before, after);
@@ -99,10 +98,10 @@ impl View for Step<'_> {
         let Some(record) = self.live(id)? else {
             return Ok(false);
         };
-        let (before, after) = (Usage::of(&record), Usage::OF_ENDED);
+        let (before, after) = (Usage::of(&record), Usage::TOMBSTONE);
         self.context.capacity.release(before, after);
         self.stripe.used = self.stripe.used.minus(before).plus(after);
-        self.keep_remains(id, &record, remember);
+        self.keep_tombstone(id, &record, remember);
         Ok(true)
     }
 }
@@ -110,12 +109,7 @@ impl View for Step<'_> {
 impl Step<'_> {
     /// Takes the room of `after` for that of `before`, on behalf of `record`. Its subject may only
     /// use its share.
-    fn take_room(
-        &mut self,
-        record: &Record,
-        before: Usage,
-        after: Usage,
-    ) -> Result<(), StoreError> {
+    fn reserve(&mut self, record: &Record, before: Usage, after: Usage) -> Result<(), StoreError> {
         let capacity = &self.context.capacity;
         if after.bytes > before.bytes
             && let Some(subject) = record.subject()
@@ -133,7 +127,7 @@ impl Step<'_> {
     }
 
     /// Replaces a live session with the remains that are kept after its end.
-    fn keep_remains(&mut self, id: SessionId, record: &Record, remember: Remember) {
+    fn keep_tombstone(&mut self, id: SessionId, record: &Record, remember: Remember) {
         let ended = Ended::of(record, self.now, remember);
         let sessions = &mut self.stripe.sessions;
         sessions.end(id, ended, self.now + REMEMBERED);

@@ -80,7 +80,7 @@ impl Stripe {
         now: Timestamp,
         checks: usize,
     ) -> Vec<(SessionId, Record)> {
-        self.fences.forget(now, context.facts.ticket_life, checks);
+        self.fences.prune(now, context.facts.ticket_life, checks);
         let mut expired = Vec::new();
         for _ in 0..checks {
             if self.sessions.next_due().is_none_or(|due| now < due) {
@@ -106,7 +106,7 @@ impl Stripe {
     pub(crate) fn remove(&mut self, context: &Context, id: SessionId) -> Option<Record> {
         let (freed, expired) = match self.sessions.remove(id)? {
             State::Live(record) => (Usage::of(&record), Some(record)),
-            State::Ended(_) => (Usage::OF_ENDED, None),
+            State::Ended(_) => (Usage::TOMBSTONE, None),
         };
         self.used = self.used.minus(freed);
         context.capacity.release(freed, Usage::default());

@@ -61,33 +61,33 @@ impl Stripes {
     ) -> Result<R, StoreError> {
         let at = index(shard);
         let mut stripe = self.stripe(at).write();
-        let answer = step(&mut Step {
+        let result = step(&mut Step {
             stripe: &mut stripe,
             context: &self.context,
             now: self.clock.now(),
         });
         self.update_due(at, &stripe);
-        answer
+        result
     }
 
     /// Like [`Stripes::step`], but if the store is full, removes expired sessions and tries again.
-    pub(crate) fn step_with_room<R>(
+    pub(crate) fn step_or_purge<R>(
         &self,
         shard: Shard,
         step: impl Fn(&mut Step<'_>) -> Result<R, StoreError>,
     ) -> Result<R, StoreError> {
         loop {
             let releases = self.context.capacity.releases();
-            let answer = self.step(shard, &step);
+            let result = self.step(shard, &step);
             let is_full = |error: &StoreError| error.kind() == ErrorKind::Full;
-            if !answer.as_ref().is_err_and(is_full) {
-                return answer;
+            if !result.as_ref().is_err_and(is_full) {
+                return result;
             }
             self.purge(REMOVED_WHEN_FULL);
             // Another call may have removed the last expired session just now, which counts as
             // well.
             if self.context.capacity.releases() == releases {
-                return answer;
+                return result;
             }
         }
     }

@@ -17,7 +17,7 @@ const CHANGES: usize = 2_000;
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// The longest wait for other connections, where a checkpoint has to keep them from writing.
-const LONGEST_WAIT: Duration = Duration::from_millis(100);
+const BUSY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A connection that only copies the log. Otherwise, the change that fills the log would wait for
 /// the disk, and so would all changes after it.
@@ -32,7 +32,7 @@ impl Checkpointer {
     /// Copies the log from time to time, until the value is dropped.
     pub(crate) fn new(connection: Connection) -> Self {
         let keeps_others_out =
-            is_fragile(rusqlite::version_number()) && connection.busy_timeout(LONGEST_WAIT).is_ok();
+            is_fragile(rusqlite::version_number()) && connection.busy_timeout(BUSY_TIMEOUT).is_ok();
         let statement = match keeps_others_out {
             true => "PRAGMA wal_checkpoint(FULL)",
             false => "PRAGMA wal_checkpoint",

@@ -20,14 +20,14 @@ use crate::store::NAME;
 
 /// The pause before another attempt while another process holds the file. SQLite's own pauses grow
 /// to 100 ms, and a process that writes all the time would keep others out.
-const PAUSE: Duration = Duration::from_millis(1);
+const RETRY_PAUSE: Duration = Duration::from_millis(1);
 
 /// The maximum number of prepared statements that a connection keeps: more than there are.
 const STATEMENTS: usize = 32;
 
 /// The size of the write-ahead log, in pages, at which the connection that writes copies the log
 /// itself: 64 MB.
-const MOST_PAGES: i64 = 16_000;
+const MAX_LOG_PAGES: i64 = 16_000;
 
 /// The size, in bytes, to which a log shrinks that could not be emptied for a while, because a
 /// program was reading for a long time.
@@ -41,13 +41,13 @@ pub(crate) const FULL: &str = "PRAGMA synchronous = FULL; PRAGMA fullfsync = ON"
 /// A connection that runs steps. Steps that arrive together share one transaction.
 #[derive(Clone)]
 pub(crate) struct Connection {
-    batcher: Arc<Batcher<Line>>,
+    batcher: Arc<Batcher<Executor>>,
     /// The connection that writes, if this one only reads.
-    writer: Option<Arc<Batcher<Line>>>,
+    writer: Option<Arc<Batcher<Executor>>>,
 }
 
 /// The sender that passes batches to SQLite.
-struct Line {
+struct Executor {
     connection: Arc<AsyncMutex<rusqlite::Connection>>,
     writes: bool,
     settings: Settings,
@@ -57,7 +57,7 @@ struct Line {
 #[derive(Clone)]
 pub(crate) struct Settings {
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) time_limit: Duration,
+    pub(crate) timeout: Duration,
     pub(crate) batching: Batching,
     /// The checkpoints; `None` for a database in memory.
     pub(crate) checkpointer: Option<Checkpointer>,
@@ -70,7 +70,7 @@ pub(crate) struct Settings {
 struct Operation {
     bytes: usize,
     /// The time until which its caller waits.
-    by: Deadline,
+    deadline: Deadline,
     call: Call,
 }
 
@@ -84,34 +84,38 @@ impl Connection {
         writer: Option<&Self>,
         settings: &Settings,
     ) -> Self {
-        let line = Line {
+        let executor = Executor {
             connection: Arc::new(AsyncMutex::new(connection)),
             writes: writer.is_none(),
             settings: settings.clone(),
         };
         Self {
-            batcher: Arc::new(Batcher::new(line, settings.batching)),
+            batcher: Arc::new(Batcher::new(executor, settings.batching)),
             writer: writer.map(|writer| Arc::clone(&writer.batcher)),
         }
     }
 
     /// Runs a step that holds about `bytes` bytes while it waits.
-    pub(crate) async fn take<T: Send + 'static>(
+    pub(crate) async fn run<T: Send + 'static>(
         &self,
         bytes: usize,
         step: impl Fn(&Step<'_>) -> Result<T, Failure> + Send + Sync + 'static,
     ) -> Result<T, StoreError> {
-        let by = Deadline::after(self.batcher.sender().settings.time_limit);
+        let deadline = Deadline::after(self.batcher.sender().settings.timeout);
         let outcome = Arc::new(Mutex::new(None));
         let slot = Arc::clone(&outcome);
         let call = Arc::new(move |at: &Step<'_>| {
             *slot.lock() = Some(step(at)?);
             Ok(())
         });
-        let operation = Operation { bytes, by, call };
-        let is_in_doubt = self.batcher.call(operation.clone(), by).await?;
+        let operation = Operation {
+            bytes,
+            deadline,
+            call,
+        };
+        let is_in_doubt = self.batcher.call(operation.clone(), deadline).await?;
         if let Some(writer) = self.writer.as_ref().filter(|_| is_in_doubt) {
-            writer.call(operation, by).await?;
+            writer.call(operation, deadline).await?;
         }
         let outcome = outcome.lock().take();
         outcome.ok_or_else(|| unavailable("a step ended without an outcome").unknown())
@@ -124,7 +128,7 @@ impl fmt::Debug for Connection {
     }
 }
 
-impl BatchSender for Line {
+impl BatchSender for Executor {
     type Operation = Operation;
     /// `true` if the step was in doubt.
     type Answer = bool;
@@ -163,7 +167,7 @@ impl BatchSender for Line {
         let (writes, settings) = (self.writes, self.settings.clone());
         let sent = tokio::task::spawn_blocking(move || {
             // The thread may have been busy for so long that the callers are gone.
-            let last = operations.iter().map(|operation| operation.by).max();
+            let last = operations.iter().map(|operation| operation.deadline).max();
             let Some(last) = last.filter(|last| !last.has_passed()) else {
                 return Err(BatchFailure::All(unavailable("no thread was free in time")));
             };
@@ -178,12 +182,13 @@ impl BatchSender for Line {
             }
             // A caller that waits for another process in vain still learns in time that nothing
             // happened.
-            let by = last.min(Deadline::after(settings.time_limit * 3 / 4));
+            let deadline = last.min(Deadline::after(settings.timeout * 3 / 4));
             let transact = || transact(&connection, writes, &*settings.clock, &operations);
-            let sent = patiently(by, FailedAt::is_busy, transact).map_err(BatchFailure::from);
+            let sent =
+                retry_while_busy(deadline, FailedAt::is_busy, transact).map_err(BatchFailure::from);
             if let Some(checkpointer) = settings.checkpointer.filter(|_| writes) {
                 match &sent {
-                    Ok(answers) => checkpointer.count(answers.len()),
+                    Ok(results) => checkpointer.count(results.len()),
                     // The log may have filled the disk. SQLite reuses it after a checkpoint.
                     Err(BatchFailure::All(error) | BatchFailure::OneOfThem(error))
                         if error.kind() == ErrorKind::Full =>
@@ -212,17 +217,17 @@ fn transact(
     operations: &[Operation],
 ) -> Result<Vec<Result<bool, StoreError>>, FailedAt> {
     let transaction = Transaction::begin(connection, writes).map_err(FailedAt::Begin)?;
-    let mut answers = Vec::with_capacity(operations.len());
+    let mut results = Vec::with_capacity(operations.len());
     for operation in operations {
         let step = Step::new(connection, clock.now(), writes);
-        answers.push(match (operation.call)(&step) {
+        results.push(match (operation.call)(&step) {
             Ok(()) => Ok(step.is_in_doubt()),
             Err(Failure::Refused(error)) => Err(error),
             Err(Failure::Sqlite(error)) => return Err(FailedAt::Step(error)),
         });
     }
     transaction.commit().map_err(FailedAt::Commit)?;
-    Ok(answers)
+    Ok(results)
 }
 
 /// The point at which a transaction failed.
@@ -249,9 +254,9 @@ impl From<FailedAt> for BatchFailure {
     }
 }
 
-/// Tries again while another connection is in the way, until `by`.
-fn patiently<T, E>(
-    by: Deadline,
+/// Tries again while another connection is in the way, until `deadline`.
+fn retry_while_busy<T, E>(
+    deadline: Deadline,
     is_busy: impl Fn(&E) -> bool,
     mut attempt: impl FnMut() -> Result<T, E>,
 ) -> Result<T, E> {
@@ -260,18 +265,18 @@ fn patiently<T, E>(
         if !outcome.as_ref().is_err_and(&is_busy) {
             return outcome;
         }
-        std::thread::sleep(PAUSE);
-        if by.has_passed() {
+        std::thread::sleep(RETRY_PAUSE);
+        if deadline.has_passed() {
             return outcome;
         }
     }
 }
 
-/// Opens a connection to a file, or to a database in memory. Blocks until `by` at most.
+/// Opens a connection to a file, or to a database in memory. Blocks until `deadline` at most.
 pub(crate) fn open(
     path: &Path,
     synchronous: &str,
-    by: Deadline,
+    deadline: Deadline,
 ) -> Result<rusqlite::Connection, StoreError> {
     let attempt = || {
         let connection = rusqlite::Connection::open(path)?;
@@ -279,12 +284,12 @@ pub(crate) fn open(
         connection.set_prepared_statement_cache_capacity(STATEMENTS);
         let mode = "PRAGMA journal_mode = WAL";
         let mode: String = connection.query_row(mode, [], |row| row.get(0))?;
-        connection.pragma_update(None, "wal_autocheckpoint", MOST_PAGES)?;
+        connection.pragma_update(None, "wal_autocheckpoint", MAX_LOG_PAGES)?;
         connection.pragma_update(None, "journal_size_limit", KEPT_LOG)?;
         connection.execute_batch(synchronous)?;
         Ok((connection, mode))
     };
-    let (connection, mode) = patiently(by, is_busy, attempt).map_err(rolled_back)?;
+    let (connection, mode) = retry_while_busy(deadline, is_busy, attempt).map_err(rolled_back)?;
     if mode == "wal" || is_private(&connection) {
         Ok(connection)
     } else {

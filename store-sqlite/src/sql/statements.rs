@@ -24,7 +24,7 @@ pub(crate) const COUNT: &str = "SELECT count(live), max(place) FROM (
 pub(crate) const FENCE: &str = "SELECT fence FROM session_fences WHERE subject = ?1";
 pub(crate) const RAISE_FENCE: &str = "INSERT INTO session_fences (subject, fence) VALUES (?1, ?2)
     ON CONFLICT (subject) DO UPDATE SET fence = max(fence + 1, excluded.fence)";
-pub(crate) const FORGET_FENCES: &str = "DELETE FROM session_fences WHERE subject IN (
+pub(crate) const PURGE_FENCES: &str = "DELETE FROM session_fences WHERE subject IN (
     SELECT subject FROM session_fences WHERE fence <= ?1 ORDER BY fence LIMIT ?2
     )";
 pub(crate) const DUE: &str = "SELECT id, expires_at FROM session_records
@@ -32,9 +32,9 @@ pub(crate) const DUE: &str = "SELECT id, expires_at FROM session_records
 pub(crate) const REMOVE: &str = "DELETE FROM session_records WHERE id = ?1 RETURNING record";
 pub(crate) const SET_DUE: &str = "UPDATE session_records SET due_at = ?2 WHERE id = ?1";
 pub(crate) const PUBLISH: &str = "INSERT INTO session_feed (id, is_end) VALUES (?1, ?2)";
-pub(crate) const FORGET_TOLD: &str = "DELETE FROM session_feed WHERE number = ?1";
-pub(crate) const LAST_TOLD: &str = "SELECT max(number) FROM session_feed";
-pub(crate) const TOLD_SINCE: &str =
+pub(crate) const TRIM_FEED: &str = "DELETE FROM session_feed WHERE number = ?1";
+pub(crate) const LAST_IN_FEED: &str = "SELECT max(number) FROM session_feed";
+pub(crate) const FEED_SINCE: &str =
     "SELECT id, number, is_end FROM session_feed WHERE number > ?1 ORDER BY number";
 
 #[cfg(test)]
@@ -51,14 +51,14 @@ mod tests {
         SCAN,
         FENCE,
         RAISE_FENCE,
-        FORGET_FENCES,
+        PURGE_FENCES,
         DUE,
         REMOVE,
         SET_DUE,
         PUBLISH,
-        FORGET_TOLD,
-        LAST_TOLD,
-        TOLD_SINCE,
+        TRIM_FEED,
+        LAST_IN_FEED,
+        FEED_SINCE,
     ];
 
     #[test]

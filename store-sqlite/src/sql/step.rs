@@ -13,7 +13,7 @@ use crate::sql::statements as sql;
 use crate::store::NAME;
 
 /// The maximum number of items in the feed's table. A reader that is further behind gets a gap.
-const TOLD: i64 = 4096;
+const FEED_ROWS: i64 = 4096;
 /// The bytes of records after which a purge removes no more, so that it holds little in memory.
 const PURGED_BYTES: usize = 4 << 20;
 
@@ -119,9 +119,9 @@ impl<'a> Step<'a> {
     }
 
     /// Removes fences from before `oldest`, at most `batch` of them.
-    pub(crate) fn forget_fences(&self, oldest: Timestamp, batch: usize) -> Result<(), Failure> {
+    pub(crate) fn purge_fences(&self, oldest: Timestamp, batch: usize) -> Result<(), Failure> {
         self.execute(
-            sql::FORGET_FENCES,
+            sql::PURGE_FENCES,
             (millis(oldest), i64::try_from(batch).unwrap_or(i64::MAX)),
         )?;
         Ok(())
@@ -170,31 +170,31 @@ impl<'a> Step<'a> {
     pub(super) fn publish(&self, id: SessionId, is_end: bool) -> Result<(), Failure> {
         let mut insert = self.statement(sql::PUBLISH)?;
         let number = insert.insert((id.as_bytes(), is_end))?;
-        self.execute(sql::FORGET_TOLD, [number - TOLD])?;
+        self.execute(sql::TRIM_FEED, [number - FEED_ROWS])?;
         Ok(())
     }
 
     /// Returns the number of the last recorded item.
-    pub(crate) fn last_told(&self) -> Result<i64, Failure> {
-        let mut query = self.statement(sql::LAST_TOLD)?;
+    pub(crate) fn last_in_feed(&self) -> Result<i64, Failure> {
+        let mut query = self.statement(sql::LAST_IN_FEED)?;
         let last: Option<i64> = query.query_row([], |row| row.get(0))?;
         Ok(last.unwrap_or_default())
     }
 
     /// Returns the items after number `last`, each with its own number.
-    pub(crate) fn told_since(&self, last: i64) -> Result<Vec<(i64, FeedItem)>, Failure> {
-        let mut query = self.statement(sql::TOLD_SINCE)?;
+    pub(crate) fn feed_since(&self, last: i64) -> Result<Vec<(i64, FeedItem)>, Failure> {
+        let mut query = self.statement(sql::FEED_SINCE)?;
         let mut rows = query.query([last])?;
-        let mut told = Vec::new();
+        let mut items = Vec::new();
         while let Some(row) = rows.next()? {
             let item = if row.get(2)? {
                 FeedItem::Ended(id(row)?)
             } else {
                 FeedItem::Renewed(id(row)?)
             };
-            told.push((row.get(1)?, item));
+            items.push((row.get(1)?, item));
         }
-        Ok(told)
+        Ok(items)
     }
 }
 

@@ -35,14 +35,14 @@ impl View for &Step<'_> {
                 LoadOutcome::Absent
             });
         }
-        let forgotten_at = instant(row.get(1)?);
-        if self.now >= forgotten_at {
+        let kept_until = instant(row.get(1)?);
+        if self.now >= kept_until {
             return Ok(LoadOutcome::Absent);
         }
         let secrets = row.get_ref(2)?.as_blob_or_null()?.unwrap_or_default();
         let secrets = secrets.as_chunks().0.iter().copied();
         Ok(LoadOutcome::Ended(Ended {
-            at: forgotten_at - REMEMBERED,
+            at: kept_until - REMEMBERED,
             secrets: secrets.map(SecretHash::from_bytes).collect(),
         }))
     }
@@ -124,8 +124,8 @@ impl View for &Step<'_> {
             .flat_map(SecretHash::as_bytes)
             .copied()
             .collect();
-        let (now, forgotten_at) = (millis(self.now), millis(self.now + REMEMBERED));
-        let ended = self.execute(sql::END, (id.as_bytes(), secrets, forgotten_at, now))?;
+        let (now, kept_until) = (millis(self.now), millis(self.now + REMEMBERED));
+        let ended = self.execute(sql::END, (id.as_bytes(), secrets, kept_until, now))?;
         if ended > 0 {
             self.publish(id, true)?;
         }

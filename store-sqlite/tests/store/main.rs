@@ -10,5 +10,5 @@
 
 mod files;
 mod outages;
+mod purge;
 mod support;
-mod upkeep;

@@ -64,8 +64,8 @@ async fn while_another_process_holds_the_file_reads_go_on_and_writes_say_that_no
     };
     let (deleted, ()) = tokio::join!(store.delete(id, Remember::Id), waiting);
     let error = deleted.unwrap_err();
-    let told = (error.kind(), error.applied());
-    assert_eq!(told, (ErrorKind::Unavailable, Applied::No), "{error:?}");
+    let reported = (error.kind(), error.applied());
+    assert_eq!(reported, (ErrorKind::Unavailable, Applied::No), "{error:?}");
     other.execute_batch("COMMIT").unwrap();
     assert!(is_live(&store, id).await);
     assert!(store.delete(id, Remember::Id).await.unwrap());

@@ -180,7 +180,7 @@ fn handshake(of: &Node) -> Vec<u8> {
 }
 
 /// Sends these bytes to a node, and returns everything that it answers.
-async fn answer(node: &Node, bytes: &[u8]) -> Vec<u8> {
+async fn reply_to(node: &Node, bytes: &[u8]) -> Vec<u8> {
     let mut tcp = TcpStream::connect(node.addr).await.unwrap();
     tcp.write_all(bytes).await.unwrap();
     let mut read = Vec::new();
@@ -192,11 +192,11 @@ async fn answer(node: &Node, bytes: &[u8]) -> Vec<u8> {
 async fn bytes_that_are_no_handshake() {
     let node = Node::start(Security::Plaintext).await;
     let mut http = b"GET / HTTP/1.1\r\n\r\n".to_vec();
-    assert_eq!(answer(&node, &http).await, b"", "a length out of bounds");
+    assert_eq!(reply_to(&node, &http).await, b"", "a length out of bounds");
     assert_eq!(node.mesh.counters.read().oversized, 1);
     http.splice(0..0, [0, 0, 0, 18]);
     let refused = [0, 0, 0, 3, REFUSAL, 1, Refusal::Malformed.code()];
-    assert_eq!(answer(&node, &http).await, refused);
+    assert_eq!(reply_to(&node, &http).await, refused);
     assert_eq!(node.mesh.counters.read().handshake, 1);
     assert_eq!(node.seen(), []);
 }
@@ -206,7 +206,7 @@ async fn a_handshake_over_the_limit() {
     let node = Node::start(Security::Plaintext).await;
     let mut large = Vec::new();
     frame::append(&mut large, HANDSHAKE, &vec![0; frame::MAX_FIRST_FRAME]);
-    assert_eq!(answer(&node, &large).await, b"");
+    assert_eq!(reply_to(&node, &large).await, b"");
     assert_eq!(node.mesh.counters.read().oversized, 1);
     assert_eq!(node.seen(), []);
 }
@@ -252,7 +252,7 @@ async fn a_recorded_handshake() {
     );
     other.wants(&[&node]);
     node.is_linked_to(&other).await;
-    assert_ne!(answer(&node, &handshake(&other)).await, handshake(&node));
+    assert_ne!(reply_to(&node, &handshake(&other)).await, handshake(&node));
     eventually(
         || node.mesh.counters.read().certificate == 1,
         "it is refused",

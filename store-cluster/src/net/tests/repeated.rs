@@ -97,7 +97,10 @@ impl Member {
         let timeouts = Timeouts::new(Duration::from_secs(3_600));
         let new = NewRecord::new(SecretHash::from_bytes([byte; 32]), timeouts);
         let written = self.replica.create(now, id, &new, &mut Effects::new());
-        assert!(matches!(written.unwrap().answer, CreateOutcome::Created(_)));
+        assert!(matches!(
+            written.unwrap().outcome,
+            CreateOutcome::Created(_)
+        ));
         id
     }
 
@@ -133,7 +136,7 @@ async fn a_repeated_frame_is_refused_and_counted_and_changes_nothing() {
         LookedUp::Yes,
         &mut Effects::new(),
     );
-    assert!(deleted.unwrap().answer);
+    assert!(deleted.unwrap().outcome);
     member.speak_until(async || !holds(&store, id).await).await;
     let before = (store.known(), store.usage(), member.links());
 

@@ -178,8 +178,8 @@ fn the_answer_of_a_lookup_survives_the_node_that_gave_it() {
     for id in [lives, ended] {
         asker.look_up(NOW, id, &mut Effects::new()).unwrap();
     }
-    for question in frames(&mut asker, &maker) {
-        give(&mut maker, Incarnation(2), &question).unwrap();
+    for request in frames(&mut asker, &maker) {
+        give(&mut maker, Incarnation(2), &request).unwrap();
     }
     let answer_kind = 22;
     for frame in frames(&mut maker, &asker) {

@@ -39,8 +39,8 @@ fn sign_in(
     let new = NewRecord::new(hash(1), Timeouts::new(lasts)).with_predecessor(replaces);
     let ticket = at.ticket(now, &alice()).unwrap();
     let signed_in = at.sign_in(now, &ticket, id, &new, limit, &mut Effects::new());
-    let answer = signed_in.unwrap().answer;
-    assert!(matches!(answer, SignInOutcome::Admitted { .. }));
+    let outcome = signed_in.unwrap().outcome;
+    assert!(matches!(outcome, SignInOutcome::Admitted { .. }));
     id
 }
 
@@ -74,17 +74,17 @@ fn a_session_found_by_a_lookup_is_held_against_the_limit() {
     let first = sign_in(&mut one, NOW, 1, None, up_to(1), HOUR);
     let id = sign_in(&mut other, NOW, 1, None, up_to(1), HOUR);
     one.look_up(NOW, id, &mut Effects::new()).unwrap();
-    for question in frames(&mut one, &other) {
+    for request in frames(&mut one, &other) {
         // The other node has not heard of the first session, and fails once it has answered.
         let lookup = 21;
-        if question[4] == lookup {
-            give(&mut other, one.me(), &question).unwrap();
+        if request[4] == lookup {
+            give(&mut other, one.me(), &request).unwrap();
         }
     }
-    for answer in frames(&mut other, &one) {
+    for frame in frames(&mut other, &one) {
         let reply = 22;
-        if answer[4] == reply {
-            give(&mut one, other.me(), &answer).unwrap();
+        if frame[4] == reply {
+            give(&mut one, other.me(), &frame).unwrap();
         }
     }
     let mut effects = Effects::new();

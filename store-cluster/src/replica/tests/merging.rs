@@ -70,7 +70,7 @@ fn of_two_ends_the_one_that_mentions_a_newer_cookie_wins() {
     talk(&mut one, &mut other);
     for (replica, remember) in [(&mut one, Remember::Id), (&mut other, Remember::Secrets)] {
         let deleted = replica.delete(NOW, id, remember, LookedUp::Yes, &mut Effects::new());
-        assert!(deleted.unwrap().answer);
+        assert!(deleted.unwrap().outcome);
     }
     let secrets = |replica: &Replica| match replica.load(NOW, id, LookedUp::No) {
         Ok(LoadOutcome::Ended(ended)) => ended.secrets,

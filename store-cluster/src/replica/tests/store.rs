@@ -69,7 +69,7 @@ impl<H: Host> SessionStore for ReplicaStore<H> {
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
         self.step(|replica, now, effects| replica.create(now, id, record, effects))
-            .map(|written| written.answer)
+            .map(|written| written.outcome)
     }
 
     async fn load(&self, id: SessionId, _: Freshness) -> Result<LoadOutcome, StoreError> {
@@ -83,12 +83,12 @@ impl<H: Host> SessionStore for ReplicaStore<H> {
         _: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
         self.step(|replica, now, effects| replica.apply(now, id, change, LookedUp::No, effects))
-            .map(|written| written.answer)
+            .map(|written| written.outcome)
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         self.step(|replica, now, effects| replica.delete(now, id, remember, LookedUp::No, effects))
-            .map(|written| written.answer)
+            .map(|written| written.outcome)
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
@@ -103,7 +103,7 @@ impl<H: Host> SessionStore for ReplicaStore<H> {
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
         self.step(|replica, now, effects| replica.sign_in(now, ticket, id, record, limit, effects))
-            .map(|written| written.answer)
+            .map(|written| written.outcome)
     }
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
@@ -118,6 +118,6 @@ impl<H: Host> SessionStore for ReplicaStore<H> {
         self.step(|replica, now, effects| {
             replica.revoke(now, subject, except, LookedUp::No, effects)
         })
-        .map(|written| written.answer)
+        .map(|written| written.outcome)
     }
 }

@@ -87,7 +87,7 @@ pub(super) fn delete(at: &mut Replica, id: SessionId) {
         LookedUp::Yes,
         &mut Effects::new(),
     );
-    assert!(deleted.unwrap().answer);
+    assert!(deleted.unwrap().outcome);
 }
 
 pub(super) const fn hash(byte: u8) -> SecretHash {
@@ -97,7 +97,7 @@ pub(super) const fn hash(byte: u8) -> SecretHash {
 pub(super) fn change(at: &mut Replica, id: SessionId, change: &Change) {
     let applied = at.apply(NOW, id, change, LookedUp::Yes, &mut Effects::new());
     assert!(matches!(
-        applied.unwrap().answer,
+        applied.unwrap().outcome,
         ApplyOutcome::Applied { .. }
     ));
 }

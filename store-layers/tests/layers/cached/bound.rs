@@ -9,16 +9,20 @@ use session_core::store::record::{Renewal, SecretVerdict, SessionSecret};
 use session_core::store::{Change, NewRecord, Remember, SessionStore};
 use tokio::time::sleep;
 
-use super::source::Way;
-use super::{BOUND, any, cached, create, create_of, heard, leased};
+use super::source::FeedState;
+use super::{BOUND, any, cached, create, create_of, feed_delivered, leased};
 
 const STEP: Duration = Duration::from_millis(100);
 
 #[tokio::test(start_paused = true)]
 async fn it_answers_from_memory_while_the_feed_is_open_or_not_too_slow() {
-    for way in [Way::Open, Way::Slow(BOUND / 10), Way::Slow(BOUND / 2)] {
+    for feed_state in [
+        FeedState::Open,
+        FeedState::Slow(BOUND / 10),
+        FeedState::Slow(BOUND / 2),
+    ] {
         let (source, cache) = cached();
-        source.set_way(way);
+        source.set_feed_state(feed_state);
         let id = create(&cache).await;
         sleep(BOUND).await;
         let loads = source.loads();
@@ -26,26 +30,26 @@ async fn it_answers_from_memory_while_the_feed_is_open_or_not_too_slow() {
             assert!(any(&cache, id).await.is_some());
             sleep(STEP).await;
         }
-        assert_eq!(source.loads(), loads, "{way:?}");
+        assert_eq!(source.loads(), loads, "{feed_state:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn it_falls_back_to_the_source_when_the_feed_is_cut_or_stuck_or_slower_than_the_bound() {
-    for way in [Way::Cut, Way::Stuck, Way::Slow(BOUND)] {
+    for feed_state in [FeedState::Cut, FeedState::Stuck, FeedState::Slow(BOUND)] {
         let (source, cache) = cached();
         let id = create(&cache).await;
         leased(&cache).await;
-        source.set_way(way);
+        source.set_feed_state(feed_state);
         sleep(BOUND).await;
         let loads = source.loads();
-        for asked in 1..=100 {
+        for calls in 1..=100 {
             assert!(any(&cache, id).await.is_some());
             sleep(STEP).await;
-            assert_eq!(source.loads(), loads + asked, "{way:?}");
+            assert_eq!(source.loads(), loads + calls, "{feed_state:?}");
         }
         // And it comes back.
-        source.set_way(Way::Open);
+        source.set_feed_state(FeedState::Open);
         sleep(BOUND).await;
         assert!(cache.usage().holds_lease);
     }
@@ -58,7 +62,7 @@ async fn a_session_that_ended_elsewhere_is_refused_at_once_when_that_is_told() {
     leased(&cache).await;
     assert!(any(&cache, id).await.is_some());
     source.delete(id, Remember::Id).await.unwrap();
-    heard().await;
+    feed_delivered().await;
     assert!(any(&cache, id).await.is_none());
 }
 
@@ -82,7 +86,7 @@ async fn a_secret_that_was_refused_elsewhere_is_refused_at_once_when_that_is_tol
     };
     let change = Change::new().renew(renewal);
     source.apply(id, &change, None).await.unwrap();
-    heard().await;
+    feed_delivered().await;
     assert!(!is_accepted().await);
 }
 
@@ -99,11 +103,11 @@ async fn no_end_is_missed_for_longer_than_the_bound_whatever_becomes_of_the_feed
         let (mut at, mut next_way) = (Duration::ZERO, Duration::ZERO);
         while at < ends_at + BOUND * 2 {
             if at >= next_way {
-                source.set_way(match rng.u64(..6) {
-                    0 => Way::Cut,
-                    1 => Way::Stuck,
-                    2 | 3 => Way::Slow(STEP * u32::try_from(rng.u64(..110)).unwrap()),
-                    _ => Way::Open,
+                source.set_feed_state(match rng.u64(..6) {
+                    0 => FeedState::Cut,
+                    1 => FeedState::Stuck,
+                    2 | 3 => FeedState::Slow(STEP * u32::try_from(rng.u64(..110)).unwrap()),
+                    _ => FeedState::Open,
                 });
                 next_way = at + STEP * u32::try_from(1 + rng.u64(..80)).unwrap();
             }
@@ -136,8 +140,8 @@ async fn a_gap_takes_all_copies_and_the_lease() {
     let loads = source.loads();
     assert!(any(&cache, id).await.is_some());
     assert_eq!(source.loads(), loads);
-    source.tell(FeedItem::Gap);
-    heard().await;
+    source.publish(FeedItem::Gap);
+    feed_delivered().await;
     assert!(!cache.usage().holds_lease);
     assert!(any(&cache, id).await.is_some());
     assert_eq!(source.loads(), loads + 1);

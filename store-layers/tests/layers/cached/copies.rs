@@ -72,11 +72,11 @@ async fn a_wall_clock_that_is_set_back_prolongs_nothing_and_one_set_forward_asks
     leased(&cache).await;
     let now = session_core::Clock::now(&clock);
     clock.set(now - MINUTE);
-    source.set_way(super::source::Way::Stuck);
+    source.set_feed_state(super::source::FeedState::Stuck);
     sleep(BOUND).await;
     assert!(!cache.usage().holds_lease);
     clock.set(now);
-    source.set_way(super::source::Way::Open);
+    source.set_feed_state(super::source::FeedState::Open);
     sleep(BOUND).await;
     assert!(cache.usage().holds_lease);
     clock.advance(BOUND);
@@ -108,7 +108,7 @@ async fn there_are_no_more_copies_than_told_in_number_and_in_bytes() {
 #[tokio::test]
 async fn a_source_that_tells_nothing_is_refused() {
     let silent = super::source::source(ManualClock::default());
-    silent.tells_nothing();
+    silent.disable_feed();
     let refused = Cached::builder(silent, BOUND).start().unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Config);
     let outside = std::thread::spawn(|| {

@@ -51,7 +51,7 @@ async fn leased(cache: &Cached<Source>) {
 }
 
 /// Waits until what was told so far has been heard.
-async fn heard() {
+async fn feed_delivered() {
     tokio::time::sleep(Duration::from_millis(1)).await;
 }
 

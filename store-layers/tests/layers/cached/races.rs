@@ -8,7 +8,7 @@ use session_core::store::{ApplyOutcome, Freshness, Remember, SessionId, SessionS
 use store_layers::Cached;
 
 use super::source::Source;
-use super::{any, cached, create, heard, leased, load, new_record, set};
+use super::{any, cached, create, feed_delivered, leased, load, new_record, set};
 
 const SEEDS: u64 = 1000;
 
@@ -84,7 +84,7 @@ async fn no_fill_that_races_with_an_end_outlives_it() {
             }
         }
         changes.await.unwrap();
-        heard().await;
+        feed_delivered().await;
         for _ in 0..2 {
             assert!(any(&cache, id).await.is_none(), "seed {seed}: revived");
         }
@@ -165,7 +165,7 @@ async fn what_a_revoke_or_a_sign_in_ended_is_dead_when_it_returns() {
         let shard = cache.facts().sharding.shard_of(&subject);
         SessionId::generate(shard)
     };
-    source.set_way(super::source::Way::Stuck);
+    source.set_feed_state(super::source::FeedState::Stuck);
     let limit = Some(session_core::SignInLimit {
         max: std::num::NonZeroUsize::MIN,
         policy: session_core::LimitPolicy::EndOldest,

@@ -3,11 +3,11 @@
 use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SessionStore, Shard};
 use tokio::task::JoinHandle;
 
-use super::{any, cached, create, heard, leased};
+use super::{any, cached, create, feed_delivered, leased};
 
-type Asking = JoinHandle<Result<session_core::store::LoadOutcome, session_core::StoreError>>;
+type PendingLoad = JoinHandle<Result<session_core::store::LoadOutcome, session_core::StoreError>>;
 
-fn asks(cache: &store_layers::Cached<super::source::Source>, id: SessionId) -> Asking {
+fn spawn_load(cache: &store_layers::Cached<super::source::Source>, id: SessionId) -> PendingLoad {
     let cache = cache.clone();
     tokio::spawn(async move { cache.load(id, Freshness::Source).await })
 }
@@ -17,16 +17,16 @@ async fn those_who_ask_while_a_load_runs_share_the_next_one() {
     let (source, cache) = cached();
     let id = create(&source).await;
     source.hold_loads(true);
-    let first = asks(&cache, id);
-    heard().await;
+    let first = spawn_load(&cache, id);
+    feed_delivered().await;
     assert_eq!(source.loads(), 1);
-    let others: Vec<_> = (0..50).map(|_| asks(&cache, id)).collect();
-    let elsewhere = asks(&cache, create(&source).await);
-    heard().await;
+    let others: Vec<_> = (0..50).map(|_| spawn_load(&cache, id)).collect();
+    let elsewhere = spawn_load(&cache, create(&source).await);
+    feed_delivered().await;
     assert_eq!(source.loads(), 2, "another session waits for nobody");
     source.hold_loads(false);
-    for asking in others.into_iter().chain([first, elsewhere]) {
-        let loaded = asking.await.unwrap().unwrap();
+    for pending in others.into_iter().chain([first, elsewhere]) {
+        let loaded = pending.await.unwrap().unwrap();
         assert!(matches!(loaded, session_core::store::LoadOutcome::Live(_)));
     }
     assert_eq!(source.loads(), 3);
@@ -37,11 +37,11 @@ async fn no_question_is_answered_by_a_load_that_began_before_it() {
     let (source, cache) = cached();
     let id = create(&source).await;
     source.hold_loads(true);
-    let before = asks(&cache, id);
-    heard().await;
+    let before = spawn_load(&cache, id);
+    feed_delivered().await;
     assert!(source.delete(id, Remember::Id).await.unwrap());
-    let after = asks(&cache, id);
-    heard().await;
+    let after = spawn_load(&cache, id);
+    feed_delivered().await;
     source.hold_loads(false);
     let before = before.await.unwrap().unwrap();
     assert!(matches!(before, session_core::store::LoadOutcome::Live(_)));
@@ -57,9 +57,9 @@ async fn a_no_is_asked_for_each_time() {
     let (source, cache) = cached();
     leased(&cache).await;
     let id = SessionId::generate(Shard::random());
-    for asked in 1..=10 {
+    for calls in 1..=10 {
         assert!(any(&cache, id).await.is_none());
-        assert_eq!(source.loads(), asked);
+        assert_eq!(source.loads(), calls);
     }
 }
 
@@ -68,15 +68,15 @@ async fn one_who_goes_away_takes_the_answer_from_nobody() {
     let (source, cache) = cached();
     let id = create(&source).await;
     source.hold_loads(true);
-    let first = asks(&cache, id);
-    heard().await;
-    let second = asks(&cache, id);
-    heard().await;
+    let first = spawn_load(&cache, id);
+    feed_delivered().await;
+    let second = spawn_load(&cache, id);
+    feed_delivered().await;
     first.abort();
-    heard().await;
+    feed_delivered().await;
     source.hold_loads(false);
     assert!(second.await.unwrap().is_ok());
-    assert!(asks(&cache, id).await.unwrap().is_ok());
+    assert!(spawn_load(&cache, id).await.unwrap().is_ok());
     assert_eq!(source.loads(), 3);
 }
 
@@ -86,11 +86,11 @@ async fn all_who_share_a_load_are_told_why_it_failed() {
     let id = create(&source).await;
     source.hold_loads(true);
     source.fail_loads(Some(ErrorKind::Corrupt));
-    let asking: Vec<_> = (0..5).map(|_| asks(&cache, id)).collect();
-    heard().await;
+    let pending: Vec<_> = (0..5).map(|_| spawn_load(&cache, id)).collect();
+    feed_delivered().await;
     source.hold_loads(false);
-    for asking in asking {
-        let error = asking.await.unwrap().unwrap_err();
+    for pending in pending {
+        let error = pending.await.unwrap().unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Corrupt);
         let mut reasons = vec![error.to_string()];
         let mut reason = std::error::Error::source(&error);
@@ -104,5 +104,5 @@ async fn all_who_share_a_load_are_told_why_it_failed() {
         );
     }
     source.fail_loads(None);
-    assert!(asks(&cache, id).await.unwrap().is_ok());
+    assert!(spawn_load(&cache, id).await.unwrap().is_ok());
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 /// The state of the way from the store's feed to its readers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Way {
+pub(crate) enum FeedState {
     /// Items arrive at once.
     Open,
     /// Items arrive so much later.
@@ -28,23 +28,23 @@ pub(crate) enum Way {
     Cut,
 }
 
-/// A store in memory, behind [`Obstacles`]. Clones share both.
-pub(crate) type Source = Intercept<MemoryStore, Obstacles>;
+/// A store in memory, behind [`Faults`]. Clones share both.
+pub(crate) type Source = Intercept<MemoryStore, Faults>;
 
 /// A new source by this clock.
 pub(crate) fn source(clock: ManualClock) -> Source {
     let store = MemoryStore::builder().clock(clock).build();
-    let obstacles = Obstacles::new(store.watch());
-    Intercept::new(store, obstacles)
+    let faults = Faults::new(store.watch());
+    Intercept::new(store, faults)
 }
 
 /// The obstacles that a test puts in the way of calls and of the feed.
 #[derive(Debug)]
-pub(crate) struct Obstacles {
+pub(crate) struct Faults {
     script: Script,
     arrivals: FeedPublisher,
     sent: mpsc::UnboundedSender<(FeedItem, Instant)>,
-    way: watch::Sender<Way>,
+    feed_state: watch::Sender<FeedState>,
     /// While true, loads that have read keep their answers.
     holds: watch::Sender<bool>,
     fails: Mutex<Option<ErrorKind>>,
@@ -60,21 +60,21 @@ fn now() -> Instant {
 
 async fn deliver(
     mut sent: mpsc::UnboundedReceiver<(FeedItem, Instant)>,
-    mut way: watch::Receiver<Way>,
+    mut feed_state: watch::Receiver<FeedState>,
     arrivals: FeedPublisher,
 ) {
     while let Some((item, at)) = sent.recv().await {
         loop {
-            let present = *way.borrow_and_update();
+            let present = *feed_state.borrow_and_update();
             match present {
-                Way::Open => break arrivals.send(item),
-                Way::Cut => break,
-                Way::Slow(by) => tokio::select! {
+                FeedState::Open => break arrivals.send(item),
+                FeedState::Cut => break,
+                FeedState::Slow(by) => tokio::select! {
                     () = sleep_until(at + by) => break arrivals.send(item),
-                    changed = way.changed() => if changed.is_err() { return },
+                    changed = feed_state.changed() => if changed.is_err() { return },
                 },
-                Way::Stuck => {
-                    if way.changed().await.is_err() {
+                FeedState::Stuck => {
+                    if feed_state.changed().await.is_err() {
                         return;
                     }
                 }
@@ -83,12 +83,12 @@ async fn deliver(
     }
 }
 
-impl Obstacles {
+impl Faults {
     fn new(mut feed: Feed) -> Self {
-        let (sent, on_their_way) = mpsc::unbounded_channel();
-        let (way, present) = watch::channel(Way::Open);
+        let (sent, in_transit) = mpsc::unbounded_channel();
+        let (feed_state, present) = watch::channel(FeedState::Open);
         let arrivals = FeedPublisher::new(1024);
-        tokio::spawn(deliver(on_their_way, present, arrivals.clone()));
+        tokio::spawn(deliver(in_transit, present, arrivals.clone()));
         let from_store = sent.clone();
         tokio::spawn(async move {
             while let Some(item) = feed.next().await {
@@ -101,7 +101,7 @@ impl Obstacles {
             script: Script::default(),
             arrivals,
             sent,
-            way,
+            feed_state,
             holds: watch::Sender::new(false),
             fails: Mutex::default(),
             is_silent: AtomicBool::new(false),
@@ -117,14 +117,14 @@ impl Obstacles {
 
     /// Changes the way. When one that was cut is mended, a gap is told, as stores do that listen
     /// anew.
-    pub(crate) fn set_way(&self, way: Way) {
-        let before = self.way.send_replace(way);
-        if before == Way::Cut && way != Way::Cut {
-            self.tell(FeedItem::Gap);
+    pub(crate) fn set_feed_state(&self, feed_state: FeedState) {
+        let before = self.feed_state.send_replace(feed_state);
+        if before == FeedState::Cut && feed_state != FeedState::Cut {
+            self.publish(FeedItem::Gap);
         }
     }
 
-    pub(crate) fn tell(&self, item: FeedItem) {
+    pub(crate) fn publish(&self, item: FeedItem) {
         self.sent.send((item, now())).unwrap();
     }
 
@@ -139,7 +139,7 @@ impl Obstacles {
     }
 
     /// Takes `Watch` away from the store.
-    pub(crate) fn tells_nothing(&self) {
+    pub(crate) fn disable_feed(&self) {
         self.is_silent.store(true, Ordering::SeqCst);
     }
 
@@ -155,7 +155,7 @@ impl Obstacles {
 }
 
 #[async_trait]
-impl Interceptor<MemoryStore> for Obstacles {
+impl Interceptor<MemoryStore> for Faults {
     async fn around<T, C>(&self, verb: Verb, call: C) -> Result<T, StoreError>
     where
         T: Send,

@@ -172,16 +172,16 @@ async fn the_feed_tells_of_both_stores_and_a_scan_walks_both_in_order() {
         walked.extend(page.into_iter().map(|(id, _)| id));
     }
     assert_eq!(walked, made);
-    let mut told = Vec::new();
+    let mut published = Vec::new();
     for id in &made {
         assert!(world.reading.delete(*id, Remember::Id).await.unwrap());
     }
     for _ in &made {
         match feed.next().await {
-            Some(FeedItem::Ended(id)) => told.push(id),
+            Some(FeedItem::Ended(id)) => published.push(id),
             other => panic!("{other:?}"),
         }
     }
-    told.sort();
-    assert_eq!(told, made);
+    published.sort();
+    assert_eq!(published, made);
 }

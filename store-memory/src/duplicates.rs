@@ -16,13 +16,13 @@ static STORES: Mutex<Vec<Weak<Stripes>>> = Mutex::new(Vec::new());
 static IS_SUSPICIOUS: AtomicBool = AtomicBool::new(false);
 
 /// The largest number of stores that are looked at: more than an application has workers.
-const MOST: usize = 64;
+const MAX_STORES: usize = 64;
 
 /// Notes a new store.
 pub(crate) fn note(store: &Arc<Stripes>) {
     let mut stores = STORES.lock();
     stores.retain(|store| store.strong_count() > 0);
-    if stores.len() == MOST {
+    if stores.len() == MAX_STORES {
         stores.remove(0);
     }
     stores.push(Arc::downgrade(store));

@@ -56,7 +56,7 @@ impl Replica {
         new.check(&self.options.bounds)?;
         let stamp = self.clock.stamp(now.wall);
         let live = Live::new(&new.begin(None, now.wall), stamp, Revokes::default());
-        self.make_room(now, &live, &[])?;
+        self.ensure_capacity(now, &live, &[])?;
         let (seq, _) = self.commit(now, vec![Item::live(id, live)], effects);
         let record = self.committed(id)?;
         Ok(Written::as_op(CreateOutcome::Created(record), seq))
