@@ -14,11 +14,10 @@ use session_core::store::{
     ErrorKind, Fence, Record, SessionId, Shard, StoreError, StoreFacts, Ticket, Timestamp,
 };
 
-use crate::redis::command::Command;
 use crate::redis::error::{NAME, unexpected};
-use crate::redis::reply::loaded;
-use crate::redis::script::{COMMIT, READ, SIGN_IN};
-use crate::redis::slot::slot_of_shard;
+use crate::redis::protocol::command::{COMMIT, Command, READ, SIGN_IN};
+use crate::redis::protocol::keys::slot_of_shard;
+use crate::redis::protocol::reply::loaded;
 use crate::shared::Shared;
 
 /// The number of bytes of each session that a list reads first. Sessions with many entries need

@@ -3,10 +3,10 @@
 use session_core::store::StoreError;
 
 use crate::redis::connection::Connection;
-use crate::redis::node::Node;
-use crate::redis::reply::Answer;
-use crate::redis::script::COUNT;
-use crate::redis::server_info::ServerInfo;
+use crate::redis::protocol::command::COUNT;
+use crate::redis::protocol::reply::Answer;
+use crate::redis::protocol::server_info::ServerInfo;
+use crate::redis::routing::node::Node;
 use crate::scan::LOOKS;
 use crate::shared::Shared;
 

@@ -8,10 +8,10 @@
     reason = "a broken law is a panic"
 )]
 
+use crate::feed::message::Message;
 use crate::redis::address::{Address, Location, Topology};
-use crate::redis::feed_message::Message;
-use crate::redis::server_info::ServerInfo;
-use crate::redis::slot_map::SlotMap;
+use crate::redis::protocol::server_info::ServerInfo;
+use crate::redis::routing::slot_map::SlotMap;
 
 /// A URL, a message of the feed, and what the store reads in answers.
 ///

@@ -14,9 +14,9 @@ use session_core::store::wait::Deadline;
 use session_core::store::{LoadOutcome, Record, SessionId, StoreError};
 use tokio::sync::Semaphore;
 
-use crate::redis::command::Command;
 use crate::redis::error::{unavailable, unexpected};
-use crate::redis::reply::loaded;
+use crate::redis::protocol::command::Command;
+use crate::redis::protocol::reply::loaded;
 use crate::shared::Shared;
 
 /// The bytes that a load asks for first. A connection has at most 128 of these in flight.

@@ -12,15 +12,14 @@ use session_core::store::{ClockSource, StoreError, StoreFacts};
 use crate::feed::FeedListener;
 use crate::load::LargeLoads;
 use crate::redis::address::{Location, Topology};
-use crate::redis::client::{Client, Servers};
-use crate::redis::cluster::Cluster;
+use crate::redis::connection::in_use::InUse;
 use crate::redis::connection::{Connector, Passwords};
 use crate::redis::error::{NAME, config};
-use crate::redis::in_use::InUse;
-use crate::redis::keys::{Keys, META};
-use crate::redis::node::{Locator, Node};
-use crate::redis::sentinel::Sentinels;
-use crate::redis::slot::slot_of;
+use crate::redis::protocol::keys::{Keys, META, slot_of};
+use crate::redis::routing::client::{Client, Servers};
+use crate::redis::routing::cluster::Cluster;
+use crate::redis::routing::node::{Locator, Node};
+use crate::redis::routing::sentinel::Sentinels;
 use crate::shared::Shared;
 use crate::store::RedisStore;
 
@@ -62,7 +61,7 @@ pub struct RedisStoreBuilder {
     database: Option<u32>,
     sentinel_login: Option<(Option<Box<str>>, Box<str>)>,
     #[cfg(feature = "tls")]
-    certificates: crate::redis::tls::Certificates,
+    certificates: crate::redis::connection::tls::Certificates,
     replicas: u32,
     evictions: Vec<Box<str>>,
     feed: bool,
@@ -108,7 +107,7 @@ impl RedisStoreBuilder {
             database: None,
             sentinel_login: None,
             #[cfg(feature = "tls")]
-            certificates: crate::redis::tls::Certificates::default(),
+            certificates: crate::redis::connection::tls::Certificates::default(),
             replicas: 0,
             evictions: Vec::new(),
             feed: true,
@@ -305,7 +304,7 @@ impl RedisStoreBuilder {
             passwords: self.passwords.clone(),
             #[cfg(feature = "tls")]
             tls: match location.tls {
-                true => Some(crate::redis::tls::Tls::new(&self.certificates)?),
+                true => Some(crate::redis::connection::tls::Tls::new(&self.certificates)?),
                 false if self.certificates.demand_tls() => {
                     return Err(config().because(
                         "`tls_roots`, `tls_identity` and `tls_server_name` need a URL with TLS: \

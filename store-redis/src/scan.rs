@@ -6,11 +6,11 @@ use std::sync::Arc;
 use redis::FromRedisValue as _;
 use session_core::store::{SessionId, StoreError};
 
-use crate::redis::client::Client;
 use crate::redis::connection::Connection;
 use crate::redis::error::unavailable;
-use crate::redis::keys::{Keys, id_of};
-use crate::redis::node::Node;
+use crate::redis::protocol::keys::{Keys, id_of};
+use crate::redis::routing::client::Client;
+use crate::redis::routing::node::Node;
 
 /// Some ids of sessions, in order.
 ///

@@ -12,13 +12,11 @@ use session_core::store::{SessionId, Shard, StoreError, StoreFacts, Subject};
 
 use crate::feed::FeedListener;
 use crate::load::LargeLoads;
-use crate::redis::client::Client;
-use crate::redis::command::Command;
 use crate::redis::error::{config, unexpected};
-use crate::redis::keys::{Keys, META};
-use crate::redis::reply::Answer;
-use crate::redis::script::{AGREE, Script};
-use crate::redis::slot::{slot_of, slot_of_shard};
+use crate::redis::protocol::command::{AGREE, Command, Script};
+use crate::redis::protocol::keys::{Keys, META, slot_of, slot_of_shard};
+use crate::redis::protocol::reply::Answer;
+use crate::redis::routing::client::Client;
 use crate::scan::Listed;
 
 pub(crate) struct Shared {

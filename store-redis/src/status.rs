@@ -7,10 +7,10 @@ use futures_util::future::{join_all, select_ok};
 use session_core::store::wait::Deadline;
 use session_core::store::{SessionId, Shard, Status, StoreError, StoreStatus};
 
-use crate::redis::client::Servers;
 use crate::redis::error::{of_connecting, unavailable};
-use crate::redis::node::Node;
-use crate::redis::server_info::ServerInfo;
+use crate::redis::protocol::server_info::ServerInfo;
+use crate::redis::routing::client::Servers;
+use crate::redis::routing::node::Node;
 use crate::store::RedisStore;
 
 /// The longest wait for one master of a cluster. A probe has two seconds for all of them.

@@ -15,7 +15,7 @@ use session_core::store::{
 };
 
 use crate::commit::millis;
-use crate::redis::script::{DELETE, REVOKE};
+use crate::redis::protocol::command::{DELETE, REVOKE};
 use crate::shared::Shared;
 
 /// A store that keeps sessions on Redis or Valkey. Clones share their connections.

@@ -9,8 +9,8 @@ use tokio::time::sleep;
 
 use crate::redis::address::Address;
 use crate::redis::connection::{Connection, Connector};
-use crate::redis::sentinel::Sentinels;
-use crate::redis::single_flight::SingleFlight;
+use crate::redis::routing::sentinel::Sentinels;
+use crate::redis::routing::single_flight::SingleFlight;
 
 /// The pause between two questions to the sentinels. Their event `+switch-master` comes too late:
 /// the sentinel that leads a fail-over sends it only once the other replicas follow the new master.

@@ -7,9 +7,9 @@ use session_core::store::batch::{BatchFailure, BatchSender};
 use session_core::store::wait::Deadline;
 use session_core::store::{Applied, SessionId, StoreError};
 
-use crate::redis::command::{Command, Form};
+use crate::redis::connection::socket::Line;
 use crate::redis::error::{NAME, in_doubt, unavailable};
-use crate::redis::line::Line;
+use crate::redis::protocol::command::{Command, Form};
 
 /// Sends batches on a connection.
 ///

@@ -11,14 +11,14 @@ use session_core::store::{Applied, ErrorKind, StoreError};
 use tokio::time::sleep;
 
 use crate::redis::address::Address;
-use crate::redis::cluster::Cluster;
-use crate::redis::command::{Command, Form};
 use crate::redis::connection::{Connection, Connector};
 use crate::redis::error::{Failure, Redirect, config, of_answer, of_connecting, unavailable};
-use crate::redis::node::Node;
-use crate::redis::reply::time_in;
-use crate::redis::server_info::ServerInfo;
-use crate::redis::slot_map::{Master, SlotMap};
+use crate::redis::protocol::command::{Command, Form};
+use crate::redis::protocol::reply::time_in;
+use crate::redis::protocol::server_info::ServerInfo;
+use crate::redis::routing::cluster::Cluster;
+use crate::redis::routing::node::Node;
+use crate::redis::routing::slot_map::{Master, SlotMap};
 
 /// The servers of a store.
 #[derive(Debug)]

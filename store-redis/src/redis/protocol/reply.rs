@@ -7,8 +7,7 @@ use session_core::store::{
     Ended, ErrorKind, LoadOutcome, REMEMBERED, Record, SessionId, StoreError, Timestamp,
 };
 
-use crate::redis::error::NAME;
-use crate::redis::error::unexpected;
+use crate::redis::error::{NAME, unexpected};
 
 /// The answer of a script: the time at which it ran, then its results.
 pub(crate) struct Answer {

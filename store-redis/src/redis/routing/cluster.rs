@@ -9,10 +9,10 @@ use session_core::StoreError;
 use crate::redis::address::Address;
 use crate::redis::connection::Connector;
 use crate::redis::error::unavailable;
-use crate::redis::node::{Locator, Node};
-use crate::redis::single_flight::SingleFlight;
-use crate::redis::slot::SLOTS;
-use crate::redis::slot_map::{Range, SlotMap};
+use crate::redis::protocol::keys::SLOTS;
+use crate::redis::routing::node::{Locator, Node};
+use crate::redis::routing::single_flight::SingleFlight;
+use crate::redis::routing::slot_map::{Range, SlotMap};
 
 /// The known nodes of a cluster.
 #[derive(Debug)]

@@ -1,5 +1,11 @@
 //! Connections to servers: those of the driver, opened and watched here.
 
+pub(crate) mod in_use;
+mod pipeline;
+mod socket;
+#[cfg(feature = "tls")]
+pub(crate) mod tls;
+
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,12 +23,12 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::redis::address::Address;
-use crate::redis::batches::{Batches, wait};
-use crate::redis::command::{Command, Form};
+use crate::redis::connection::in_use::InUse;
+use crate::redis::connection::pipeline::{Batches, wait};
+use crate::redis::connection::socket::{Line, MAX_IDLE, Stream};
 use crate::redis::error::{config, of_connecting, unavailable};
-use crate::redis::in_use::InUse;
-use crate::redis::line::{Line, MAX_IDLE, Stream};
-use crate::redis::server_info::ServerInfo;
+use crate::redis::protocol::command::{Command, Form};
+use crate::redis::protocol::server_info::ServerInfo;
 
 /// Gives the password for each new connection.
 pub(crate) type Passwords =
@@ -37,7 +43,7 @@ pub(crate) struct Connector {
     /// Set if the password of the login expires.
     pub(crate) passwords: Option<Passwords>,
     #[cfg(feature = "tls")]
-    pub(crate) tls: Option<crate::redis::tls::Tls>,
+    pub(crate) tls: Option<crate::redis::connection::tls::Tls>,
     pub(crate) is_cluster: bool,
     pub(crate) in_use: Arc<InUse>,
     /// The time limit of connecting. It is shorter than that of a call, so that the call can try

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use session_core::store::StoreError;
 
 use crate::redis::address::Address;
-use crate::redis::server_info::ServerInfo;
+use crate::redis::protocol::server_info::ServerInfo;
 
 /// Whoever connects a store is told about a server that cannot be used, and can correct that. Once
 /// the store has users, anything that a server refuses is an outage, and a server that was set to

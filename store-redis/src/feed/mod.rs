@@ -1,5 +1,7 @@
 //! The feed of ended and renewed sessions, received from the servers' publish/subscribe channel.
 
+pub(crate) mod message;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,11 +15,11 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::redis::client::Client;
+use crate::feed::message::{Echoes, Message};
 use crate::redis::connection::Connection;
 use crate::redis::error::unavailable;
-use crate::redis::feed_message::{Echoes, Message};
-use crate::redis::slot_map::{Master, SlotMap};
+use crate::redis::routing::client::Client;
+use crate::redis::routing::slot_map::{Master, SlotMap};
 
 /// The number of items by which a reader may lag behind before it receives a gap.
 const CAPACITY: usize = 1024;

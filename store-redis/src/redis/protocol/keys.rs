@@ -1,4 +1,4 @@
-//! The keys on the server.
+//! The keys on the server, and their slots in a cluster.
 //!
 //! | key | value |
 //! |---|---|
@@ -83,12 +83,12 @@ impl Keys {
 }
 
 /// The tag of a shard's keys, by which a cluster places them.
-pub(crate) fn tag(shard: Shard) -> String {
+fn tag(shard: Shard) -> String {
     format!("{:04x}", shard.number())
 }
 
 /// A byte in hexadecimal. Every call needs some, and this is faster than `format!`.
-pub(crate) fn digits(byte: u8) -> [u8; 2] {
+fn digits(byte: u8) -> [u8; 2] {
     [byte >> 4, byte & 15].map(|digit| digit + if digit < 10 { b'0' } else { b'a' - 10 })
 }
 
@@ -96,6 +96,32 @@ pub(crate) fn digits(byte: u8) -> [u8; 2] {
 pub(crate) fn id_of(key: &[u8]) -> Option<SessionId> {
     let id = key.get(key.len().checked_sub(32)?..)?;
     str::from_utf8(id).ok()?.parse().ok()
+}
+
+/// The number of slots of a cluster.
+pub(crate) const SLOTS: u16 = 16384;
+
+/// The slot of keys with this tag.
+pub(crate) fn slot_of(tag: &str) -> u16 {
+    crc16(tag.as_bytes()) % SLOTS
+}
+
+/// The slot of a shard's keys.
+pub(crate) fn slot_of_shard(shard: Shard) -> u16 {
+    crc16(shard.number().to_be_bytes().map(digits).as_flattened()) % SLOTS
+}
+
+/// CRC-16/XMODEM, as specified by Redis Cluster.
+fn crc16(bytes: &[u8]) -> u16 {
+    bytes.iter().fold(0, |crc: u16, byte| {
+        (0..8).fold(crc ^ u16::from(*byte) << 8, |crc, _| {
+            if crc & 0x8000 == 0 {
+                crc << 1
+            } else {
+                crc << 1 ^ 0x1021
+            }
+        })
+    })
 }
 
 #[cfg(test)]
@@ -126,5 +152,12 @@ mod tests {
         }
         assert!(Keys::new(&"a".repeat(65)).is_err());
         assert!(Keys::new("a").is_ok());
+    }
+
+    #[test]
+    fn slots_are_those_of_the_specification() {
+        assert_eq!(crc16(b"123456789"), 0x31c3);
+        assert_eq!(slot_of("foo"), 12182);
+        assert_eq!(slot_of_shard(Shard::new(0x0be9)), slot_of("0be9"));
     }
 }

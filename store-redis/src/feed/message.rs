@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use session_core::store::SessionId;
 use session_core::store::feed::FeedItem;
 
-use crate::redis::slot_map::Master;
+use crate::redis::routing::slot_map::Master;
 
 /// A message.
 #[derive(Debug, PartialEq, Eq)]

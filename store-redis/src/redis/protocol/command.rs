@@ -1,10 +1,11 @@
-//! Commands on the keys of one shard, each executed atomically.
+//! Commands and Lua scripts on the keys of one shard, each executed atomically.
+
+use std::sync::LazyLock;
 
 use redis::{Arg, Cmd, Pipeline, ToRedisArgs};
 use session_core::store::Shard;
 
-use crate::redis::script::Script;
-use crate::redis::slot::slot_of_shard;
+use crate::redis::protocol::keys::slot_of_shard;
 
 /// A command, and the place where it is executed.
 #[derive(Debug)]
@@ -118,10 +119,47 @@ impl Command {
     }
 }
 
+macro_rules! script {
+    ($name:ident, $($file:literal),*) => {
+        pub(crate) static $name: LazyLock<Script> = LazyLock::new(|| {
+            Script::new(concat!(
+                $(include_str!(concat!("scripts/", $file, ".lua"))),*
+            ))
+        });
+    };
+}
+
+script!(AGREE, "clock", "record", "subject", "agree");
+script!(COMMIT, "clock", "commit");
+script!(COUNT, "clock", "record", "count");
+script!(DELETE, "clock", "record", "subject", "delete");
+script!(READ, "clock", "record", "subject", "read");
+script!(REVOKE, "clock", "record", "subject", "revoke");
+script!(SIGN_IN, "clock", "record", "subject", "sign_in");
+
+/// A Lua script, which the server executes atomically.
+pub(crate) struct Script {
+    pub(crate) text: &'static str,
+    /// The SHA-1 of the text, which identifies the script once the server knows it.
+    pub(crate) hash: Box<str>,
+}
+
+impl Script {
+    fn new(text: &'static str) -> Self {
+        let hash = redis::Script::new(text).get_hash().into();
+        Self { text, hash }
+    }
+}
+
+impl std::fmt::Debug for Script {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Script").field(&self.hash).finish()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::redis::script::READ;
 
     fn sent(command: &Command, form: Form) -> String {
         let mut pipeline = redis::pipe();

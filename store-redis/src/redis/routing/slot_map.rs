@@ -6,7 +6,7 @@ use session_core::store::{Shard, StoreError};
 use crate::redis::address::Address;
 use crate::redis::connection::Connection;
 use crate::redis::error::unavailable;
-use crate::redis::slot::slot_of_shard;
+use crate::redis::protocol::keys::slot_of_shard;
 
 /// The assignment of slots to masters. Two are equal if the same masters serve the same slots, even
 /// at other addresses.
