@@ -14,11 +14,11 @@ pub(crate) fn bytes<const N: usize>() -> [u8; N] {
         clippy::expect_used,
         reason = "a process without randomness must not continue"
     )]
-    getrandom::fill(&mut bytes).expect("the operating system's random generator answers");
+    getrandom::fill(&mut bytes).expect("the operating system's random generator works");
     bytes
 }
 
-/// The number of numbers that a thread draws at once.
+/// The number of random values that a thread draws at once.
 const BLOCK: usize = 256;
 
 /// Returns 64 random bits for values that are not secret, such as revisions. Each thread draws a

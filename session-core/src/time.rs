@@ -177,6 +177,7 @@ impl Clock for SystemClock {
 /// assert_eq!(clock.now().since(before), Duration::from_secs(5));
 /// ```
 #[derive(Clone, Debug)]
+#[doc(alias("MockClock", "FakeClock"))]
 pub struct ManualClock(Arc<AtomicU64>);
 
 impl ManualClock {

@@ -39,7 +39,7 @@ impl SessionSecret {
     }
 
     /// A text that all secrets of a session share, and that does not reveal them. A client that can
-    /// present it once had a cookie of the session.
+    /// present it has had a cookie of the session.
     pub(crate) fn lineage(&self) -> String {
         let lineage = self.0.get(..LINEAGE).unwrap_or_default();
         let digest = Sha256::new().chain_update(b"lineage").chain_update(lineage);
@@ -111,7 +111,7 @@ const PLAIN: usize = 16 + SECRET;
 const MAC: usize = 8;
 
 /// The text format of tokens: base64url without padding. With a key, tokens also carry eight bytes
-/// of HMAC-SHA-256, so that forged ones are refused without asking the store.
+/// of HMAC-SHA-256, so that forged ones are refused without a call to the store.
 ///
 /// ```
 /// use session_core::TokenFormat;

@@ -1,4 +1,4 @@
-//! Optional abilities of stores, each a trait of its own.
+//! Optional capabilities of stores, each a trait of its own.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -13,7 +13,7 @@ use crate::store::feed::FeedItem;
 use crate::store::record::Record;
 use crate::store::status::Status;
 
-/// The number of sessions that are in memory while they are looked at one by one.
+/// The number of sessions in one page of a scan.
 const PAGE: usize = 100;
 /// The number of pages that are the sample for an estimate.
 const SAMPLED_PAGES: usize = 5;
@@ -21,11 +21,12 @@ const SAMPLED_PAGES: usize = 5;
 /// A function that chooses sessions for [`Scan::some`].
 pub type RecordFilter = fn(&Record) -> bool;
 
-/// The optional abilities of a store; `None` for those that it lacks.
+/// The optional capabilities of a store; `None` for those that it lacks.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
+#[doc(alias = "capabilities")]
 pub struct Abilities<'a> {
-    /// Removes expired sessions. A store that has this ability needs to be called for it regularly.
+    /// Removes expired sessions. If a store has this capability, it must be called regularly.
     pub purge: Option<&'a dyn PurgeExpired>,
     /// Reports sessions that ended or were renewed.
     pub watch: Option<&'a dyn Watch>,
@@ -37,13 +38,14 @@ pub struct Abilities<'a> {
 
 /// Removal of expired sessions, for stores that do not remove them on their own.
 #[async_trait]
+#[doc(alias = "cleanup")]
 pub trait PurgeExpired: fmt::Debug + Send + Sync {
     /// Removes at most `batch` expired sessions, and returns them with what they held. Returns none
     /// only if no other session has expired, or if another server is removing them. Sessions that
     /// cannot be read are logged, removed and left out.
     ///
     /// Each session is returned once, to one caller on one server. It is lost if this caller does
-    /// not receive the answer.
+    /// not receive the reply.
     ///
     /// # Errors
     ///
@@ -53,15 +55,16 @@ pub trait PurgeExpired: fmt::Debug + Send + Sync {
 
 /// A feed of sessions that ended or were renewed.
 #[async_trait]
+#[doc(alias("subscribe", "notifications", "invalidation"))]
 pub trait Watch: fmt::Debug + Send + Sync {
     /// Subscribes to everything that happens from now on, through any clone of the store and on any
     /// server. Expiry is not reported: it follows from the record.
     fn watch(&self) -> Feed;
 
-    /// Publishes `nonce` through the feed, behind every end acknowledged so far. Readers receive it
-    /// as [`FeedItem::Echo`]; if something was lost before it, they receive a
-    /// [`Gap`](FeedItem::Gap) first. A nonce that does not come back shows that the feed is cut,
-    /// slow or stuck.
+    /// Publishes `nonce` through the feed, after the end of every session that was acknowledged so
+    /// far. Readers receive it as [`FeedItem::Echo`]; if something was lost before it, they receive
+    /// a [`Gap`](FeedItem::Gap) first. A nonce that does not come back shows that the feed is
+    /// disconnected, slow or stuck.
     ///
     /// `Ok` means that the nonce was sent. The feeds of other servers may receive it as well, and
     /// it may be lost.
@@ -70,6 +73,7 @@ pub trait Watch: fmt::Debug + Send + Sync {
     ///
     /// `Unavailable` if it could not be published behind every end; `Config` if the store was set
     /// up without a feed.
+    #[doc(alias = "heartbeat")]
     async fn echo(&self, nonce: u64) -> Result<(), StoreError>;
 }
 
@@ -90,8 +94,8 @@ pub trait Scan: fmt::Debug + Send + Sync {
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError>;
 
-    /// Returns at most `limit` live sessions that are wanted, in no particular order: those that
-    /// are found first. Fewer than `limit` means that there are no more.
+    /// Returns at most `limit` live sessions that match the filter, in no particular order: those
+    /// that are found first. Fewer than `limit` means that there are no more.
     ///
     /// By default these are the first of a [`scan`](Self::scan). A store that has no order can be
     /// quicker.
@@ -99,6 +103,7 @@ pub trait Scan: fmt::Debug + Send + Sync {
     /// # Errors
     ///
     /// `Unavailable`.
+    #[doc(alias = "sample")]
     async fn some(
         &self,
         limit: usize,
@@ -132,7 +137,7 @@ pub trait Scan: fmt::Debug + Send + Sync {
         let Some(last) = last else {
             return Ok(Some(count));
         };
-        // Places are the first 64 bits of ids, of which the shard is the first 16.
+        // A position is the first 64 bits of an id, of which the shard is the first 16.
         let position = u128::from_be_bytes(*last.as_bytes()) >> 64;
         let sampled = position.saturating_sub(u128::from(*shards.start()) << 48) + 1;
         let all = (shards.len() as u128) << 48;

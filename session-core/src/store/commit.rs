@@ -10,8 +10,8 @@
 //!    nothing.
 //! 4. If the guess was wrong, run the rules again on what the server has.
 //!
-//! So most calls are one round trip. A guess justifies no refusal: before a call is refused, the
-//! server is asked.
+//! So most calls are one round trip. A call is never refused because of a guess: the server is read
+//! first.
 //!
 //! The module is for the stores of this project, like the rules: a function here keeps its
 //! signature.
@@ -48,7 +48,7 @@ pub trait Server: Sync {
         self.clock().estimate()
     }
 
-    /// The turns of the callers in this process that change the same sessions.
+    /// The keyed lock that serializes the callers in this process that change the same sessions.
     fn turns(&self) -> &Turns<SessionId>;
 
     /// Reads what a step needs, at one instant of the server's clock.
@@ -84,27 +84,30 @@ pub struct Decision {
     pub before: Option<Record>,
     /// The next record.
     pub after: Record,
-    /// The time that stands in the next record.
+    /// The time that is written into the next record.
     pub now: Timestamp,
     /// For a sign-in, its ticket. The subject's fence must still be that of the ticket, or none.
     pub ticket: Option<Ticket>,
-    /// The mark that the subject's live sessions must still have, if the decision depends on them.
+    /// The fingerprint that the subject's live sessions must still have, if the decision depends on
+    /// them.
     pub mark: Option<String>,
-    /// The sessions that make room. They end in the same step.
+    /// The sessions that are evicted. They end in the same step.
+    #[doc(alias = "evicted")]
     pub leaving: Vec<SessionId>,
     /// Whether the store's feed reports the change as a renewal.
+    #[doc(alias("notify", "publish"))]
     pub is_news: bool,
-    /// When the call began.
+    /// The time at which the call began.
     pub(crate) begun: Instant,
 }
 
-/// The answer of a server to a [`Decision`].
+/// The reply of a server to a [`Decision`].
 #[derive(Clone, Debug)]
 pub enum Committed {
     /// It was written.
     Done,
-    /// A condition does not hold, and nothing was written. If the server has told what it has
-    /// instead, it is here.
+    /// A condition does not hold, and nothing was written. Holds the server's present state, if the
+    /// reply included it.
     Missed(Option<Box<Snapshot>>),
     /// The server's clock shows another time, this one, and nothing was written.
     ClockDiffers(Timestamp),
@@ -219,12 +222,12 @@ async fn step<S: Server, T>(
     let begun = now();
     let subject = scope.sessions.map(|it| server.facts().sharding.id_of(it));
     let turn_of = subject.unwrap_or(id);
-    // Each sign-in changes the list that all others of the subject have read, so they take turns
+    // Each sign-in changes the list that all others of the subject have read, so they take the lock
     // from the beginning.
     let mut needs_turn = subject.is_some();
     let (mut is_guess, mut next) = (guess.is_some(), guess);
     let (mut turn, mut is_contended) = (None, false);
-    // A call that has spent its time behind others says nothing about the server. If that does
+    // A call that has timed out behind others says nothing about the server. If that does
     // hang, the first in the queue reports it.
     let classify = |error: StoreError, is_contended| match is_contended && deadline.has_passed() {
         true => error.contention(),
@@ -314,7 +317,7 @@ impl ServerClock {
         estimate.unwrap_or_else(|| SystemClock.now())
     }
 
-    /// Returns whether the server's time was heard so recently that the estimate needs no check.
+    /// Returns whether the server's time was received so recently that the estimate needs no check.
     #[must_use]
     pub fn is_known(&self) -> bool {
         self.estimate.is_newer_than(KNOWN_FOR, SystemClock.now())
@@ -326,8 +329,8 @@ impl ServerClock {
         self.source.test_time()
     }
 
-    /// Runs a call whose reply tells the server's time, and corrects the estimate by it. The call
-    /// is timed by the monotonic clock.
+    /// Runs a call whose reply contains the server's time, and corrects the estimate by it. The
+    /// call is timed by the monotonic clock.
     pub async fn timed<T>(
         &self,
         call: impl Future<Output = T>,

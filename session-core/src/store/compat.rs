@@ -168,7 +168,7 @@ pub mod sign_in {
     pub struct Decision {
         /// The [mark](SubjectSessions::mark) of the sessions on which the decision is based.
         pub mark: String,
-        /// The sessions that make room; `None` if the limit is reached and the sign-in is refused.
+        /// The sessions to evict; `None` if the limit is reached and the sign-in is refused.
         pub leaving: Option<Vec<SessionId>>,
     }
 
@@ -176,8 +176,8 @@ pub mod sign_in {
     #[deprecated = "use `admit` in the step that inserts the session"]
     #[async_trait]
     pub trait SignInSteps: SessionStore {
-        /// The largest number of sessions that [`begin`](Self::begin) ends. If more have to make
-        /// room, they end in advance, this many at a time, so that no step blocks the server for
+        /// The largest number of sessions that [`begin`](Self::begin) ends. If more must be
+        /// evicted, they end in advance, this many at a time, so that no step blocks the server for
         /// long.
         const ENDED_AT_ONCE: usize;
 
@@ -192,8 +192,8 @@ pub mod sign_in {
             deadline: Deadline,
         ) -> Result<SubjectSessions, StoreError>;
 
-        /// Inserts the session and ends those that make room, in one atomic step. Returns `None` if
-        /// the subject's sessions have changed since the decision.
+        /// Inserts the session and ends those that are evicted, in one atomic step. Returns `None`
+        /// if the subject's sessions have changed since the decision.
         ///
         /// # Errors
         ///
@@ -210,7 +210,7 @@ pub mod sign_in {
     /// # Errors
     ///
     /// As [`SessionStore::sign_in`]; `Unavailable` if other sign-ins keep changing the subject's
-    /// sessions until the deadline `deadline`.
+    /// sessions until `deadline`.
     #[deprecated = "use `admit` in the step that inserts the session"]
     pub async fn sign_in_by_steps<S: SignInSteps>(
         store: &S,
@@ -265,7 +265,7 @@ pub mod sign_in {
                 Some(refused) => return Ok(refused),
             }
         }
-        // If sessions have made room already, the call did have an effect.
+        // If sessions have been evicted already, the call did have an effect.
         Err(if gone.is_empty() {
             overtaken(store)
         } else {

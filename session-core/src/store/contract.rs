@@ -23,7 +23,7 @@ use crate::ticket::Ticket;
 /// The numbered clauses of this contract are in `docs/contract.md`, and the crate
 /// `session-conformance` tests them. In short:
 ///
-/// - Every method takes effect in one atomic step, and returns within the store's time limit.
+/// - Every method takes effect in one atomic step, and returns within the store's timeout.
 /// - A session that ended never comes back, and an acknowledged change is not lost.
 /// - A store that is unreachable returns an error, and never says that a session does not exist.
 ///
@@ -33,7 +33,7 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     /// The static properties of this store.
     fn facts(&self) -> &StoreFacts;
 
-    /// The optional abilities of this store.
+    /// The optional capabilities of this store.
     fn abilities(&self) -> Abilities<'_>;
 
     /// Inserts an anonymous session that begins now.

@@ -1,4 +1,4 @@
-//! How a store knows that it is encrypted, and by which keys.
+//! The registry of a store's encryption keys.
 //!
 //! The layer `Encrypted` of `store-layers` registers its keys as [metadata], and
 //! hides that metadata from its callers. So whoever can see it lacks the layer.
@@ -24,8 +24,8 @@ pub const KEY_ID: usize = 4;
 pub struct RegisteredKey {
     /// The text that names the key, and says nothing about it.
     pub id: String,
-    /// The place of the key among those that have encrypted this store, counted from 1. `None` if
-    /// the server only accepts the key.
+    /// The position of the key among those that have encrypted this store, counted from 1. `None`
+    /// if the server only accepts the key.
     pub generation: Option<u32>,
     /// Whether the server hides users' names.
     pub hides_users: bool,
@@ -35,7 +35,7 @@ impl Metadata for RegisteredKey {
     const ENTRY: &str = "session:key";
 }
 
-/// What is hidden from a caller that has no key.
+/// The data that is hidden from a caller that has no key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hidden {
     /// The store is not encrypted, or the caller has the layer.

@@ -10,7 +10,7 @@ use crate::limits::TooLarge;
 /// An error of a store: its kind, whether the call may have taken effect, and the cause.
 ///
 /// `Absent`, `Exists`, `Conflict`, `Revoked` and `LimitReached` are not errors, but regular
-/// answers.
+/// outcomes.
 #[derive(Clone, Debug)]
 pub struct StoreError {
     kind: ErrorKind,
@@ -24,7 +24,8 @@ pub struct StoreError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// The store could not be reached, or did not answer in time. Trying again may help.
+    /// The store could not be reached, or did not answer in time. A retry may help.
+    #[doc(alias("unreachable", "timeout"))]
     Unavailable,
     /// The store works, but a part of it that may hold the session does not answer. The request
     /// continues without a session, and its cookie is kept.
@@ -36,7 +37,7 @@ pub enum ErrorKind {
     Newer,
     /// The session would exceed a [bound](crate::store::Bounds).
     TooLarge,
-    /// The store is full. Live sessions are never removed to make room.
+    /// The store is full. Live sessions are never evicted.
     Full,
     /// The store, or its server, is configured in a way that does not work.
     Config,
@@ -112,6 +113,7 @@ impl StoreError {
 
     /// Adds the cause, such as the driver's error.
     #[must_use]
+    #[doc(alias = "with_source")]
     pub fn because(self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self {
             source: Some(Arc::from(source.into())),

@@ -12,8 +12,8 @@ use crate::time::Timestamp;
 /// The largest difference between the wall clock's and the monotonic clock's pace that is drift.
 const DRIFT: Duration = Duration::from_secs(1);
 
-/// The time that a server last told, carried forward by the monotonic clock. This machine's wall
-/// clock is only the first guess, so it may be wrong, and may be set at any moment.
+/// The time that a server last reported, carried forward by the monotonic clock. This machine's
+/// wall clock is only the first guess, so it may be wrong, and may be set at any moment.
 #[derive(Debug, Default)]
 pub(crate) struct Estimate(OnceLock<Mutex<Readings>>);
 
@@ -30,14 +30,14 @@ impl Estimate {
         Self(OnceLock::new())
     }
 
-    /// The server's time; `None` until it has told it.
+    /// The server's time; `None` until it has reported it.
     pub(crate) fn now(&self) -> Option<Timestamp> {
         let (time, at) = self.0.get()?.lock().server;
         Some(time + (now() - at))
     }
 
-    /// Returns whether the server told its time less than `age` ago. If the wall clock, which shows
-    /// `wall`, and the monotonic clock disagree on that, the machine may have been suspended.
+    /// Returns whether the server reported its time less than `age` ago. If the wall clock, which
+    /// shows `wall`, and the monotonic clock disagree on that, the machine may have been suspended.
     pub(crate) fn is_newer_than(&self, age: Duration, wall: Timestamp) -> bool {
         self.0.get().is_some_and(|readings| {
             let (time, at) = readings.lock().wall;

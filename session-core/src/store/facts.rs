@@ -17,6 +17,7 @@ use crate::time::{Clock, SystemClock, Timestamp};
 /// Static properties of a store.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[doc(alias = "StoreInfo")]
 pub struct StoreFacts {
     /// The store's name in errors, logs and metrics.
     pub name: &'static str,
@@ -29,12 +30,15 @@ pub struct StoreFacts {
     /// The largest session that the store accepts.
     pub bounds: Bounds,
     /// The time for which a ticket is valid.
+    #[doc(alias = "ticket_ttl")]
     pub ticket_life: Duration,
-    /// The longest time by which an answer to [`Freshness::Any`] may lag behind changes made on
+    /// The longest time by which a read with [`Freshness::Any`] may lag behind changes made on
     /// other servers; `None` if the store never answers from a copy.
+    #[doc(alias("staleness", "cache"))]
     pub copies: Option<Duration>,
-    /// The time within which every call returns. A call that is repeated because its outcome is
+    /// The timeout of every call. A call that is retried because its outcome is
     /// unknown has this time for all attempts.
+    #[doc(alias = "timeout")]
     pub time_limit: Duration,
 }
 
@@ -80,7 +84,7 @@ impl StoreFacts {
             .map_err(|reason| StoreError::too_large(self.name, reason))
     }
 
-    /// The store's answer to a change that [`Record::apply`](crate::Record::apply) refused.
+    /// The store's result for a change that [`Record::apply`](crate::Record::apply) refused.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The feed: reports of sessions that ended or were renewed.
+//! The change feed: notifications of sessions that ended or were renewed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::store::record::Record;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FeedItem {
-    /// The session was destroyed or revoked, or made room for another.
+    /// The session was destroyed, revoked or evicted.
     Ended(SessionId),
     /// The session was given a new secret, one was presented for the first time, or its life was
     /// shortened. Some stores report a shorter life as [`Changed`](Self::Changed).
@@ -93,6 +93,7 @@ impl FeedPublisher {
 /// has other secrets or another deadline, so a copy would accept a cookie that the session no
 /// longer does.
 #[must_use]
+#[doc(alias("should_publish", "notification"))]
 pub fn is_news(change: &Change, before: &Record, after: &Record) -> bool {
     let may_be =
         change.promotion().is_some() || change.renewal().is_some() || change.shortening().is_some();
@@ -101,6 +102,7 @@ pub fn is_news(change: &Change, before: &Record, after: &Record) -> bool {
 
 /// The receiving side of a feed.
 #[derive(Debug)]
+#[doc(alias("subscription", "notifications"))]
 pub struct Feed(Source);
 
 #[derive(Debug)]
@@ -164,7 +166,7 @@ impl Merged {
         }
     }
 
-    /// Records that one of the feeds returned `nonce`, and tells whether both have.
+    /// Records that one of the feeds returned `nonce`, and returns whether both have.
     fn is_whole(&mut self, nonce: u64, of: usize) -> bool {
         let other = (nonce, 1 - of);
         if let Some(at) = self.halves.iter().position(|half| *half == other) {

@@ -1,4 +1,5 @@
-//! Metadata: what this project keeps in a store beside the sessions, such as an index or a notice.
+//! Metadata: the records that this project keeps in a store beside the sessions, such as an index
+//! or a notice.
 //!
 //! A store knows only records and their subjects. So a piece of metadata is a record with one
 //! entry, under a subject that begins with [`RESERVED_PREFIX`](super::record::RESERVED_PREFIX).
@@ -60,7 +61,7 @@ pub async fn list<T: Metadata>(
     Ok(stored.collect())
 }
 
-/// Returns a ticket for [`insert`], which also tells the store's time.
+/// Returns a ticket for [`insert`], which also carries the store's time.
 ///
 /// # Errors
 ///

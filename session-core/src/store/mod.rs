@@ -7,7 +7,7 @@
 //!
 //! | your sessions are kept | start with |
 //! |---|---|
-//! | in a database that has transactions and locks | [`database`]: implement five verbs on a table, and you have a store |
+//! | in a database that has transactions and locks | [`database`]: implement five methods on a table, and you have a store |
 //! | in this process, or by a replicated log | [`StateMachine`]: all methods as functions of the state and the time |
 //! | on a server, where every round trip counts | [`SessionStore`] itself, on two pure functions: [`Record::apply`] changes a record, and [`admit`] enforces the limit on sign-ins |
 //!

@@ -37,8 +37,9 @@ macro_rules! __shared_options {
             self
         }
 
-        /// Sets how long a sign-in may take from the check of the credentials to its last step, 10
-        /// minutes by default. It must be the same on every server that uses these sessions.
+        /// Sets the lifetime of a ticket: the time that a sign-in may take from the check of the
+        /// credentials to its last step, 10 minutes by default. It must be the same on every server
+        /// that uses these sessions.
         pub const fn ticket_life(mut self, life: ::std::time::Duration) -> Self {
             self.facts.ticket_life = life;
             self

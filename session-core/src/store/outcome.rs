@@ -49,8 +49,9 @@ pub enum Remember {
     Secrets,
 }
 
-/// A session that ended less than [`REMEMBERED`](crate::store::REMEMBERED) ago.
+/// The tombstone of a session that ended less than [`REMEMBERED`](crate::store::REMEMBERED) ago.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "tombstone")]
 pub struct Ended {
     /// The time of its end.
     pub at: Timestamp,
@@ -94,7 +95,7 @@ pub enum SignInOutcome {
     Admitted {
         /// The session.
         record: Record,
-        /// The sessions that made room for it, or that an earlier attempt had created.
+        /// The sessions that were evicted for it, or that an earlier attempt had created.
         ended: Vec<SessionId>,
     },
     /// The ticket is no longer valid.

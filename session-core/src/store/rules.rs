@@ -61,8 +61,8 @@ pub trait View {
     /// Makes all tickets of a subject invalid.
     fn raise_fence(&mut self, subject: &Subject) -> Result<(), Self::Error>;
 
-    /// Inserts a session under an id that is not taken, and ends those that make room for it. If
-    /// there is still not enough room, nothing changes.
+    /// Inserts a session under an id that is not taken, and evicts the `leaving` ones. If the store
+    /// is still too full, nothing changes.
     fn insert(
         &mut self,
         id: SessionId,

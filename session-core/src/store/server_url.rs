@@ -3,7 +3,7 @@
 /// The refusal of a URL with a fragment.
 pub const FRAGMENT: &str = "the URL has a #, which hides what follows: write it as %23";
 
-/// The part of a URL that people get wrong, if there is one. It does not repeat what may be a
+/// Describes a common mistake in a URL, if there is one. It does not repeat what may be a
 /// password. `scheme` is the usual one, such as `postgres`.
 #[must_use]
 pub fn fault(url: &str, scheme: &str) -> Option<String> {
@@ -30,8 +30,8 @@ pub fn fault(url: &str, scheme: &str) -> Option<String> {
     }
 }
 
-/// Passes each of the decoded `options` of `url` to `apply`, which refuses it or returns the mode of
-/// TLS that it asks for. Returns the strictest mode by `rank`, where 0 turns TLS off.
+/// Passes each of the decoded `options` of `url` to `apply`, which refuses it or returns the mode
+/// of TLS that it asks for. Returns the strictest mode by `rank`, where 0 turns TLS off.
 ///
 /// # Errors
 ///

@@ -34,7 +34,7 @@ impl From<SignInRefusal> for SignInOutcome {
 /// 1. The session of an earlier attempt under the same ticket ends. If a later attempt has signed
 ///    in, this one is refused. The first attempt of a sign-in without a limit skips this rule.
 /// 2. A session and its predecessor, which it replaces, count as one.
-/// 3. While there are too many sessions, some make room: first the lost ones; then, under
+/// 3. While there are too many sessions, some are evicted: first the lost ones; then, under
 ///    [`EndOldest`](LimitPolicy::EndOldest), the others. The oldest goes first, by
 ///    `(created_at, id)`. A session is lost if its cookie did not come back within
 ///    [`UNPRESENTED_GRACE`]. It is not counted as lost while the predecessor that only it replaces
@@ -45,6 +45,7 @@ impl From<SignInRefusal> for SignInOutcome {
 /// # Errors
 ///
 /// The [`SignInRefusal`].
+#[doc(alias = "evict")]
 pub fn admit(
     ticket: &Ticket,
     predecessor: Option<SessionId>,
@@ -109,7 +110,7 @@ fn is_lost(record: &Record, now: Timestamp) -> bool {
     !record.was_presented() && now >= record.created_at() + UNPRESENTED_GRACE
 }
 
-/// The sessions of a subject, some of which have made room, and the number of those that count.
+/// The sessions of a subject, some of which have been evicted, and the number of those that count.
 struct Remaining<'a> {
     sessions: Vec<Session<'a>>,
     by_id: HashMap<SessionId, usize>,
@@ -168,8 +169,8 @@ impl<'a> Remaining<'a> {
         (!self.sessions.get(before)?.has_ended).then_some(before)
     }
 
-    /// Returns whether the end of a session makes room. It does not if a predecessor that only it
-    /// replaced takes its place.
+    /// Returns whether the end of a session lowers the count. It does not if a predecessor that
+    /// only it replaced takes its place.
     fn lowers_count(&self, at: usize) -> bool {
         let before = self.replaced(at).and_then(|at| self.sessions.get(at));
         before.is_none_or(|before| before.replaced_by > 1)

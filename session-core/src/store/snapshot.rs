@@ -13,7 +13,7 @@ use crate::store::rules::View;
 use crate::ticket::{Fence, Ticket};
 use crate::time::Timestamp;
 
-/// What a step has to know: the parts of a [`Snapshot`] that are read for it.
+/// The parts of a [`Snapshot`] that are read for a step.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Scope<'a> {
     /// The session with this id.
@@ -67,7 +67,7 @@ pub(crate) struct Written {
     /// The present record; `None` if there must be no session with this id.
     pub(crate) before: Option<Record>,
     pub(crate) after: Record,
-    /// Whether other servers have to hear of it.
+    /// Whether other servers must be notified.
     pub(crate) is_news: bool,
 }
 
@@ -124,7 +124,7 @@ impl View for Snapshot {
     }
 
     fn raise_fence(&mut self, subject: &Subject) -> Result<(), StoreError> {
-        // The time, so that a fence is greater than one that was forgotten.
+        // The time, so that a fence is greater than one that was purged.
         let present = self.fence.as_ref().and_then(Fence::to_u64);
         let next = present.map_or(0, |fence| fence.saturating_add(1));
         let next = Fence::from_u64(next.max(self.now.as_millis()));

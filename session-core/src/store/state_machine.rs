@@ -25,7 +25,7 @@ use crate::time::Timestamp;
 pub struct StateMachine {
     /// The sessions, including expired ones until [`purge`](Self::purge) removes them.
     pub sessions: HashMap<SessionId, Record>,
-    /// The remains of sessions that ended.
+    /// The tombstones of sessions that ended.
     pub ended: HashMap<SessionId, Ended>,
     /// The number of times that each subject was revoked.
     pub revokes: HashMap<Subject, u64>,
@@ -161,7 +161,8 @@ impl StateMachine {
         rules::revoke(&mut self.step("", now), subject, except).unwrap_or_default()
     }
 
-    /// Removes at most `batch` expired sessions, and all outdated remains. Returns these sessions.
+    /// Removes at most `batch` expired sessions, and all expired tombstones. Returns these
+    /// sessions.
     pub fn purge(&mut self, batch: usize, now: Timestamp) -> Vec<(SessionId, Record)> {
         self.ended.retain(|_, ended| now < ended.at + REMEMBERED);
         let expired = self.sessions.iter().filter(|(_, it)| !it.is_live(now));

@@ -1,4 +1,4 @@
-//! The status of a store: health, fullness and figures for metrics.
+//! The status of a store: health, fullness and metrics.
 
 use std::error::Error;
 use std::fmt;
@@ -13,23 +13,27 @@ use crate::store::error::{ErrorKind, StoreError};
 pub struct StoreStatus {
     /// The number of sessions. Expired ones may be counted until they are removed.
     pub sessions: Option<u64>,
-    /// The used share of its room, from 0 to 1. `None` if nothing limits it, or only the disk.
+    /// The used share of its capacity, from 0 to 1. `None` if nothing limits it, or only the disk.
+    #[doc(alias = "utilization")]
     pub fullness: Option<f64>,
-    /// The reasons why this server must not serve requests yet, in words and without secrets; empty
+    /// The reasons why this server must not serve requests yet, as text without secrets; empty
     /// if there are none. `None` if only a call can tell.
+    #[doc(alias = "readiness")]
     pub obstacles: Option<Vec<String>>,
-    /// The problems that somebody has to fix although this server can serve requests, in words and
+    /// The problems that somebody has to fix although this server can serve requests, as text
     /// without secrets.
     pub warnings: Vec<String>,
-    /// Further figures of this kind of store, for metrics.
+    /// Further metrics of this kind of store.
+    #[doc(alias = "metrics")]
     pub figures: Vec<Figure>,
 }
 
-/// A figure for metrics.
+/// A metric: a counter or a gauge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "metric")]
 pub struct Figure {
-    /// The name of the metric. That of a count ends in `_total`.
+    /// The name of the metric. That of a counter ends in `_total`.
     pub name: &'static str,
     /// The description, for people.
     pub help: &'static str,
@@ -40,7 +44,7 @@ pub struct Figure {
 }
 
 impl Figure {
-    /// Creates a figure without labels.
+    /// Creates a metric without labels.
     #[must_use]
     pub const fn new(name: &'static str, help: &'static str, value: u64) -> Self {
         let labels = Vec::new();
@@ -61,7 +65,7 @@ impl Figure {
 }
 
 impl StoreStatus {
-    /// Returns the used share of a room, from 0 to 1.
+    /// Returns the used share of a capacity, from 0 to 1.
     ///
     /// ```
     /// assert_eq!(session_core::store::StoreStatus::share(3, 4), 0.75);
@@ -74,7 +78,7 @@ impl StoreStatus {
     }
 }
 
-/// The ability to report the state of a store, for probes and metrics. It is called every few
+/// The capability to report the state of a store, for probes and metrics. It is called every few
 /// seconds.
 #[async_trait]
 pub trait Status: fmt::Debug + Send + Sync {
@@ -105,6 +109,7 @@ impl StoreError {
     /// assert_eq!(error.in_words(), "redis store: out of reach: connection refused");
     /// ```
     #[must_use]
+    #[doc(alias("report", "error_chain"))]
     pub fn in_words(&self) -> String {
         let mut message = self.to_string();
         let mut cause = self.source();

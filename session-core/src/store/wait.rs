@@ -1,4 +1,4 @@
-//! Waiting with a limit: deadlines for calls, and turns for callers that change the same thing.
+//! Bounded waits: deadlines for calls, and a keyed lock for callers that change the same thing.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -44,6 +44,7 @@ impl Deadline {
 
     /// Returns the output of `work`, or `None` if the deadline passes first. `work` is then
     /// dropped.
+    #[doc(alias("timeout", "timeout_at"))]
     pub async fn within<F: Future>(self, work: F) -> Option<F::Output> {
         tokio::time::timeout_at(self.0, work).await.ok()
     }
@@ -57,17 +58,20 @@ pub(crate) fn now() -> Instant {
     Instant::now()
 }
 
-/// The longest wait for a turn.
+/// The timeout of the wait for a turn.
 const TURN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A queue for each key: callers that change the same thing go one after the other.
+/// A keyed lock, with a queue for each key: callers that change the same thing go one after the
+/// other.
 ///
 /// It holds only the keys that somebody is waiting for or working on.
 #[derive(Debug)]
+#[doc(alias("KeyedLock", "KeyedMutex"))]
 pub struct Turns<K>(Mutex<HashMap<K, Weak<Semaphore>>>);
 
-/// A turn at a key. The next caller's turn begins when this one is dropped.
+/// The guard of one key's lock. The next caller's turn begins when this one is dropped.
 #[derive(Debug)]
+#[doc(alias = "guard")]
 pub struct Turn {
     _permit: OwnedSemaphorePermit,
     had_to_wait: bool,
@@ -89,6 +93,7 @@ impl<K> Default for Turns<K> {
 
 impl<K: Eq + Hash> Turns<K> {
     /// Waits for a turn, in the order of the calls. Returns `None` after 30 s.
+    #[doc(alias("lock", "acquire"))]
     pub async fn turn(&self, key: K) -> Option<Turn> {
         let queue = self.queue(key);
         if let Ok(permit) = Arc::clone(&queue).try_acquire_owned() {
@@ -110,7 +115,7 @@ impl<K: Eq + Hash> Turns<K> {
         queues.get(key).is_some_and(|it| it.strong_count() > 0)
     }
 
-    /// Returns whether the same is true of any other key.
+    /// Returns whether somebody has a turn at any other key, or waits for one.
     pub(crate) fn is_any_taken_besides(&self, key: &K) -> bool {
         let queues = self.0.lock();
         let mut queues = queues.iter();

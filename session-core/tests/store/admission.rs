@@ -112,7 +112,7 @@ fn scenario() -> impl Strategy<Value = Scenario> {
             let ours = ticket().next_attempt().next_attempt();
             let earlier: [Ticket; 3] = {
                 let first = Ticket::clone(&ours);
-                // The same ticket's tries, as they were before.
+                // Earlier attempts under the same ticket.
                 let json = |attempt: u32| {
                     let mut text = serde_json::to_value(&first).unwrap();
                     text["attempt"] = attempt.into();
@@ -158,7 +158,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4096))]
 
     #[test]
-    fn the_limit_holds_and_no_more_go_than_must(scenario in scenario()) {
+    fn the_limit_holds_with_as_few_evictions_as_possible(scenario in scenario()) {
         let all: BTreeSet<_> = scenario.live.iter().map(|(id, _)| *id).collect();
         let attempts: BTreeSet<_> = all.iter().copied().filter(|id| scenario.is_earlier_attempt(*id)).collect();
         let before: BTreeSet<_> = all.difference(&attempts).copied().collect();
@@ -185,7 +185,7 @@ proptest! {
 
     /// First the lost, oldest first; then, if the policy says so, the oldest.
     #[test]
-    fn who_makes_room_is_the_first_in_order(scenario in scenario()) {
+    fn sessions_are_evicted_in_order(scenario in scenario()) {
         // A lost one that replaced another is a matter of its own.
         let mut scenario = scenario;
         scenario.live.retain(|(_, record)| record.predecessor().is_none());
@@ -203,7 +203,7 @@ proptest! {
     }
 
     #[test]
-    fn only_the_lost_make_room_under_refuse_and_others_go_only_with_who_replaced_them(scenario in scenario()) {
+    fn refuse_evicts_only_lost_sessions_and_predecessors_end_with_their_successors(scenario in scenario()) {
         let Some(listed) = scenario.admit() else { return Ok(()) };
         let ended: BTreeSet<_> = listed.into_iter().collect();
         let all: BTreeSet<_> = scenario.live.iter().map(|(id, _)| *id).collect();
@@ -260,7 +260,7 @@ fn a_session_and_the_predecessor_it_replaces_count_as_one() {
 }
 
 #[test]
-fn a_lost_answer_keeps_no_place() {
+fn a_session_whose_response_was_lost_is_evicted() {
     let lost = [(id(0), session(&ticket(), 0, false, None))];
     let refuse = limit(1, LimitPolicy::Refuse);
     let turn = Timestamp::from_millis(START) + UNPRESENTED_GRACE;
@@ -274,9 +274,9 @@ fn a_lost_answer_keeps_no_place() {
     assert_eq!(decided(&ticket(), None, &used, refuse, turn), None);
 }
 
-/// A client that signed in again and lost the answer may go on with the session before.
+/// A client that signed in again and lost the response may go on with the session before.
 #[test]
-fn a_lost_answer_does_not_cost_the_session_before_it() {
+fn a_lost_response_does_not_evict_the_predecessor() {
     let live = [
         (id(0), session(&ticket(), 0, true, None)),
         (id(1), session(&ticket(), 1, false, Some(id(0)))),
@@ -301,7 +301,7 @@ fn a_lost_answer_does_not_cost_the_session_before_it() {
 }
 
 #[test]
-fn a_refused_try_ends_nothing_of_an_earlier_one() {
+fn a_refused_attempt_ends_nothing_of_an_earlier_one() {
     let ours = ticket();
     let live = [
         (id(0), session(&ours, 0, true, None)),
@@ -319,7 +319,7 @@ fn a_refused_try_ends_nothing_of_an_earlier_one() {
         decided(&ours.next_attempt(), None, &live, refuse, now),
         Some(vec![id(0)])
     );
-    // A second sign-in of the same try is none that an earlier one made.
+    // A second sign-in of the same attempt does not count as an earlier attempt.
     assert_eq!(decided(&ours, None, &live, None, now), Some(Vec::new()));
 }
 

@@ -40,7 +40,7 @@ impl Remote {
         }
     }
 
-    /// A question takes a moment, in which others come first.
+    /// A call takes a moment, in which others come first.
     async fn receive_call(&self) -> Timestamp {
         self.calls.fetch_add(1, Ordering::Relaxed);
         let sent = SystemClock.now();
@@ -160,7 +160,7 @@ async fn the_times_in_a_record_are_those_of_the_server() {
 /// The caller's copy has ended, or the id is taken: that is the reason, and not what a guess would
 /// give.
 #[tokio::test]
-async fn a_guess_justifies_no_refusal() {
+async fn no_call_is_refused_because_of_a_guess() {
     let mut server = Remote::new(0);
     let (id, old) = created(&server).await;
     let applied = commit::apply(&server, id, &set("a", "1"), Some(&old), soon()).await;

@@ -27,9 +27,9 @@ const LARGEST: usize = 100_000;
 /// The bytes of a row that suffice for a list of a user's sessions.
 const BEGINNING: usize = 16 << 10;
 
-/// The five verbs, and an optional one.
+/// The five methods, and an optional one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verb {
+enum Method {
     Begin,
     Read,
     Write,
@@ -38,7 +38,7 @@ enum Verb {
     Swap,
 }
 
-/// The behaviour of one verb, from its n-th call on.
+/// The behaviour of one method, from its n-th call on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     Fails,
@@ -53,15 +53,15 @@ enum Fault {
 #[derive(Clone, Debug, Default)]
 struct Table {
     rows: Arc<AsyncMutex<Rows>>,
-    fault: Arc<Mutex<Option<(Verb, usize, Fault)>>>,
+    fault: Arc<Mutex<Option<(Method, usize, Fault)>>>,
     clock: ManualClock,
 }
 
 impl Table {
-    async fn meets(&self, verb: Verb) -> Result<(), Failure> {
+    async fn meets(&self, method: Method) -> Result<(), Failure> {
         let fault = match &mut *self.fault.lock() {
-            Some((at, 0, fault)) if *at == verb => *fault,
-            Some((at, calls, _)) if *at == verb => {
+            Some((at, 0, fault)) if *at == method => *fault,
+            Some((at, calls, _)) if *at == method => {
                 *calls -= 1;
                 return Ok(());
             }
@@ -89,20 +89,20 @@ impl Database for Table {
     type Transaction = Work;
 
     async fn begin(&self, _: &[Shard]) -> Result<Work, Failure> {
-        self.meets(Verb::Begin).await?;
+        self.meets(Method::Begin).await?;
         let held = Arc::clone(&self.rows).lock_owned().await;
         let (table, next) = (self.clone(), held.clone());
         Ok(Work { table, held, next })
     }
 
     async fn swap(&self, _: &[Swap]) -> Result<bool, Failure> {
-        self.meets(Verb::Swap).await.map(|()| false)
+        self.meets(Method::Swap).await.map(|()| false)
     }
 }
 
 impl Transaction for Work {
     async fn read(&mut self, rows: &Select) -> Result<Vec<Row>, Failure> {
-        self.table.meets(Verb::Read).await?;
+        self.table.meets(Method::Read).await?;
         let all = self.next.values().cloned();
         Ok(match rows {
             Select::Ids(ids) => all.filter(|row| ids.contains(&row.id)).collect(),
@@ -130,7 +130,7 @@ impl Transaction for Work {
     }
 
     async fn write(&mut self, rows: &[Row]) -> Result<(), Failure> {
-        self.table.meets(Verb::Write).await?;
+        self.table.meets(Method::Write).await?;
         if rows.iter().any(|row| row.data.len() > LARGEST) {
             return Err("a row is too large".into());
         }
@@ -140,13 +140,13 @@ impl Transaction for Work {
     }
 
     async fn remove(&mut self, ids: &[[u8; 16]]) -> Result<(), Failure> {
-        self.table.meets(Verb::Remove).await?;
+        self.table.meets(Method::Remove).await?;
         self.next.retain(|id, _| !ids.contains(id));
         Ok(())
     }
 
     async fn commit(mut self) -> Result<(), Failure> {
-        let met = self.table.meets(Verb::Commit).await;
+        let met = self.table.meets(Method::Commit).await;
         let fault = *self.table.fault.lock();
         if met.is_ok() || fault.is_some_and(|(.., fault)| fault == Fault::FailsAfterwards) {
             *self.held = self.next;
@@ -193,12 +193,12 @@ async fn is_set(store: &impl SessionStore, id: SessionId) -> bool {
     }
 }
 
-/// Applies a change while a verb has a fault, and returns the error and whether the change was
+/// Applies a change while a method has a fault, and returns the error and whether the change was
 /// applied.
-async fn apply_with(verb: Verb, fault: Fault) -> (ErrorKind, Applied, bool) {
+async fn apply_with(method: Method, fault: Fault) -> (ErrorKind, Applied, bool) {
     let (store, table) = store();
     let id = create(&store).await;
-    *table.fault.lock() = Some((verb, 0, fault));
+    *table.fault.lock() = Some((method, 0, fault));
     let error = store.apply(id, &set(), None).await.unwrap_err();
     *table.fault.lock() = None;
     (error.kind(), error.applied(), is_set(&store, id).await)
@@ -206,23 +206,23 @@ async fn apply_with(verb: Verb, fault: Fault) -> (ErrorKind, Applied, bool) {
 
 #[tokio::test(start_paused = true)]
 async fn an_error_before_the_commit_says_that_nothing_was_applied() {
-    for verb in [Verb::Begin, Verb::Read, Verb::Write] {
+    for method in [Method::Begin, Method::Read, Method::Write] {
         for fault in [Fault::Fails, Fault::IsSilent] {
-            let reported = apply_with(verb, fault).await;
+            let reported = apply_with(method, fault).await;
             let expected = (ErrorKind::Unavailable, Applied::No, false);
-            assert_eq!(reported, expected, "{verb:?} {fault:?}");
+            assert_eq!(reported, expected, "{method:?} {fault:?}");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_error_of_the_commit_says_that_nobody_knows() {
+async fn an_error_of_the_commit_is_an_unknown_outcome() {
     for (fault, is_applied) in [
         (Fault::Fails, false),
         (Fault::FailsAfterwards, true),
         (Fault::IsSilent, false),
     ] {
-        let reported = apply_with(Verb::Commit, fault).await;
+        let reported = apply_with(Method::Commit, fault).await;
         let expected = (ErrorKind::Unavailable, Applied::Unknown, is_applied);
         assert_eq!(reported, expected, "{fault:?}");
     }
@@ -238,7 +238,7 @@ async fn a_transaction_follows_a_single_statement_only_if_that_was_refused() {
         let Ok(LoadOutcome::Live(seen)) = store.load(id, Freshness::Source).await else {
             panic!("the session is gone");
         };
-        *table.fault.lock() = Some((Verb::Swap, 0, fault));
+        *table.fault.lock() = Some((Method::Swap, 0, fault));
         let error = store.apply(id, &set(), Some(&seen)).await.err();
         let reported = (error.map(|it| it.applied()), is_set(&store, id).await);
         match fault {
@@ -276,7 +276,7 @@ async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
     table.clock.advance(Duration::from_secs(60));
     let pause = Duration::from_millis(1);
     let sessions = Sessions::builder(store).upkeep(Some(pause)).build();
-    for fault in [Some((Verb::Remove, 0, Fault::Fails)), None] {
+    for fault in [Some((Method::Remove, 0, Fault::Fails)), None] {
         *table.fault.lock() = fault;
         let noticed = async {
             while sessions.health().await.problems.is_empty() == fault.is_some() {
@@ -290,8 +290,8 @@ async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
 }
 
 #[tokio::test]
-async fn a_database_can_say_what_is_wrong() {
-    let reported = apply_with(Verb::Write, Fault::IsFull).await;
+async fn a_database_can_choose_the_kind_of_error() {
+    let reported = apply_with(Method::Write, Fault::IsFull).await;
     assert_eq!(reported, (ErrorKind::Full, Applied::No, false));
 }
 
@@ -302,7 +302,7 @@ async fn a_session_that_expired_during_the_wait_for_the_lock_stays_expired() {
     let timeouts = Timeouts::new(Duration::from_secs(60));
     let record = NewRecord::new(SessionSecret::generate().hash(), timeouts);
     store.create(id, &record).await.unwrap();
-    *table.fault.lock() = Some((Verb::Begin, 0, Fault::TakesAMinute));
+    *table.fault.lock() = Some((Method::Begin, 0, Fault::TakesAMinute));
     let outcome = store.apply(id, &set().touch(), None).await.unwrap();
     assert!(matches!(outcome, ApplyOutcome::Absent));
 }
@@ -352,7 +352,7 @@ async fn a_purge_that_fails_midway_returns_what_it_removed() {
         create(&store).await;
     }
     table.clock.advance(Duration::from_secs(24 * 60 * 60));
-    *table.fault.lock() = Some((Verb::Remove, 1, Fault::Fails));
+    *table.fault.lock() = Some((Method::Remove, 1, Fault::Fails));
     let removed = store.purge_expired(100).await.unwrap().len();
     assert!((1..50).contains(&removed), "{removed}");
     let error = store.purge_expired(100).await.unwrap_err();

@@ -93,7 +93,7 @@ async fn a_million_ids_made_by_64_tasks_are_unique_and_look_random() {
 
 /// SECURITY 3: neither the records of a store nor what it prints of itself contain a usable token.
 #[tokio::test]
-async fn what_a_store_keeps_opens_nothing() {
+async fn stored_data_contains_no_usable_token() {
     let store = MemoryStore::new();
     let sessions = Sessions::new(store.clone());
     let session = sessions.open(Presented::nothing());
@@ -142,7 +142,7 @@ async fn what_a_store_keeps_opens_nothing() {
 }
 
 #[test]
-fn an_id_is_spelled_in_one_way() {
+fn an_id_has_one_encoding() {
     let id = SessionId::generate(Shard::new(7));
     let text = id.to_string();
     assert_eq!(text.parse::<SessionId>(), Ok(id));
@@ -177,7 +177,7 @@ fn a_subjects_shard_depends_on_the_key_and_spreads() {
 }
 
 #[test]
-fn a_new_record_is_in_nobodys_name_until_it_is_signed_in() {
+fn a_new_record_has_no_subject_until_it_is_signed_in() {
     let new = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
     let record = new.begin(None, session_core::Timestamp::from_millis(1));
     assert_eq!((record.subject(), record.authenticated_at()), (None, None));

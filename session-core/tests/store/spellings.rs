@@ -52,7 +52,7 @@ proptest! {
         }
     }
 
-    /// SECURITY 5: NUL, line ends, padding, the other alphabet: at any place.
+    /// SECURITY 5: NUL, line ends, padding, the other alphabet: at any position.
     #[test]
     fn a_byte_outside_the_alphabet_makes_no_token(at in any::<Index>(), byte in any::<u8>()) {
         for (format, len) in formats() {
@@ -64,7 +64,7 @@ proptest! {
     }
 
     #[test]
-    fn a_token_with_a_mac_bears_no_change(at in 0..WITH_MAC, with in any::<Index>()) {
+    fn any_change_invalidates_a_token_with_a_mac(at in 0..WITH_MAC, with in any::<Index>()) {
         let (format, _) = &formats()[1];
         let mut text = format.encode(&token()).into_bytes();
         let others: Vec<_> = (b'A'..=b'Z').filter(|byte| *byte != text[at]).collect();
@@ -136,7 +136,7 @@ fn no_text_of_another_length_or_form_is_a_token() {
 
 /// SECURITY 5: the last of 54 characters carries two bits: four of its six must be zero.
 #[test]
-fn bits_left_over_make_no_second_spelling() {
+fn trailing_bits_must_be_zero() {
     let format = TokenFormat::default();
     let text = format.encode(&token());
     let alphabet = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -150,7 +150,7 @@ fn bits_left_over_make_no_second_spelling() {
 
 /// A server that asks for a MAC takes no token without one, nor one under another key.
 #[test]
-fn a_mac_is_of_one_key() {
+fn a_mac_is_valid_under_one_key_only() {
     let token = token();
     let [(plain, _), (ours, _)] = formats();
     let theirs = TokenFormat::with_mac(&[8; 32]);
@@ -161,7 +161,7 @@ fn a_mac_is_of_one_key() {
 }
 
 #[test]
-fn what_is_no_json_is_no_value() {
+fn invalid_json_is_refused() {
     for text in [
         "",
         " ",

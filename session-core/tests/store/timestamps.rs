@@ -112,7 +112,7 @@ fn a_clock_may_stand_and_move_anywhere() {
 }
 
 #[test]
-fn the_systems_clock_tells_a_time_of_this_century() {
+fn the_system_clock_shows_a_time_of_this_century() {
     let now = SystemClock.now().as_millis();
     assert!((1_700_000_000_000..4_100_000_000_000).contains(&now));
 }

@@ -1,4 +1,4 @@
-//! The batcher: accepts operations, sends them and hands out the answers.
+//! The batcher: accepts operations, sends them and hands out the replies.
 
 use std::fmt;
 use std::pin::pin;
@@ -23,12 +23,12 @@ const MAX_LINGER: Duration = Duration::from_millis(50);
 ///
 /// No timer delays anything. An operation that finds the store idle is sent at once, on its
 /// caller's own task. The others wait for one of a few [tasks](Batching::in_flight), each of which
-/// sends what has gathered, hands out the answers, and ends when nothing is waiting.
+/// sends what has queued up, hands out the replies, and ends when nothing is waiting.
 ///
-/// - Each caller receives its own answer or error, by its own deadline. An operation whose deadline
+/// - Each caller receives its own reply or error, by its own deadline. An operation whose deadline
 ///   passes while it waits is never sent, and its error says so.
-/// - A caller that goes away affects nobody else. Its operation is sent completely, or not at all
-///   if it was still waiting.
+/// - A caller that is cancelled affects nobody else. Its operation is sent completely, or not at
+///   all if it was still waiting.
 /// - A batch is only split and sent again after a failure that certainly changed nothing. So an
 ///   operation that the server cannot handle fails alone.
 /// - The number and size of waiting operations are limited. Beyond the limit, callers receive
@@ -107,7 +107,7 @@ impl<S: BatchSender> Batcher<S> {
         &self.0.sender
     }
 
-    /// Sends an operation, and waits for its answer until `deadline`.
+    /// Sends an operation, and waits for its reply until `deadline`.
     ///
     /// # Errors
     ///
@@ -284,13 +284,13 @@ impl<S: BatchSender> Shared<S> {
     }
 
     fn timed_out(&self, applied: Applied) -> StoreError {
-        self.unavailable(applied, "no answer within the time limit")
+        self.unavailable(applied, "no reply within the timeout")
     }
 
     fn no_reply(&self) -> StoreError {
         self.unavailable(
             self.sender.in_doubt(),
-            "the operation was sent but not answered",
+            "the operation was sent, but no reply came",
         )
     }
 
@@ -360,7 +360,7 @@ impl<S: BatchSender> Drop for Task<S> {
     }
 }
 
-/// A caller whose operation is in the queue. Its operation is removed if the caller goes away
+/// A caller whose operation is in the queue. Its operation is removed if the caller is cancelled
 /// before it is sent.
 struct WaitingCaller<'a, S: BatchSender> {
     shared: &'a Arc<Shared<S>>,
@@ -380,7 +380,7 @@ impl<S: BatchSender> WaitingCaller<'_, S> {
         self.is_done = reply.is_some();
         match reply {
             Some(Ok(reply)) => reply,
-            // The task was dropped, or the sender returned too few answers.
+            // The task was dropped, or the sender returned too few replies.
             Some(Err(_)) => Err(self.shared.no_reply()),
             None if self.withdraw() => Err(self.shared.timed_out(Applied::No)),
             None => match self.reply.try_recv() {

@@ -14,7 +14,8 @@ pub use batcher::Batcher;
 pub trait BatchSender: Send + Sync + 'static {
     /// An operation.
     type Operation: Send + Sync + 'static;
-    /// The answer to an operation.
+    /// The reply to an operation.
+    #[doc(alias("reply", "response"))]
     type Answer: Send + 'static;
     /// The connection that one batch uses. It must return to its pool if it is dropped unused.
     type Connection: Send;
@@ -47,9 +48,9 @@ pub trait BatchSender: Send + Sync + 'static {
         deadline: Deadline,
     ) -> impl Future<Output = Result<Self::Connection, StoreError>> + Send;
 
-    /// Sends one or more operations, and returns their answers in the same order. The future is
+    /// Sends one or more operations, and returns their replies in the same order. The future is
     /// dropped at the latest deadline of the callers; and if there is only one operation, when its
-    /// caller goes away.
+    /// caller is cancelled.
     fn send(
         &self,
         connection: Self::Connection,
@@ -81,7 +82,7 @@ pub struct Batching {
     /// The largest number of bytes in a batch, 1 MiB by default. A larger operation is sent alone.
     pub batch_bytes: usize,
     /// The largest number of waiting operations, 16,384 by default. Further ones are refused at
-    /// once. Choose no more than the server can answer within the time limit.
+    /// once. Choose no more than the server can answer within the timeout.
     pub waiting_operations: usize,
     /// The largest number of bytes of waiting operations, 64 MiB by default. This is the memory
     /// that the store may take while its server is slow. If nothing else waits, an operation of any

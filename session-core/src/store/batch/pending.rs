@@ -8,14 +8,14 @@ use crate::store::batch::BatchSender;
 use crate::store::error::StoreError;
 use crate::store::wait::Deadline;
 
-/// A caller that waits for an answer until its deadline.
+/// A caller that waits for a reply until its deadline.
 pub(super) struct Caller<A> {
     pub(super) deadline: Deadline,
     pub(super) reply: oneshot::Sender<Result<A, StoreError>>,
 }
 
 impl<A> Caller<A> {
-    /// Sends the answer. It is dropped if the caller is gone.
+    /// Sends the reply. It is dropped if the caller is gone.
     fn reply(self, reply: Result<A, StoreError>) {
         let _ = self.reply.send(reply);
     }
@@ -53,7 +53,7 @@ impl<S: BatchSender> Batch<S> {
         self.callers.iter().map(|caller| caller.deadline).max()
     }
 
-    /// Removes operations whose callers are gone or too late, and answers these with an error.
+    /// Removes operations whose callers are gone or too late, and fails these.
     pub(super) fn remove_late(&mut self, too_late: impl Fn() -> StoreError) {
         let now = Deadline::after(Duration::ZERO);
         if self.callers.iter().all(|caller| caller.is_waiting(now)) {
@@ -79,7 +79,7 @@ impl<S: BatchSender> Batch<S> {
         [second, self]
     }
 
-    /// Hands out the answers, which are in the order of the operations.
+    /// Hands out the replies, which are in the order of the operations.
     pub(super) fn reply(self, replies: Vec<Result<S::Answer, StoreError>>) {
         for (caller, reply) in self.callers.into_iter().zip(replies) {
             caller.reply(reply);

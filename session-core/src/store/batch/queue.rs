@@ -16,7 +16,7 @@ pub(super) struct Queue<S: BatchSender> {
     waiting: VecDeque<Waiting<S>>,
     waiting_bytes: usize,
     next_number: u64,
-    /// Operations with lower numbers no longer wait for their batch to grow.
+    /// Operations with lower numbers do not wait for their batch to grow.
     due_below: u64,
     /// Whether a caller is sending its own operation.
     is_one_alone: bool,

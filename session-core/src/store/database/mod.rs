@@ -1,17 +1,19 @@
 //! Stores in any database that has transactions and locks.
 //!
-//! An author implements five verbs, and [`DatabaseStore`] is a complete
+//! An author implements five methods, and [`DatabaseStore`] is a complete
 //! [`SessionStore`](crate::store::SessionStore) on them. It decides by the rules that all stores
-//! share, keeps the time limit, and says for each error whether the change may have been applied.
+//! share, enforces the timeout, and says for each error whether the change may have been applied.
 //! To the database a session is a [`Row`] of opaque bytes:
 //!
 //! ```sql
-//! CREATE TABLE sessions (id BYTEA PRIMARY KEY, subject TEXT, expires_at BIGINT NOT NULL, data BYTEA NOT NULL);
+//! CREATE TABLE sessions (
+//!     id BYTEA PRIMARY KEY, subject TEXT, expires_at BIGINT NOT NULL, data BYTEA NOT NULL
+//! );
 //! CREATE INDEX ON sessions (subject);
 //! CREATE INDEX ON sessions (expires_at);
 //! ```
 //!
-//! | verb | in PostgreSQL |
+//! | method | in PostgreSQL |
 //! |---|---|
 //! | [`begin`](Database::begin) | `BEGIN`, and for each shard `SELECT pg_advisory_xact_lock($1)` |
 //! | [`read`](Transaction::read) | `SELECT id, subject, expires_at, data FROM sessions WHERE …`, see [`Select`] |
@@ -61,7 +63,9 @@
 //!         let all = self.rows.values().cloned();
 //!         Ok(match rows {
 //!             Select::Ids(ids) => all.filter(|row| ids.contains(&row.id)).collect(),
-//!             Select::Subject(name) => all.filter(|row| row.subject.as_ref() == Some(name)).collect(),
+//!             Select::Subject(name) => {
+//!                 all.filter(|row| row.subject.as_ref() == Some(name)).collect()
+//!             }
 //!             Select::Expired { now, limit } => {
 //!                 let expired = all.filter(|row| row.expires_at <= *now);
 //!                 expired.take(usize::try_from(*limit)?).collect()
@@ -114,17 +118,18 @@ use crate::store::feed::FeedItem;
 use crate::store::wait::Deadline;
 use crate::time::{Clock as _, SystemClock, Timestamp};
 
-/// The reason why a database did not do what it was asked: any error.
+/// The error of a database, of any type.
 ///
 /// The store reports it as [`Unavailable`](crate::ErrorKind::Unavailable). A [`StoreError`] in it
 /// is passed on with its kind.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
 /// The [`Failure`] of a transaction that the database aborted in favour of another one: a deadlock,
-/// a serialization failure, or a lock that it waited for in vain. The store then tries each of its
-/// changes again by itself.
+/// a serialization failure, or a lock timeout. The store then retries each of its changes in a
+/// transaction of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("another transaction came first")]
+#[doc(alias("deadlock", "SerializationFailure"))]
 pub struct Overtaken;
 
 /// Returns the output of `work`, or `Unavailable` at the deadline. `store` is the store's name. The
@@ -133,6 +138,7 @@ pub struct Overtaken;
 /// # Errors
 ///
 /// The error of `work`, as the store reports it.
+#[doc(alias = "timeout")]
 pub async fn within<T>(
     store: &'static str,
     deadline: Deadline,
@@ -153,7 +159,7 @@ fn unavailable(store: &'static str, failure: Failure) -> StoreError {
 
 fn timed_out(store: &'static str) -> StoreError {
     StoreError::new(store, ErrorKind::Unavailable)
-        .because("the database did not answer within the time limit")
+        .because("the database did not reply within the timeout")
 }
 
 /// A database that holds the [rows](Row) of sessions.
@@ -193,8 +199,8 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
     }
 
     /// Replaces the data of rows in one conditional statement, all of them or none, and returns
-    /// whether it did. If not, which is the default, the changes are made by the five verbs. It is
-    /// tried if all changes of a batch are edits, each to a different row.
+    /// whether it did. If not, which is the default, the changes are made by the five methods. It
+    /// is tried if all changes of a batch are edits, each to a different row.
     ///
     /// It takes no lock on the shard. So if you implement it, transactions with shards must lock
     /// the rows that they read by their ids: `SELECT … FOR UPDATE`.
@@ -202,8 +208,8 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     ///
     /// [`Overtaken`], or a [`StoreError`] of the kind `Full` or `Config`, if the database refused
-    /// the statement. After any other, nobody knows whether it was applied, and the caller is told
-    /// so.
+    /// the statement. After any other, nobody knows whether it was applied, and the caller's error
+    /// says so.
     fn swap(&self, rows: &[Swap]) -> impl Future<Output = Result<bool, Failure>> + Send {
         let _ = rows;
         async { Ok(false) }
@@ -214,6 +220,7 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
 /// stay as they are.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "CompareAndSwap")]
 pub struct Swap {
     /// The key of the row.
     pub id: [u8; 16],
@@ -255,7 +262,7 @@ pub trait Transaction: Send {
     /// # Errors
     ///
     /// Any. Unless it is [`Overtaken`], nobody knows then whether the transaction was applied, and
-    /// the caller is told so.
+    /// the caller's error says so.
     fn commit(self) -> impl Future<Output = Result<(), Failure>> + Send;
 
     /// The time by the clock of the database's server: not the time at which the transaction began,
@@ -304,7 +311,7 @@ pub enum Select {
     /// The rows with these ids: `WHERE id IN (…)`.
     Ids(Vec<[u8; 16]>),
     /// All rows of this subject: `WHERE subject = …`. The first 16 KiB of their data are enough:
-    /// what the application stores comes last, and no rule asks for it.
+    /// what the application stores comes last, and no rule reads it.
     Subject(String),
     /// Some rows that have expired: `WHERE expires_at <= … LIMIT …`.
     Expired {

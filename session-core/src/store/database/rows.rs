@@ -16,9 +16,9 @@ use crate::token::SecretHash;
 
 /// The first byte of a row's data if the rest is a record.
 const SESSION: u8 = 1;
-/// The same if the rest is the hashes of an ended session's secrets.
+/// The first byte of a tombstone: the rest is the hashes of an ended session's secrets.
 const TOMBSTONE: u8 = 2;
-/// The same if the rest is a subject's fence: the number that each revoke raises.
+/// The first byte of a subject's fence: the rest is the number that each revoke raises.
 const FENCE: u8 = 3;
 /// The time for which a fence is kept beyond the life of a ticket. If the clock is set back by less
 /// than this, no revoked ticket becomes valid again.
@@ -96,7 +96,7 @@ pub(super) fn swap(decided: &Snapshot, margin: Duration) -> Option<Swap> {
     })
 }
 
-/// The news for other servers in what was decided.
+/// The notifications for other servers about what was decided.
 pub(super) fn feed_items(decided: &Snapshot) -> impl Iterator<Item = FeedItem> {
     let ended = decided.ended.iter().map(|(id, _)| FeedItem::Ended(*id));
     let written = decided.written.as_ref().filter(|it| it.is_news);
@@ -143,7 +143,7 @@ fn corrupt(facts: &StoreFacts, reason: Corrupt) -> StoreError {
     StoreError::corrupt(facts.name, reason)
 }
 
-/// The session in a row that has not expired, or its remains.
+/// The session in a row that has not expired, or its tombstone.
 fn loaded(facts: &StoreFacts, row: &Row) -> Result<LoadOutcome, StoreError> {
     if let [TOMBSTONE, secrets @ ..] = row.data.as_slice() {
         let kept_until = Timestamp::from_millis(row.expires_at.cast_unsigned());

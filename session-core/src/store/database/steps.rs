@@ -167,8 +167,9 @@ impl<D: Database> Steps<D> {
         let prepared = within(self.name, deadline, preparing)
             .await
             .map_err(|error| {
-                // The database may refuse a single row, such as one that is too large for it: the rows
-                // of other callers must not fail with it. A missing right concerns them all.
+                // The database may refuse a single row, such as one that is too large for it: the
+                // rows of other callers must not fail with it. A missing privilege concerns them
+                // all.
                 match writes.load(Ordering::Relaxed) && error.kind() != ErrorKind::Config {
                     true => BatchFailure::OneOfThem(error),
                     false => BatchFailure::All(error),
@@ -180,7 +181,7 @@ impl<D: Database> Steps<D> {
         match within(self.name, deadline, unless_overtaken(transaction.commit())).await {
             Ok(None) if has_changes => Ok(false),
             Err(error) if has_changes => Err(BatchFailure::All(error.unknown())),
-            // Without changes, it only gave the locks back.
+            // Without changes, it only released the locks.
             _ => Ok(true),
         }
     }
@@ -195,7 +196,7 @@ fn swaps(steps: &[Arc<Step>]) -> Option<Vec<Swap>> {
         let live = Ok(LoadOutcome::Live(seen.clone()));
         let mut guess = Snapshot::new(seen.last_seen_at()).with_session(live);
         // A statement reads the clock before it waits for the rows, so the session must outlive any
-        // wait. A copy justifies no refusal.
+        // wait. A call is never refused because of a copy.
         (step.decide)(&mut guess).then(|| rows::swap(&guess, step.timeout))?
     });
     let swaps: Vec<Swap> = swaps.collect::<Option<_>>()?;
@@ -234,7 +235,7 @@ pub(super) async fn read(
     Ok(rows)
 }
 
-/// `None` if another transaction came first.
+/// Returns the output of `work`, or `None` if its transaction was [`Overtaken`].
 pub(super) async fn unless_overtaken<T>(
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<Option<T>, Failure> {
@@ -264,7 +265,7 @@ impl<D: Database> BatchSender for Steps<D> {
 
     /// A transaction costs the server as much as many rows. A second one lets changes go on while
     /// the first waits for a lock, and further ones pay off if the server waits for its disk: then
-    /// many changes gather.
+    /// many changes queue up.
     fn worth_sending(&self, under_way: usize) -> usize {
         if under_way < 2 { 1 } else { 24 }
     }

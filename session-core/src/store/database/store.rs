@@ -49,7 +49,7 @@ pub struct DatabaseStore<D: Database> {
 }
 
 impl<D: Database> DatabaseStore<D> {
-    /// A store on `database`, whose calls take at most the [time limit](StoreFacts::time_limit) of
+    /// A store on `database`, whose calls take at most the [timeout](StoreFacts::time_limit) of
     /// `facts`.
     #[must_use]
     pub fn new(database: D, facts: StoreFacts) -> Self {
@@ -73,8 +73,9 @@ impl<D: Database> DatabaseStore<D> {
         }
     }
 
-    /// Sets the time within which every call returns a result or `Unavailable`.
+    /// Sets the timeout: every call returns a result or `Unavailable` within it.
     #[must_use]
+    #[doc(alias = "timeout")]
     pub const fn time_limit(mut self, timeout: Duration) -> Self {
         self.facts.time_limit = timeout;
         self
@@ -150,7 +151,7 @@ impl<D: Database> DatabaseStore<D> {
         }
     }
 
-    /// Answers a question without waiting for changes that are under way, unless the answer depends
+    /// Runs a query without waiting for changes that are under way, unless its result depends
     /// on them.
     async fn read<T: Send + 'static>(
         &self,
@@ -382,7 +383,7 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
     }
 }
 
-/// Removes expired sessions, the remains of ended ones, and fences that are older than any valid
+/// Removes expired sessions, tombstones, and fences that are older than any valid
 /// ticket.
 #[async_trait]
 impl<D: Database> PurgeExpired for DatabaseStore<D> {

@@ -100,7 +100,7 @@ pub(super) fn packed(len: usize, pack: impl FnOnce(&mut &mut [u8])) -> Arc<[u8]>
     bytes
 }
 
-/// Packs `part` next, and returns its place in the buffer.
+/// Packs `part` next, and returns its slice of the buffer.
 pub(super) fn put<'a>(rest: &mut &'a mut [u8], part: &[u8]) -> &'a mut [u8] {
     let target = rest.split_off_mut(..part.len()).unwrap_or_default();
     if target.len() == part.len() {

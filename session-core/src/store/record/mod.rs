@@ -207,9 +207,11 @@ impl Record {
         Some((layout::u64_at(&self.0, at), attempt))
     }
 
-    /// Returns whether the session is a visitor's: nobody has signed in to it, or passed the first
-    /// step of a sign-in. A store that is nearly full refuses new sessions of visitors first.
+    /// Returns whether the session is an anonymous visitor's: nobody has signed in to it, or passed
+    /// the first step of a sign-in. A store that is nearly full refuses new sessions of visitors
+    /// first.
     #[must_use]
+    #[doc(alias = "is_anonymous")]
     pub fn is_visitors(&self) -> bool {
         !layout::has_owner(&self.0) && self.get(TICKET_ENTRY).is_none()
     }
@@ -235,6 +237,7 @@ impl Record {
     /// Judges a secret that was presented at `now`. One that was [revoked](Self::was_cut) is never
     /// accepted: `now` may come from a clock that is behind the one that dated the revocation.
     #[must_use]
+    #[doc(alias = "verify")]
     pub fn judge(&self, secret: &SecretHash, now: Timestamp) -> SecretVerdict {
         match secrets::judge(self.slots(), secret, now) {
             SecretVerdict::Accepted(_) if self.was_cut(secret) => SecretVerdict::Superseded,
@@ -246,6 +249,7 @@ impl Record {
     /// secret whose overlap has ended, a revoked one is refused even to requests that were under
     /// way.
     #[must_use]
+    #[doc(alias = "was_revoked")]
     pub fn was_cut(&self, secret: &SecretHash) -> bool {
         let mut is_known = false;
         // An automatic renewal leaves the secret that it replaces accepted; any other leaves none.
@@ -259,7 +263,7 @@ impl Record {
     }
 
     /// Returns whether any secret of the session was ever presented. A signed-in session without
-    /// one makes room first.
+    /// one is evicted first.
     #[must_use]
     pub fn was_presented(&self) -> bool {
         self.slots()

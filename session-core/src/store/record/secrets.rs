@@ -2,7 +2,7 @@
 //!
 //! A renewal **adds** a secret. The previous one stays accepted until the new one is first
 //! presented. The new one is then the current secret, and the others are accepted for another
-//! [`OVERLAP`]. So a lost answer signs nobody out, and requests under way reach the same session.
+//! [`OVERLAP`]. So a lost response signs nobody out, and requests under way reach the same session.
 
 use std::time::Duration;
 
@@ -13,14 +13,16 @@ use crate::time::Timestamp;
 use crate::token::SecretHash;
 
 /// The time for which a secret stays accepted after a later one was presented.
+#[doc(alias = "grace_period")]
 pub const OVERLAP: Duration = Duration::from_secs(30);
 
 /// The time for which ended sessions, and secrets that are no longer accepted, are told apart from
 /// unknown ones.
+#[doc(alias = "tombstone")]
 pub const REMEMBERED: Duration = Duration::from_secs(60);
 
 /// The time within which a new secret should be presented. Until then no automatic renewal issues
-/// another one; after it, a signed-in session whose only secret was never presented makes room
+/// another one; after it, a signed-in session whose only secret was never presented is evicted
 /// first.
 pub const UNPRESENTED_GRACE: Duration = Duration::from_secs(60);
 
@@ -151,7 +153,7 @@ pub(super) fn judge(
 /// Makes a secret that is presented for the first time a current one, and starts the overlap of all
 /// issued before it. Does nothing for any other secret.
 ///
-/// If a later secret was presented already, both are current: the order in which the answers
+/// If a later secret was presented already, both are current: the order in which the responses
 /// arrived decides which of the two the client kept.
 pub(super) fn promote(slots: &mut [Slot], secret: &SecretHash, now: Timestamp) {
     let is_first = |slot: &Slot| {

@@ -11,7 +11,7 @@ use session_core::store::{Applied, ErrorKind};
 
 use super::{Server, TIMEOUT, begin, call, operation, over, poisoned, settle};
 #[tokio::test(start_paused = true)]
-async fn beyond_what_may_wait_a_call_is_refused_at_once() {
+async fn a_full_queue_refuses_a_call_at_once() {
     let few = Batching {
         in_flight: 1,
         waiting_operations: 10,
@@ -31,7 +31,7 @@ async fn beyond_what_may_wait_a_call_is_refused_at_once() {
         assert_eq!(error.kind(), ErrorKind::Unavailable);
         assert_eq!(error.applied(), Applied::No);
         assert_eq!(server.applied(12), 0);
-        // Who goes away makes room.
+        // A cancelled caller frees its slot in the queue.
         waiting[3].abort();
         settle().await;
         let after = begin(&calls, [operation(13)]).await;
@@ -81,7 +81,7 @@ async fn each_caller_has_its_own_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_nobody_waits_for_any_more_is_not_sent_again() {
+async fn an_abandoned_operation_is_not_retried() {
     let server = Server {
         takes: Duration::from_secs(2),
         ..Server::open()
@@ -108,7 +108,7 @@ async fn what_nobody_waits_for_any_more_is_not_sent_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_line_that_comes_at_the_deadline_comes_too_late() {
+async fn a_connection_acquired_at_the_deadline_is_too_late() {
     let server = Server {
         connect_delay: TIMEOUT,
         ..Server::open()
@@ -122,7 +122,7 @@ async fn a_line_that_comes_at_the_deadline_comes_too_late() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_call_that_arrives_while_others_wait_for_a_line_waits_until_its_own_deadline() {
+async fn a_call_that_arrives_while_others_wait_for_a_connection_keeps_its_own_deadline() {
     let server = Server {
         connect_delay: Duration::from_secs(4),
         ..Server::open()
@@ -150,7 +150,7 @@ async fn a_call_that_arrives_while_others_wait_for_a_line_waits_until_its_own_de
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_hangs_is_given_up_at_the_latest_deadline() {
+async fn a_batch_that_hangs_times_out_at_the_latest_deadline() {
     let (server, calls) = over(Server::closed(), Batching::default());
     let begun = begin(&calls, (0..200).map(operation)).await;
     for (number, answer) in begun.into_iter().enumerate() {

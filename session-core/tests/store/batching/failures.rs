@@ -1,4 +1,4 @@
-//! Batches that fail, and callers that go away: each caller gets a true answer.
+//! Batches that fail, and callers that are cancelled: each caller gets a correct reply.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ async fn a_poisoned_operation_among_64_fails_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_whose_fate_is_unknown_is_never_sent_again() {
+async fn a_batch_with_an_unknown_outcome_is_never_retried() {
     for fault in [Fault::LosesAnswer, Fault::Blames] {
         let (server, calls) = over(Server::closed(), Batching::default());
         server.faults.lock().extend([fault, Fault::None]);
@@ -53,7 +53,7 @@ async fn a_batch_whose_fate_is_unknown_is_never_sent_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_not_answered_hears_that_it_is_unknown() {
+async fn a_missing_reply_is_an_unknown_outcome() {
     let (server, calls) = over(Server::closed(), Batching::default());
     server.faults.lock().extend([Fault::IsShort, Fault::None]);
     let mut begun = begin(&calls, (0..4).map(operation)).await;
@@ -68,7 +68,7 @@ async fn who_is_not_answered_hears_that_it_is_unknown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_line_nothing_was_sent() {
+async fn without_a_connection_nothing_was_sent() {
     let server = Server {
         connect_fails: true,
         ..Server::open()
@@ -82,7 +82,7 @@ async fn without_a_line_nothing_was_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_caller_that_goes_away_takes_only_what_still_waits() {
+async fn cancellation_removes_only_an_operation_that_is_still_queued() {
     let (server, calls) = over(Server::closed(), Batching::default());
     let lone = begin(&calls, [operation(0)]).await;
     let sent = begin(&calls, [operation(1), operation(2), operation(3)]).await;
@@ -113,7 +113,7 @@ async fn a_caller_that_goes_away_takes_only_what_still_waits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_caller_that_is_not_polled_holds_nobody_up() {
+async fn a_caller_that_is_not_polled_blocks_nobody() {
     let (server, calls) = over(Server::closed(), Batching::default());
     let mut idle = Box::pin(call(&calls, operation(0)));
     assert!(poll_immediate(&mut idle).await.is_none());

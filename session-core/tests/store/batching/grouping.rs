@@ -39,7 +39,7 @@ async fn what_arrives_while_others_are_under_way_is_sent_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn callers_that_come_again_find_one_another_in_the_same_batch() {
+async fn callers_that_call_again_share_the_next_batch() {
     let bounds = Batching {
         in_flight: 1,
         ..Batching::default()

@@ -120,7 +120,7 @@ impl Drop for UnderWay<'_> {
     }
 }
 
-/// The way to a server that the test looks at as well.
+/// The sender to a server that the test inspects as well.
 struct To(Arc<Server>);
 
 impl BatchSender for To {

@@ -58,7 +58,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, ..ProptestConfig::default() })]
 
     #[test]
-    fn nothing_is_applied_twice_and_every_answer_is_true(
+    fn nothing_is_applied_twice_and_every_reply_is_correct(
         steps in steps(),
         faults in vec(fault(), 0..40),
         in_flight in 1..4_usize,

@@ -73,7 +73,7 @@ proptest! {
 
     /// SECURITY 44.
     #[test]
-    fn a_record_that_is_cut_short_is_corrupt((record, _) in life(0..6)) {
+    fn a_truncated_record_is_corrupt((record, _) in life(0..6)) {
         for len in 0..record.as_bytes().len() {
             prop_assert!(Record::from_bytes(&record.as_bytes()[..len]).is_err(), "{} bytes", len);
         }

@@ -156,8 +156,8 @@ proptest! {
     }
 }
 
-/// SECURITY 30: the lost answer of an automatic renewal signs nobody out; requests in flight reach
-/// the same session.
+/// SECURITY 30: the lost response of an automatic renewal signs nobody out; requests in flight
+/// reach the same session.
 #[test]
 fn a_soft_renewal_leaves_the_old_secret_good_until_the_new_one_is_presented_and_for_the_overlap() {
     let record = session(Timeouts::new(millis(u64::MAX)).without_idle());
@@ -214,7 +214,7 @@ fn an_explicit_renewal_refuses_the_old_secrets_at_once() {
     is_remembered_from(&again, 2, later + millis(7));
 }
 
-/// A sign-in that never reached its client is the first to make room when a limit is reached.
+/// A sign-in that never reached its client is the first to be evicted when a limit is reached.
 #[test]
 fn a_secret_that_was_withdrawn_before_anybody_saw_it_does_not_count_as_presented() {
     let standings = |record: &Record| {
@@ -326,7 +326,7 @@ fn a_soft_renewal_waits_for_one_that_nobody_presented_yet() {
 }
 
 #[test]
-fn beyond_four_the_oldest_that_is_not_current_goes() {
+fn beyond_four_secrets_the_oldest_that_is_not_current_is_dropped() {
     let issue = |number: u8| at(START) + UNPRESENTED_GRACE * u32::from(number);
     let known = |record: &Record| {
         let known = (0..=4).filter(|number| knows(record, *number));

@@ -56,7 +56,7 @@ pub(crate) struct Step {
     edits: Vec<(usize, Option<usize>)>,
     clear: bool,
     pub(crate) touch: bool,
-    /// The number of one of the record's secrets; beyond them, a stranger's.
+    /// The number of one of the record's secrets; beyond them, an unknown secret.
     promote: Option<usize>,
     renew: Option<(usize, bool)>,
     shorten: Option<u64>,
