@@ -8,8 +8,8 @@
 //! ```
 //!
 //! It can open a store on Redis, PostgreSQL, MySQL or SQLite directly. Sessions in the memory of an
-//! application, or of a cluster, are out of its reach. So an application can [answer](Answers) it,
-//! on a socket in the file system:
+//! application, or of a cluster, are not accessible to it. So an application can [serve](Answers)
+//! its requests, on a socket in the file system:
 //!
 //! ```no_run
 //! # async fn start(sessions: session_core::Sessions) -> std::io::Result<()> {
@@ -23,7 +23,7 @@
 //! $ sessions --store app:/run/shop/sessions.sock count
 //! ```
 //!
-//! An application that only answers can use this crate with `default-features = false`, which
+//! An application that only serves it can use this crate with `default-features = false`, which
 //! leaves out the command.
 
 mod admin;
@@ -41,8 +41,8 @@ pub use self::server::{Answers, Listening};
 #[doc(hidden)]
 pub use self::command::main;
 
-/// Carries out a request without a socket, for tests in simulated time, and returns the lines of
-/// the answer. With `is_external`, it does so as the command does on a store itself.
+/// Executes a request without a socket, for tests in simulated time, and returns the lines of the
+/// reply. With `is_external`, it does so as the command does on a store itself.
 #[doc(hidden)]
 pub async fn carry_out(
     sessions: session_core::Sessions,

@@ -1,4 +1,4 @@
-//! The answers to a request. `--json` prints sessions as they are sent.
+//! The replies to a request. `--json` prints sessions as they are sent.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -30,7 +30,7 @@ pub(crate) struct SessionView {
     pub(crate) id: SessionId,
     /// The user who is signed in; `None` for a visitor.
     pub(crate) user: Option<String>,
-    /// The member of staff who acts as this user.
+    /// The administrator who impersonates this user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) actor: Option<String>,
     /// Whether it is a web view that one of the user's phones has opened.
@@ -59,7 +59,7 @@ impl SessionView {
         let entries: Vec<_> = entries
             .filter(|(name, _)| !name.starts_with(RESERVED_PREFIX))
             .collect();
-        // An answer is one line. In JSON, these characters can only stand between tokens.
+        // A reply is one line. In JSON, these characters can only stand between tokens.
         let value = |text: &str| RawValue::from_string(text.replace(['\n', '\r', '\t'], " ")).ok();
         let is_own = identity.as_ref().is_some_and(|it| it.actor.is_none());
         Self {
@@ -96,13 +96,13 @@ pub(crate) enum Failure {
     /// There is no such session, user or node.
     #[error("{0}")]
     NotFound(String),
-    /// The request makes no sense here.
+    /// The request is invalid, or not supported here.
     #[error("{0}")]
     Refused(String),
     #[error("{0}")]
     Store(String),
-    /// Whoever asked has gone.
-    #[error("nobody reads the answer")]
+    /// The client has stopped reading.
+    #[error("nobody reads the reply")]
     Unread,
 }
 

@@ -1,4 +1,4 @@
-//! What the command asks for, as it is sent to a running application: one JSON text in one line.
+//! The command's request, as it is sent to a running application: one JSON text in one line.
 
 use std::fmt;
 
@@ -44,7 +44,7 @@ pub(crate) enum Whose {
     Everybody,
 }
 
-/// Who ends sessions, and why, for the application's log.
+/// The administrator who ends sessions, and the reason, for the application's log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Author {
     pub(crate) name: String,

@@ -1,4 +1,4 @@
-//! Answering the command from within the application.
+//! The server that handles the command's requests inside the application, on a Unix socket.
 
 use std::fs;
 use std::io;
@@ -21,23 +21,23 @@ use crate::admin::Admin;
 use crate::reply::{Failure, Reply};
 use crate::request::Request;
 
-/// The number of commands that are answered at the same time. Others wait.
+/// The number of commands that are served at the same time. Others wait.
 const MAX_CONNECTIONS: usize = 64;
 /// The number of them that may list everybody's sessions. A pager keeps such a list open for long,
 /// and `end` must not wait behind it.
 const MAX_LISTS: usize = 4;
-/// The longest wait for a request, and for one of those lists to finish.
+/// The timeout for reading a request, and for one of those lists to finish.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest request, which may name many sessions.
+/// The maximum size of a request, which may name many sessions.
 const MAX_REQUEST_BYTES: u64 = 1 << 20;
-/// The longest time to wait for the reader of an answer, who may be leafing through it.
+/// The timeout for writing a reply. Its reader may be a person with a pager.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// The number of answers that are ready before the reader takes them.
+/// The number of replies that are ready before the reader takes them.
 const BUFFERED_REPLIES: usize = 64;
 
-/// Answers the command `sessions` for a running application.
+/// The server for the command `sessions` in a running application.
 ///
-/// The [crate] shows it. A node of a cluster can also be told to give up on another one:
+/// The [crate] has an example. A node of a cluster can also be told to give up on another one:
 ///
 /// ```no_run
 /// # async fn start(store: store_cluster::ClusterStore) -> std::io::Result<()> {
@@ -50,19 +50,20 @@ const BUFFERED_REPLIES: usize = 64;
 /// # }
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "nothing is answered until `listen`"]
+#[must_use = "nothing is served until `listen`"]
+#[doc(alias = "AdminServer")]
 pub struct Answers(Admin);
 
-/// Answers as long as it exists.
+/// The guard of a listening socket: requests are served until it is dropped.
 #[derive(Debug)]
-#[must_use = "nothing is answered once this is dropped"]
+#[must_use = "nothing is served once this is dropped"]
 pub struct Listening {
     path: PathBuf,
     task: JoinHandle<()>,
 }
 
 impl Answers {
-    /// Answers for these sessions.
+    /// Creates a server for these sessions.
     pub const fn new(sessions: Sessions) -> Self {
         Self(Admin {
             sessions,
@@ -73,6 +74,7 @@ impl Answers {
 
     /// Sets the function behind `sessions forget NODE`. It returns `false` if no node of that name
     /// has failed.
+    #[doc(alias = "remove_node")]
     pub fn forget<F>(mut self, forget: impl Fn(String) -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<bool, StoreError>> + Send + 'static,
@@ -88,14 +90,14 @@ impl Answers {
     ///
     /// # Errors
     ///
-    /// The socket cannot be created, another process answers there, or `path` is a file of another
+    /// The socket cannot be created, another process listens there, or `path` is a file of another
     /// kind.
     pub async fn listen(self, path: impl AsRef<Path>) -> io::Result<Listening> {
         let path = path.as_ref().to_owned();
         if UnixStream::connect(&path).await.is_ok() {
             return Err(io::Error::new(
                 io::ErrorKind::AddrInUse,
-                format!("another process answers at {}", path.display()),
+                format!("another process listens at {}", path.display()),
             ));
         }
         let listener = bind_private(&path).map_err(|error| {
@@ -147,7 +149,7 @@ fn bind_private(path: &Path) -> io::Result<UnixListener> {
     made
 }
 
-/// Reads a request, and sends the answers, each in a line.
+/// Reads a request, and sends the replies, each in a line.
 async fn serve(admin: &Admin, lists: &Semaphore, stream: UnixStream) -> io::Result<()> {
     let (reader, writer) = stream.into_split();
     let mut line = String::new();
@@ -189,7 +191,7 @@ async fn serve(admin: &Admin, lists: &Semaphore, stream: UnixStream) -> io::Resu
 impl Drop for Listening {
     fn drop(&mut self) {
         self.task.abort();
-        // Whoever asks then gets a clear answer: there is nothing.
+        // The command then gets a clear error: there is no socket.
         let _ = fs::remove_file(&self.path);
     }
 }

@@ -1,4 +1,4 @@
-//! What cannot be answered truthfully without the key of an encrypted store.
+//! Refusals and warnings for requests that need the key of an encrypted store.
 
 use session_core::store::encryption::{self, Hidden, key_of};
 use session_core::store::record::RESERVED_PREFIX;
@@ -12,10 +12,11 @@ use crate::reply::{Failure, Reply};
 /// The number of sessions that are examined if a store has no list of keys.
 const SAMPLE: usize = 256;
 
-const ADVICE: &str = "ask an application that has the key, by --store app:PATH";
+const ADVICE: &str = "connect to an application that has the key, with --store app:PATH";
 
 impl Admin {
-    /// Returns what encryption hides. Older applications register no keys, so a sample has a say.
+    /// Returns what encryption hides. Older applications register no keys, so a sample is checked
+    /// as well.
     pub(super) async fn hidden(&self) -> Result<Hidden, Failure> {
         let registered = encryption::hidden(&**self.sessions.store()).await?;
         if registered != Hidden::Nothing {
@@ -66,7 +67,7 @@ pub(super) fn user(name: &str, hidden: Hidden) -> Result<Subject, Failure> {
     Ok(Subject::new(name).map_err(SessionError::from)?)
 }
 
-/// Refuses `contents` that are hidden. Without them, warns of what the answer lacks.
+/// Refuses `contents` that are hidden. Without them, warns of what the reply lacks.
 pub(super) async fn refuse_or_warn(
     hidden: Hidden,
     contents: bool,
@@ -79,8 +80,8 @@ pub(super) async fn refuse_or_warn(
         Hidden::Users => "users' names and labels",
     };
     let warning = format!(
-        "the sessions are encrypted, so {lacking} are missing, and web views and staff who act as \
-         a user are taken for visitors: {ADVICE}"
+        "the sessions are encrypted, so {lacking} are missing, and web views and impersonations \
+         are shown as anonymous visitors: {ADVICE}"
     );
     reply(to, Reply::Warning(warning)).await
 }

@@ -1,4 +1,4 @@
-//! Ending sessions, and telling the application's log who did it.
+//! Ending sessions, and recording in the application's log who did it.
 
 use std::future::ready;
 
@@ -160,8 +160,8 @@ impl Admin {
     }
 
     /// Writes who ended which sessions to the application's log. An empty list stands for all. A
-    /// store without room for the notice must not keep anybody signed in, so a failure is only a
-    /// warning.
+    /// store that is too full for the notice must not keep anybody signed in, so a failure is only
+    /// a warning.
     async fn report(&self, ended: &[(SessionId, Option<Subject>)], to: &Sender<Reply>) {
         // The client has cut it to one short line.
         let by = self.sessions.client().by.as_deref().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Requests, carried out on the sessions themselves: by the command, or by the application that it
-//! asks.
+//! Requests, executed on the sessions themselves: by the command, or by the application that it
+//! connects to.
 //!
 //! The other methods of `Admin` are in `encryption`, `end` and `list`.
 
@@ -26,13 +26,13 @@ pub(crate) type Forget = Arc<
     dyn Fn(String) -> Pin<Box<dyn Future<Output = Result<bool, StoreError>> + Send>> + Send + Sync,
 >;
 
-/// The sessions of an application, as staff see them.
+/// The sessions of an application, as an administrator sees them.
 #[derive(Clone)]
 pub(crate) struct Admin {
     pub(crate) sessions: Sessions,
     pub(crate) forget: Option<Forget>,
-    /// Set in a program other than the application. The log of the application then hears of it by
-    /// a notice.
+    /// Set in a program other than the application. The application then logs the action from a
+    /// notice in the store.
     pub(crate) is_external: bool,
 }
 
@@ -43,7 +43,7 @@ impl fmt::Debug for Admin {
 }
 
 impl Admin {
-    /// Carries out a request. The last answer is [`Reply::Done`] or [`Reply::Failed`].
+    /// Executes a request. The last reply is [`Reply::Done`] or [`Reply::Failed`].
     pub(crate) async fn handle(&self, request: Request, to: &Sender<Reply>) {
         let last = match self.execute(request, to).await {
             Ok(()) => Reply::Done,
@@ -109,7 +109,7 @@ mod tests {
     use crate::request::{Author, Whose};
 
     #[tokio::test]
-    async fn a_store_without_room_for_the_notice_keeps_nobody_signed_in() {
+    async fn sessions_end_even_if_the_store_is_too_full_for_the_notice() {
         let sessions = Sessions::new(MemoryStore::builder().max_sessions(1).build());
         let session = sessions.open(Presented::nothing());
         let ticket = sessions.begin_sign_in("alice").await.unwrap();

@@ -42,11 +42,11 @@ Stores:
   With a password in it, set the URL in the environment: others can read arguments.
 
 Exit codes:
-  0 done    1 there is no such session, user or node    2 the arguments make no sense    3 the store failed";
+  0 done    1 there is no such session, user or node    2 invalid arguments    3 the store failed";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Action {
-    /// Lists sessions, without what they hold
+    /// Lists sessions, without their contents
     List {
         /// Only those of this user, the newest sign-in first, each with its web views
         #[arg(long, value_name = "NAME")]
@@ -72,11 +72,11 @@ pub(super) enum Action {
         #[arg(long, value_name = "NAME")]
         user: Option<String>,
     },
-    /// Ends sessions: signs people out. Asks first if there are several
+    /// Ends sessions: signs users out. Asks for confirmation if there are several
     ///
-    /// All servers of the application hear of it at once, and its log says who did it, and why.
+    /// All servers of the application see it at once, and its log says who did it, and why.
     End(End),
-    /// Prints everything that sessions hold, as JSON, for a user who asks for it
+    /// Prints sessions with their contents, as JSON, such as for a user's data access request
     Export {
         /// The sessions of this user
         #[arg(long, value_name = "NAME", required_unless_present = "all")]
@@ -85,20 +85,22 @@ pub(super) enum Action {
         #[arg(long, conflicts_with = "user")]
         all: bool,
     },
-    /// Removes what is left of expired sessions at once
+    /// Cleans up expired sessions at once
     ///
-    /// The application does this every minute. Its observers hear of sessions that it removes, such
-    /// as a cart that expired with goods in it, but not of those that this command removes.
+    /// The application does this every minute. Its observers are notified of sessions that it
+    /// removes, such as a cart that expired with goods in it, but not of those that this command
+    /// removes.
     Purge,
     /// Creates the tables of the store, or updates them to this release
     Migrate {
-        /// Prints the SQL for PostgreSQL or MySQL instead, for whoever may run it
+        /// Prints the SQL for PostgreSQL or MySQL instead of running it, for a database
+        /// administrator
         #[arg(long)]
         print: bool,
     },
-    /// Makes a node of a cluster give up on another one that has failed and will not come back
+    /// Removes a failed node that will not come back from a cluster node's list of members
     ///
-    /// Ask each node that is left: --store app:PATH.
+    /// Run it against each remaining node: --store app:PATH.
     Forget {
         /// The name of the node that failed
         node: String,
@@ -114,7 +116,7 @@ pub(super) struct End {
     /// All sessions of this user. Sign-ins that are under way are refused
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Everybody's sessions, including visitors'
+    /// Everybody's sessions, including those of anonymous visitors
     #[arg(long)]
     all: bool,
     /// Does not ask for confirmation

@@ -1,4 +1,4 @@
-//! The question before many sessions end.
+//! The confirmation prompt before several sessions end.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -24,12 +24,10 @@ pub(super) fn ending(whose: &Whose, count: Option<u64>) -> Result<(), Failure> {
     };
     let question = format!("This ends {sessions}, and signs out {whom}.");
     if !io::stdin().is_terminal() {
-        return Err(Failure::Refused(format!(
-            "{question} Add --yes if you mean it"
-        )));
+        return Err(Failure::Refused(format!("{question} Add --yes to confirm")));
     }
     let refused = || Failure::Refused("nothing was changed".to_owned());
-    write!(io::stderr(), "{question} Go on? [y/N] ").map_err(|_| refused())?;
+    write!(io::stderr(), "{question} Continue? [y/N] ").map_err(|_| refused())?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(|_| refused())?;
     match answer.trim() {

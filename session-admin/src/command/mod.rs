@@ -1,4 +1,4 @@
-//! The program: reads the arguments, asks, and prints.
+//! The program: reads the arguments, sends the request, and prints the replies.
 
 mod arguments;
 mod confirm;
@@ -21,13 +21,13 @@ use self::source::Source;
 use crate::reply::{Failure, Reply};
 use crate::request::{Author, Request, Whose};
 
-/// The longest wait for a store to close.
+/// The timeout for closing a store.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The exit codes, which `--help` lists.
 mod exit {
     pub(super) const NOT_FOUND: u8 = 1;
-    /// The same as clap's for arguments that make no sense.
+    /// The same as clap's for invalid arguments.
     pub(super) const REFUSED: u8 = 2;
     pub(super) const STORE: u8 = 3;
 }

@@ -10,7 +10,7 @@ use super::arguments::Action;
 use super::text::{escaped, escaped_json};
 use crate::reply::{Failure, SessionView};
 
-/// Prints answers.
+/// Prints replies.
 #[derive(Debug)]
 pub(super) struct Printer<'a> {
     to: BufWriter<StdoutLock<'static>>,
@@ -47,7 +47,7 @@ impl<'a> Printer<'a> {
             Action::Purge => ("removed", format!("{} removed", sessions(count))),
             Action::Forget { .. } => (
                 "forgotten",
-                "forgotten. Ask every other node as well".to_owned(),
+                "forgotten. Run this against every other node as well".to_owned(),
             ),
             _ => ("sessions", count.to_string()),
         };
@@ -116,7 +116,7 @@ impl<'a> Printer<'a> {
 fn user(session: &SessionView) -> String {
     let user = session.user.as_deref().map_or("-".to_owned(), escaped);
     match &session.actor {
-        Some(actor) => format!("{user} ({} acts as this user)", escaped(actor)),
+        Some(actor) => format!("{user} (impersonated by {})", escaped(actor)),
         None if session.web_view => format!("{user} (web view)"),
         None => user,
     }
@@ -165,7 +165,7 @@ pub(super) fn warn(what: &str) {
     let _ = writeln!(io::stderr(), "warning: {}", escaped(what));
 }
 
-/// Prints a remark for a person.
+/// Prints a note for a person.
 pub(super) fn note(text: &str) {
     if io::stderr().is_terminal() {
         let _ = writeln!(io::stderr(), "{text}");

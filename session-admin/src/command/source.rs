@@ -1,4 +1,4 @@
-//! The source of the answers: the store itself, or a running application.
+//! The source of the replies: the store itself, or a running application.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use crate::admin::Admin;
 use crate::reply::{Failure, Reply};
 use crate::request::Request;
 
-/// The longest time to wait for the next answer. Counting may take a while.
+/// The timeout for the next reply. Counting may take a while.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// The number of answers that are ready before they are printed.
+/// The number of replies that are ready before they are printed.
 const BUFFERED_REPLIES: usize = 64;
 
-/// Whoever answers.
+/// The handler of requests.
 #[derive(Debug)]
 pub(super) enum Source {
     Store(Admin),
@@ -23,12 +23,12 @@ pub(super) enum Source {
     Application(std::path::PathBuf),
 }
 
-/// The answers to one request.
+/// The replies to one request.
 #[derive(Debug)]
 pub(super) struct Replies(mpsc::Receiver<Reply>);
 
-const IN_MEMORY: &str = "these sessions are in the memory of the application. It can answer on a socket: see \
-                         `session_admin::Answers`, and say --store app:PATH";
+const IN_MEMORY: &str = "these sessions are in the memory of the application. It can serve this command on a socket: see \
+                         `session_admin::Answers`, and pass --store app:PATH";
 
 /// The value of `--store`.
 const ACCEPTED: &str = "redis://host, rediss://host, redis-cluster://a,b, redis-sentinel://a,b/name, \
@@ -63,7 +63,7 @@ impl Source {
             return Err(Failure::Refused(IN_MEMORY.to_owned()));
         }
         let store = AnyStore::open_existing(url).await?;
-        // Expired sessions are the application's to remove: its observers hear of them.
+        // Expired sessions are the application's to remove: its observers are notified of them.
         let sessions = Sessions::shared_builder(store.into_shared())
             .upkeep(None)
             .build();
@@ -88,7 +88,7 @@ impl Source {
                     .await
                     .map_err(|error| {
                         Failure::Store(format!(
-                            "no application answers at {}: {error}",
+                            "no application listens at {}: {error}",
                             path.display()
                         ))
                     })?;
@@ -96,8 +96,8 @@ impl Source {
                     let failed = relay(stream, &request, &to).await.err();
                     let why = failed.map_or("it stopped".to_owned(), |error| error.to_string());
                     let interrupted =
-                        Failure::Store(format!("the application's answer was cut off: {why}"));
-                    // After the last answer nobody reads this.
+                        Failure::Store(format!("the application's reply was interrupted: {why}"));
+                    // After the last reply nobody reads this.
                     let _ = to.send(Reply::Failed(interrupted)).await;
                 });
             }
@@ -109,12 +109,12 @@ impl Source {
 impl Replies {
     pub(super) async fn next(&mut self) -> Result<Reply, Failure> {
         let next = tokio::time::timeout(REPLY_TIMEOUT, self.0.recv()).await;
-        let next = next.map_err(|_| Failure::Store("no answer in time".to_owned()))?;
-        next.ok_or_else(|| Failure::Store("there is no answer".to_owned()))
+        let next = next.map_err(|_| Failure::Store("timed out waiting for a reply".to_owned()))?;
+        next.ok_or_else(|| Failure::Store("there is no reply".to_owned()))
     }
 }
 
-/// Sends the request to an application, and passes its answers on.
+/// Sends the request to an application, and passes its replies on.
 #[cfg(unix)]
 async fn relay(
     mut stream: tokio::net::UnixStream,

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_text_moves_the_cursor_or_turns_what_follows() {
+    fn control_and_bidi_characters_are_escaped() {
         let hostile = "zoë\n\u{1b}[2J\u{9b}1m\u{202e}\u{2028}\u{e0041}";
         assert_eq!(
             escaped(hostile),

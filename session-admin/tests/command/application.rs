@@ -39,12 +39,16 @@ async fn web_views_and_impersonations_are_shown_and_counted_while_they_are_live(
         .act_as("alice")
         .await
         .unwrap();
-    assert!(run(store, &["list"]).stdout.contains("bob acts as"));
+    assert!(
+        run(store, &["list"])
+            .stdout
+            .contains("alice (impersonated by bob)")
+    );
     let ended = run(store, &["end", "--user", "bob"]);
     assert_eq!(ended.stdout, "2 sessions ended\n", "{}", ended.stderr);
     assert_eq!(run(store, &["count"]).stdout, "2\n");
 
-    // The last release ends an outer session alone.
+    // An earlier release ends an outer session alone.
     let outer = phone.id().await.unwrap().unwrap();
     sessions.store().delete(outer, Remember::Id).await.unwrap();
     assert_eq!(run(store, &["list"]).stdout, "");

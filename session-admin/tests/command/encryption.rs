@@ -11,7 +11,7 @@ use store_layers::{Encrypted, EncryptionKey};
 use crate::support::{fill, id_of, run, sign_in, socket, try_all};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_hidden_from_the_store_is_not_looked_for_there() {
+async fn a_hidden_user_cannot_be_looked_up_without_the_key() {
     let folder = tempfile::tempdir().unwrap();
     let store = format!("sqlite:{}", folder.path().join("a.db").display());
     let sessions = Sessions::new(store_url::open(&store).await.unwrap());
@@ -59,7 +59,7 @@ fn assert_refused(store: &str, arguments: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_the_key_nothing_false_is_said() {
+async fn without_the_key_the_command_refuses_or_warns() {
     for hides_users in [false, true] {
         let folder = tempfile::tempdir().unwrap();
         let url = format!("sqlite:{}", folder.path().join("a.db").display());
@@ -88,7 +88,7 @@ async fn without_the_key_nothing_false_is_said() {
         check(&url);
         check(&socket(folder.path(), "s"));
 
-        // The last release registers no keys, and a sample finds mostly visitors.
+        // An earlier release registers no keys, and a sample finds mostly visitors.
         add_visitors(&sessions, 1_000).await;
         let keys = Subject::new(KEYS).unwrap();
         file.revoke(&keys, None).await.unwrap();
@@ -103,7 +103,7 @@ async fn without_the_key_nothing_false_is_said() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_key_is_left_behind_by_ending_everything_on_the_store() {
+async fn ending_all_sessions_recovers_from_a_lost_key() {
     let folder = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}", folder.path().join("a.db").display());
     fill(&encrypted(&url, 'a', true).await).await;

@@ -7,7 +7,7 @@ use session_core::Sessions;
 use crate::support::{fill, run};
 
 #[test]
-fn mistakes_are_answered_with_what_would_be_right() {
+fn usage_errors_say_how_to_correct_them() {
     let long = "x".repeat(200);
     for (store, arguments, expected) in [
         ("app:/run/a.sock", &["migrate"][..], "nothing to migrate"),

@@ -62,7 +62,7 @@ pub(crate) async fn fill(sessions: &Sessions) {
     visitor.commit(HandlerOutcome::Answered).await;
 }
 
-/// Goes through all that the command does. `store` has the sessions of [`fill`].
+/// Runs every subcommand. `store` has the sessions of [`fill`].
 pub(crate) fn try_all(store: &str) {
     let counted = run(store, &["count"]);
     assert_eq!((&*counted.stdout, &*counted.stderr), ("4\n", ""), "{store}");
@@ -109,7 +109,7 @@ pub(crate) fn try_all(store: &str) {
         [json!(["a book"]), json!(["a book"])]
     );
 
-    // Nobody is there to answer the question.
+    // There is no terminal to confirm on.
     let unconfirmed = run(store, &["end", "--user", "alice"]);
     assert_eq!((unconfirmed.code, &*unconfirmed.stdout), (2, ""));
     assert!(
