@@ -1,4 +1,4 @@
-//! Optional abilities of the store: watching and scanning.
+//! Optional capabilities of the store: watching and scanning.
 
 use async_trait::async_trait;
 use session_core::store::feed::{Feed, FeedItem};
@@ -13,7 +13,7 @@ use crate::store::ClusterStore;
 /// instead.
 ///
 /// `echo` returns once everything that other nodes did before the call has arrived here. It fails
-/// with `Unavailable` while one of them cannot be asked.
+/// with `Unavailable` while one of them is unreachable.
 #[async_trait]
 impl Watch for ClusterStore {
     fn watch(&self) -> Feed {

@@ -25,7 +25,7 @@ impl From<ReplicaError> for StoreError {
                 unavailable().because("this node is still fetching sessions from the others")
             }
             ReplicaError::Unsure => unavailable().because(
-                "this node started alone a moment ago, and another may still turn up with the session",
+                "this node started alone a moment ago, and another may still join with the session",
             ),
             ReplicaError::Retired => unavailable().because(Obstacle::Retired),
             ReplicaError::TooLarge(reason) => Self::too_large(NAME, reason),

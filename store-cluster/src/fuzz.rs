@@ -27,8 +27,8 @@ pub type Target = fn(&[u8]);
 /// The functions, each with the name of the folder of its kept inputs.
 pub const TARGETS: [(&str, Target); 2] = [("messages", messages), ("replica", replica)];
 
-/// What nodes send each other: a stream of frames, a handshake, and the body of a message whose
-/// kind is the first byte.
+/// Parses what nodes send each other: a stream of frames, a handshake, and the body of a message
+/// whose kind is the first byte.
 ///
 /// # Panics
 ///
@@ -128,7 +128,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn no_kept_input_breaks_anything() {
+    fn the_fuzz_corpus_passes() {
         for (name, target) in super::TARGETS {
             let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
                 .join("../fuzz/kept")

@@ -51,7 +51,7 @@
 //! - A sign-out or a revoke is on every node that is alive before the call returns
 //!   ([`WriteAck::AllAlive`]).
 //! - An ended session never comes back, whatever another node does with it at the same time.
-//! - A node that has heard of a renewal that the application asked for accepts no earlier secret,
+//! - A node that has received a renewal that the application asked for accepts no earlier secret,
 //!   nor one that another node has issued automatically in exchange for it.
 //! - Changes of different entries on different nodes are all kept. Of two changes of the same
 //!   entry, all nodes keep the same one, the later.
@@ -65,7 +65,7 @@
 //! - If the application asks two nodes to renew one session at the same moment, both succeed, and
 //!   only the cookie of the later renewal stays valid.
 //! - A counter that is incremented on two nodes at the same moment can lose an increment.
-//! - While the network is split, a sign-out reaches only the nodes on the same side. The others
+//! - During a network partition, a sign-out reaches only the nodes on the same side. The others
 //!   serve the session until the network recovers.
 //! - The last use of a session is replicated every second. If a node fails, sessions on it may
 //!   expire by as much too early.
@@ -89,7 +89,7 @@
 //! [`Unavailable`](session_core::ErrorKind::Unavailable) and the outcome
 //! [`Unknown`](session_core::store::Applied::Unknown). Its change is applied on this node and
 //! continues to spread. A full store refuses new sessions with
-//! [`Full`](session_core::ErrorKind::Full), and never ends one to make room.
+//! [`Full`](session_core::ErrorKind::Full), and never evicts one.
 //!
 //! # Source code
 //!
@@ -100,7 +100,7 @@
 
 #![allow(
     unexpected_cfgs,
-    reason = "programs that make inputs up set `fuzzing`, which cargo does not know"
+    reason = "fuzzers set `fuzzing`, which cargo does not know"
 )]
 
 mod abilities;

@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_that_is_told_its_path_on_the_host_finds_its_limit_at_the_top() {
+    fn a_container_that_sees_its_host_path_finds_its_limit_at_the_root() {
         let groups = "5:cpu:/docker/1\n4:hugetlb,memory:/docker/1\n0::/\n";
         let limit = "sys/fs/cgroup/memory/memory.limit_in_bytes";
         let of = |bytes| limit_of(&[("proc/self/cgroup", groups), (limit, bytes)]);

@@ -173,15 +173,16 @@ impl ClusterStoreBuilder {
     }
 
     /// Sets the number of other nodes that must know of a touch before a call returns. By default
-    /// [`WriteAck::Local`]: touches are then replicated together, every second. With any other value, each
-    /// touch is replicated at once.
+    /// [`WriteAck::Local`]: touches are then replicated together, every second. With any other
+    /// value, each touch is replicated at once.
     pub const fn acknowledge_touches(mut self, ack: WriteAck) -> Self {
         self.acknowledgements.touches = ack;
         self
     }
 
-    /// Sets the time limit of every call, by default 1 s. Half of it is available for asking other
+    /// Sets the timeout of every call, by default 1 s. Half of it is available for asking other
     /// nodes about an unknown session.
+    #[doc(alias = "timeout")]
     pub const fn time_limit(mut self, timeout: Duration) -> Self {
         self.facts.time_limit = timeout;
         self
@@ -211,7 +212,7 @@ impl ClusterStoreBuilder {
     ///
     /// With a number, silent seeds are waited for no longer than
     /// [`bootstrap_wait`](Self::bootstrap_wait). More than half of the nodes is a good choice: then
-    /// a part of the cluster that is cut off never starts another one.
+    /// a part of the cluster that is partitioned from the rest never starts another one.
     pub const fn expected_nodes(mut self, nodes: usize) -> Self {
         self.start.expected = Some(nodes);
         self
@@ -258,7 +259,7 @@ impl ClusterStoreBuilder {
     pub async fn start(self) -> Result<ClusterStore, StoreError> {
         let cannot_listen =
             |error: std::io::Error| StoreError::new(NAME, ErrorKind::Unavailable).because(error);
-        // The port is needed first: the node tells it to the others, and is named after it by
+        // The port is needed first: the node announces it to the others, and is named after it by
         // default.
         let listener = listen(parse("listen", &self.listen)?).map_err(cannot_listen)?;
         let bound = listener.local_addr().map_err(cannot_listen)?;
@@ -283,8 +284,8 @@ impl ClusterStoreBuilder {
             log_len: defaults.log_len.min((max_bytes / 512).max(1 << 14)),
             ..defaults
         });
-        // The node hears from the mesh and from the membership, and both use the node: the events
-        // between them wait in a queue, so that none holds a lock of another.
+        // The node receives events from the mesh and from the membership, and both use the node:
+        // the events between them wait in a queue, so that none holds a lock of another.
         let mesh = Mesh::new(local);
         let (events, queue) = mpsc::channel(EVENTS);
         let node = Arc::new(Node::new(
@@ -317,7 +318,7 @@ impl ClusterStoreBuilder {
         }))
     }
 
-    /// Checks the options, and returns what the node tells its peers about itself.
+    /// Checks the options, and returns what the node announces to its peers.
     async fn local_node(&self, bound: SocketAddr) -> Result<LocalNode, StoreError> {
         // Certificates are issued for the cluster's name, so it must be a host name.
         let fits = (1..=MAX_NAME).contains(&self.cluster.len());

@@ -1,4 +1,4 @@
-//! The status of the store: health, fullness and figures for metrics.
+//! The status of the store: health, fullness and metrics.
 
 use async_trait::async_trait;
 use session_core::store::{Figure, Status, StoreError, StoreStatus};

@@ -1,4 +1,4 @@
-//! The store, and the verbs of the contract.
+//! The store, and the methods of the contract.
 //!
 //! The other methods of `ClusterStore` are in `options` and `status`.
 
@@ -65,14 +65,14 @@ impl ClusterStore {
     /// arrived, of which some may have ended on the others meanwhile, and fails with `Unavailable`
     /// otherwise.
     ///
-    /// There is no time limit for the sessions, and one of 5 s for the links.
+    /// There is no timeout for the sessions, and one of 5 s for the links.
     pub async fn ready(&self) {
         self.0.node.ready().await;
     }
 
     /// Returns true once this node is [ready](Self::ready). It stays so, whatever happens to the
     /// others, until they [forget](Self::forget) it, or replace it by a later start of a node with
-    /// the same name. Then it does not hear which sessions have ended, all calls fail with
+    /// the same name. Then it is not notified which sessions have ended, all calls fail with
     /// `Unavailable`, and it must be restarted.
     #[must_use]
     pub fn is_ready(&self) -> bool {
@@ -83,6 +83,7 @@ impl ClusterStore {
     ///
     /// A node that cannot become ready also logs them, every ten seconds.
     #[must_use]
+    #[doc(alias = "readiness")]
     pub fn obstacles(&self) -> Vec<Obstacle> {
         self.0.node.obstacles()
     }
@@ -95,7 +96,7 @@ impl ClusterStore {
         self.0.node.started_alone()
     }
 
-    /// Leaves the cluster for good, before a planned shutdown. Waits, within the time limit of
+    /// Leaves the cluster for good, before a planned shutdown. Waits, within the timeout of
     /// calls, until the other nodes have every change that was made here. Route no more requests to
     /// this node.
     ///
@@ -133,8 +134,8 @@ impl ClusterStore {
     ///
     /// # Errors
     ///
-    /// `Config` if the name is invalid; `Unavailable` if the time limit is reached. Trying again is
-    /// safe.
+    /// `Config` if the name is invalid; `Unavailable` on a timeout. A retry is safe.
+    #[doc(alias = "remove_node")]
     pub async fn forget(&self, node: &str) -> Result<bool, StoreError> {
         let node = NodeName::new(node).ok_or_else(|| config("the node's name is invalid"))?;
         let (done, is_done) = oneshot::channel();
@@ -191,6 +192,7 @@ impl ClusterStore {
     /// Two nodes with equal version vectors have the same changes. Touches are counted when they
     /// are replicated, within about a second.
     #[must_use]
+    #[doc(alias = "version_vector")]
     pub fn known(&self) -> BTreeMap<u64, u64> {
         self.0.node.step(|replica, _, _| {
             let known = replica.known.iter();

@@ -1,4 +1,4 @@
-//! The properties and abilities of several stores that are used as one.
+//! The properties and capabilities of several stores that are used as one.
 
 use std::ops::RangeInclusive;
 
@@ -41,7 +41,7 @@ pub(crate) fn facts<'a>(
     Ok(combined)
 }
 
-/// The abilities of `combined`: purging if any store needs it; the feed and scans if all stores
+/// The capabilities of `combined`: purging if any store needs it; the feed and scans if all stores
 /// have them.
 pub(crate) fn abilities<'a, T>(combined: &'a T, stores: &Stores<'_>) -> Abilities<'a>
 where

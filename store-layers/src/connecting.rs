@@ -13,14 +13,14 @@ use session_core::store::{
 };
 use tokio::time::{sleep, timeout};
 
-/// The pause after the first failure. It doubles with each further one.
+/// The backoff after the first failure. It doubles with each further one.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
-/// The longest pause between two attempts.
+/// The maximum backoff between two attempts.
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
-/// The time limit of an attempt, longer than any store's own.
+/// The timeout of an attempt, longer than any store's own.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Opens another store in the background, and keeps trying until it succeeds. So an application can
+/// Opens another store in the background, and retries until it succeeds. So an application can
 /// start while its store is down, and serve what needs no session. Until then, all calls fail with
 /// the reason of the last failure. Clones share the store.
 ///
@@ -39,18 +39,19 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// It also keeps trying while the store refuses the password or the configuration, because somebody
+/// It also retries while the store refuses the password or the configuration, because somebody
 /// may correct that. The reason is in the log and in
 /// [`Sessions::health`](session_core::Sessions::health). If a mistake should end the program
 /// instead, open the store first.
 ///
 /// A [`Cached`](crate::Cached) needs the feed of an open store, so start it in `open`, not in front
 /// of this.
+#[doc(alias("lazy", "reconnect"))]
 pub struct Connecting<S>(Arc<Shared<S>>);
 
 struct Shared<S> {
     store: OnceLock<S>,
-    /// The facts that hold until the store is open.
+    /// The properties that hold until the store is open.
     facts: StoreFacts,
     problem: Mutex<StoreError>,
 }
@@ -201,7 +202,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn it_tries_until_the_store_is_open_or_nobody_wants_it_any_more() {
+    async fn it_retries_until_the_store_is_open_or_dropped() {
         let tries = Arc::new(AtomicU32::new(0));
         let connect = |succeeds_at: u32| {
             let tries = Arc::clone(&tries);

@@ -56,15 +56,15 @@ use crate::combined;
 /// # Ok::<(), session_core::StoreError>(())
 /// ```
 ///
-/// # Facts and abilities
+/// # Properties and capabilities
 ///
 /// The weakest consistency, the smallest bounds and the shortest lifetime of tickets apply to all.
 /// Expired sessions are purged if any store needs it; the feed and scans work if all stores have
 /// them.
 ///
-/// The feed is cut as soon as one store's feed is. So put a [`Cached`](crate::Cached) in front of
-/// each store, not in front of all of them together: then an outage of one store costs no copies of
-/// the others.
+/// The feed is disconnected as soon as one store's feed is. So put a [`Cached`](crate::Cached) in
+/// front of each store, not in front of all of them together: then an outage of one store costs no
+/// copies of the others.
 pub struct Sharded<S>(Arc<Shared<S>>);
 
 struct Shared<S> {

@@ -47,7 +47,7 @@ impl<New: SessionStore, Old: SessionStore> Status for Draining<New, Old> {
     }
 }
 
-/// The state of the source, with the figures of the cache.
+/// The state of the source, with the metrics of the cache.
 #[async_trait]
 impl<S: SessionStore> Status for Cached<S> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {

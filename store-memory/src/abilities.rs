@@ -14,7 +14,7 @@ pub(crate) const FEED_CAPACITY: usize = 1024;
 /// Memory is freed by this call, or when the store is full. Sessions that were removed because it
 /// was full are not returned by a later call.
 ///
-/// No lock is held for more than 64 sessions at a time. Remains of ended sessions, and fences, are
+/// No lock is held for more than 64 sessions at a time. Tombstones and fences are
 /// removed as well.
 #[async_trait]
 impl PurgeExpired for MemoryStore {

@@ -1,5 +1,5 @@
-//! A mistake that users see as random sign-outs: an application has several stores where it should
-//! have one.
+//! The detection of a mistake that users see as random sign-outs: an application has several stores
+//! where it should have one.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};

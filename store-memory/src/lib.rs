@@ -5,7 +5,9 @@
 //! the process ends.
 //!
 //! ```
-//! use session_core::store::{Freshness, LoadOutcome, NewRecord, Remember, SessionId, SessionStore, Shard};
+//! use session_core::store::{
+//!     Freshness, LoadOutcome, NewRecord, Remember, SessionId, SessionStore, Shard,
+//! };
 //! use session_core::store::record::SessionSecret;
 //! use session_core::Timeouts;
 //! use store_memory::MemoryStore;
@@ -32,7 +34,7 @@
 //! The store has two limits: [`max_bytes`](MemoryStoreBuilder::max_bytes), 256 MiB by default, and
 //! [`max_sessions`](MemoryStoreBuilder::max_sessions). Beyond them it refuses new sessions and
 //! larger entries with [`ErrorKind::Full`](session_core::ErrorKind::Full); those of visitors from
-//! four fifths of a limit. Live sessions are never removed to make room, and expired ones are
+//! four fifths of a limit. Live sessions are never evicted, and expired ones are
 //! removed before anything is refused. [`MemoryStore::usage`] returns the current numbers.
 //!
 //! # Expired sessions
@@ -45,8 +47,8 @@
 //!
 //! The sessions are spread over 512 stripes, by shard. A session is in the shard of its subject, so
 //! one lock protects everything that a step needs: the session, the other sessions of its subject,
-//! the fence and the expiry queue. The step reads the clock under that lock, decides, takes the
-//! room that it needs, and only then changes anything. No call waits for anything else.
+//! the fence and the expiry queue. The step reads the clock under that lock, decides, reserves the
+//! capacity that it needs, and only then changes anything. No call waits for anything else.
 
 mod abilities;
 mod duplicates;

@@ -1,4 +1,4 @@
-//! The store's abilities beyond the contract.
+//! The store's capabilities beyond the contract.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ const MAX_STEPS: usize = 256;
 /// than this, no revoked ticket becomes valid again.
 const MARGIN: Duration = Duration::from_secs(60 * 60);
 
-/// Removes expired sessions. A call also removes the remains of ended sessions, and fences that are
+/// Removes expired sessions. A call also removes tombstones, and fences that are
 /// older than any valid ticket. The file keeps its size, and new sessions reuse the space.
 #[async_trait]
 impl PurgeExpired for SqliteStore {

@@ -32,7 +32,7 @@ impl From<rusqlite::types::FromSqlError> for Failure {
     }
 }
 
-/// Returns `true` if another connection was in the way, so that the same call may succeed a moment
+/// Returns `true` if another connection held the lock, so that the same call may succeed a moment
 /// later.
 pub(crate) fn is_busy(error: &rusqlite::Error) -> bool {
     matches!(

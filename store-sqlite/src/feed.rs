@@ -83,7 +83,7 @@ impl Follower {
             if let Err(error) = &caught_up
                 && could_read
             {
-                tracing::warn!(%error, "the feed of sessions cannot be read; trying again");
+                tracing::warn!(%error, "the feed of sessions cannot be read; retrying");
             }
             could_read = caught_up.is_ok();
             let _ = tokio::time::timeout(PERIOD, wakeup.notified()).await;

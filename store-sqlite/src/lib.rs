@@ -57,7 +57,7 @@
 //! [`Corrupt`](session_core::ErrorKind::Corrupt) for a damaged file,
 //! [`Config`](session_core::ErrorKind::Config) for a file that cannot be written, and
 //! [`Unavailable`](session_core::ErrorKind::Unavailable) for a file that another process has locked
-//! for longer than the [time limit](SqliteStoreBuilder::time_limit).
+//! for longer than the [timeout](SqliteStoreBuilder::time_limit).
 //!
 //! # Tables
 //!

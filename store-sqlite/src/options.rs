@@ -69,8 +69,9 @@ impl SqliteStoreBuilder {
         self
     }
 
-    /// Sets the time within which every call returns a result or `Unavailable`. The default is 5
+    /// Sets the timeout: every call returns a result or `Unavailable` within it. The default is 5
     /// seconds. This is also the time for which a call waits while another process holds the file.
+    #[doc(alias("timeout", "busy_timeout"))]
     pub const fn time_limit(mut self, timeout: Duration) -> Self {
         self.facts.time_limit = timeout;
         self
@@ -122,7 +123,7 @@ impl SqliteStoreBuilder {
         });
         let Some(Ok(opened)) = deadline.within(opening).await else {
             return Err(unavailable(
-                "the file could not be opened within the time limit",
+                "the file could not be opened within the timeout",
             ));
         };
         let (writer, others) = opened?;

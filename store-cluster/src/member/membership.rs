@@ -44,7 +44,7 @@ pub(crate) enum Event {
     Found(Peer),
     /// A peer has left for good.
     Left(Peer),
-    /// The operator gives up on a node. The answer is true if the node is gone.
+    /// The operator gives up on a node. The reply is true if the node is gone.
     Forget(NodeName, oneshot::Sender<bool>),
     /// This node leaves for good.
     Leave(oneshot::Sender<()>),
@@ -144,7 +144,7 @@ impl Membership {
             }
             Event::Forget(node, done) => {
                 let changes = self.roster.lock().forget(&node);
-                // Report first: once the caller has its answer, no call may still wait for the
+                // Report first: once the caller has its reply, no call may still wait for the
                 // node.
                 self.report(changes);
                 let is_gone = self.roster.lock().is_gone(&node);

@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(
             roster.set_live(&live(&[&first])),
             [],
-            "late news of it changes nothing"
+            "a late report of it changes nothing"
         );
         assert_eq!(roster.admit(&first), Err(Refusal::Retired));
         assert!(roster.addrs().is_empty());

@@ -16,7 +16,7 @@ const RESOLVE_EVERY: Duration = Duration::from_secs(10);
 const RESOLVE_SOON: Duration = Duration::from_secs(1);
 /// The number of times that names are resolved soon after the start.
 const SOON: u32 = 60;
-/// The time limit for resolving a name.
+/// The timeout for resolving a name.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of addresses of one name.
 const PER_NAME: usize = 64;
@@ -93,7 +93,7 @@ impl Seeds {
         found.chain(&self.addrs).copied().collect()
     }
 
-    /// Notes an answer about the name at this position.
+    /// Records the resolution of the name at this position.
     pub(crate) fn set_resolution(&self, at: usize, resolution: Resolution) {
         let mut resolutions = self.resolutions.lock();
         if let Some(known) = resolutions.get_mut(at)
@@ -129,7 +129,7 @@ impl Seeds {
     }
 }
 
-/// Asks for the addresses of a name with a port. The standard library does not distinguish a name
+/// Resolves the addresses of a name with a port. The standard library does not distinguish a name
 /// that does not exist from a DNS that does not answer.
 async fn resolve(name: &str) -> Resolution {
     let name = name.to_owned();

@@ -219,7 +219,7 @@ async fn a_run_that_was_replaced_and_still_lives_is_no_longer_sent_anything() {
         }
     };
     let waited = timeout(Duration::from_secs(30), becomes_quiet).await;
-    assert!(waited.is_ok(), "it has heard {} datagrams", datagrams());
+    assert!(waited.is_ok(), "it has received {} datagrams", datagrams());
 }
 
 #[tokio::test(flavor = "multi_thread")]

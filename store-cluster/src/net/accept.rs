@@ -87,7 +87,7 @@ async fn accept(
             return None;
         }
     };
-    // A stranger may take a small frame's worth of memory, and a short time.
+    // An unverified peer may take a small frame's worth of memory, and a short time.
     let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
     let first = match frames.next().await {
         Ok(first) => first,

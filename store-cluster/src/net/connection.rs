@@ -23,7 +23,7 @@ use crate::wire::Protocol;
 const PING_EVERY: Duration = Duration::from_secs(2);
 /// The time without any progress after which a connection is closed.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(6);
-/// The number of bytes that are written under one time limit.
+/// The number of bytes that are written under one timeout.
 const PIECE: usize = 16 << 10;
 /// The capacity that the write buffer keeps between two writes.
 const MAX_IDLE_BUFFER: usize = 256 << 10;

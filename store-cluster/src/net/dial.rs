@@ -114,7 +114,12 @@ impl Link {
     async fn connect(&self, mesh: &Mesh, channel: Channel) -> Result<Established, ConnectError> {
         let connecting = timeout(HANDSHAKE_TIMEOUT / 2, stream::connect(self.addr)).await;
         let tcp = connecting
-            .unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "nobody answers")))
+            .unwrap_or_else(|_| {
+                Err(io::Error::new(
+                    io::ErrorKind::TimedOut,
+                    "the connection attempt timed out",
+                ))
+            })
             .map_err(ConnectError::Connect)?;
         if channel == Channel::Control {
             self.attempted(Reachability::Connected);
@@ -128,7 +133,7 @@ impl Link {
         let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
         let reply = frames.next().await?;
         let now = mesh.local.clock.now();
-        // The peer has read its clock about half-way between the question and the answer.
+        // The peer has read its clock about half-way through the round trip.
         let then = own.wall + now.since(own.wall) / 2;
         let (peer, protocol) = read_reply(reply, |theirs| own.negotiate(theirs, then))
             .inspect_err(|error| {
@@ -209,7 +214,7 @@ impl ConnectError {
     }
 }
 
-/// Reads the answer to a handshake: the peer, and what both sides understand.
+/// Reads the reply to a handshake: the peer, and what both sides understand.
 fn read_reply(
     reply: Option<Frame>,
     negotiate: impl FnOnce(&Handshake) -> Result<Protocol, Refusal>,

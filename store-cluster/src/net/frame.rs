@@ -22,7 +22,7 @@ use crate::wire::MAX_FRAME;
 pub(crate) mod kind {
     /// The first frame of each side.
     pub(crate) const HANDSHAKE: u8 = 0;
-    /// The answer to a handshake that is refused: the code of the refusal.
+    /// The reply to a handshake that is refused: the code of the refusal.
     pub(crate) const REFUSAL: u8 = 1;
     /// A sign of life: the sender's clock, in milliseconds.
     pub(crate) const PING: u8 = 2;

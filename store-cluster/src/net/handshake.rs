@@ -26,7 +26,7 @@ use crate::wire::Protocol;
 
 const MAGIC: [u8; 4] = *b"sess";
 
-/// The time limit of a handshake, including the time to connect.
+/// The timeout of a handshake, including the time to connect.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The purpose of a connection.
@@ -116,7 +116,7 @@ impl Refusal {
 
     /// Returns the code that a node of this level understands.
     ///
-    /// A node of level 0 takes an unknown code for the answer of another program, and would start
+    /// A node of level 0 takes an unknown code for the reply of another program, and would start
     /// an empty cluster. It waits if it is told that the versions differ.
     pub(crate) fn code_for(self, level: u8) -> u8 {
         let is_known = usize::from(self.code()) < Self::ALL.len();
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_the_first_release_is_told_no_reason_that_it_does_not_know() {
+    fn a_node_of_the_first_release_is_sent_only_reasons_that_it_knows() {
         assert_eq!(Refusal::Later(10).code_for(0), Refusal::Version.code());
         assert_eq!(Refusal::Later(10).code_for(1), 10);
         for refusal in Refusal::ALL {

@@ -13,8 +13,8 @@ use super::frame;
 use super::handshake::{Channel, HANDSHAKE_TIMEOUT};
 use super::peer::Peer;
 
-/// The maximum number of posts that wait for a link. Beyond it the oldest are dropped: the
-/// membership protocol repeats what matters.
+/// The maximum number of posts, small frames for the control connection, that wait for a link.
+/// Beyond it the oldest are dropped: the membership protocol repeats what matters.
 const OUTBOX: usize = 64;
 
 /// The result of connecting to an address.
@@ -45,7 +45,7 @@ pub(crate) struct Link {
     reachability: Mutex<Reachability>,
     /// The reason why the last attempt to connect has failed.
     problem: Mutex<Option<String>>,
-    /// The difference between the peer's clock and this node's, in words, if it is seconds.
+    /// The difference between the peer's clock and this node's, as text, if it is seconds.
     pub(super) clock_warning: Mutex<Option<String>>,
 }
 
@@ -108,12 +108,13 @@ impl Link {
         }
     }
 
-    /// Makes the next attempt to connect begin now: there is news of the peer.
+    /// Makes the next attempt to connect begin now: the peer shows a sign of life.
     pub(super) fn connect_now(&self, channel: Channel) {
         self.slot(channel).due.notify_one();
     }
 
-    /// Waits for `pause` before the next attempt to connect, or until there is news of the peer.
+    /// Waits for `pause` before the next attempt to connect, or until the peer shows a sign of
+    /// life.
     pub(super) async fn pause(&self, channel: Channel, pause: Duration) {
         let _ = timeout(pause, self.slot(channel).due.notified()).await;
     }

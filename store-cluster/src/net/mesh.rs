@@ -187,8 +187,8 @@ impl Mesh {
             .map_or(Reachability::Unreachable, |link| link.reachability())
     }
 
-    /// Returns the reason why there is no link to an address. Returns `None` if it was not asked
-    /// yet.
+    /// Returns the reason why there is no link to an address. Returns `None` before the first
+    /// attempt.
     pub(crate) fn problem(&self, addr: SocketAddr) -> Option<String> {
         self.links.lock().get(&addr)?.problem()
     }

@@ -14,7 +14,7 @@ const PINGS: usize = 3;
 pub(super) struct Skew(VecDeque<i64>);
 
 impl Skew {
-    /// Notes a ping. Returns the difference in words, if it is worth a warning.
+    /// Notes a ping. Returns the difference as text, if it is worth a warning.
     pub(super) fn observe(&mut self, theirs: Timestamp, ours: Timestamp) -> Option<String> {
         if self.0.len() == PINGS {
             self.0.pop_front();

@@ -15,6 +15,7 @@ use crate::state::Incarnation;
 /// [`Unknown`](session_core::store::Applied::Unknown): the change is applied on this node and
 /// continues to spread. It is not rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias("quorum", "WriteConcern"))]
 pub enum WriteAck {
     /// No other node. The change is replicated after the call has returned, and is lost if this
     /// node fails before that.

@@ -107,7 +107,7 @@ impl Node {
                 uptime: self.uptime.read(),
             };
             let outcome = step(&mut replica, now, &mut effects);
-            // Performed under the lock: readers of the feed hear of a change before any caller sees
+            // Performed under the lock: readers of the feed receive a change before any caller sees
             // it, and calls wait for a peer from the moment at which it is ready.
             effects.retain(|effect| match effect {
                 Effect::Feed(item) => {
@@ -129,7 +129,7 @@ impl Node {
     }
 
     /// Runs a step for a caller of the store, unless the other nodes have replaced or forgotten
-    /// this one: then it does not hear which sessions have ended.
+    /// this one: then it is not notified which sessions have ended.
     pub(crate) fn serve<T>(
         &self,
         step: impl FnOnce(&mut Replica, Now, &mut Effects) -> Result<T, ReplicaError>,
@@ -190,7 +190,7 @@ impl Node {
                     tracing::warn!(
                         ?usage,
                         max_bytes,
-                        "the room for sessions is nearly used up: from four fifths on, visitors are refused"
+                        "the memory for sessions is nearly used up: from four fifths on, anonymous visitors are refused"
                     );
                 }
                 if replica.is_ready() {

@@ -28,7 +28,7 @@ impl LookupResults {
         }
     }
 
-    /// Waits for the result of a lookup. The replica ends each of them within its time limit.
+    /// Waits for the result of a lookup. The replica ends each of them within its timeout.
     pub(super) async fn wait(&self, lookup: LookupId) -> bool {
         let waiting = {
             let mut lookups = self.0.lock();

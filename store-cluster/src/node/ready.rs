@@ -1,5 +1,5 @@
-//! When a node may serve: once it holds all sessions and hears of every change, and until another
-//! run replaces it.
+//! Readiness: a node may serve once it holds all sessions and receives every change, and until
+//! another run replaces it.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -25,6 +25,7 @@ pub(crate) struct Start {
 /// A reason why a node is not [ready](crate::ClusterStore::ready).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
+#[doc(alias = "NotReadyReason")]
 pub enum Obstacle {
     /// It is copying the sessions of the other nodes, and connects to all of them.
     #[error("this node is still copying sessions from the other nodes")]
@@ -116,7 +117,8 @@ impl Node {
                 // A name can have addresses of a kind to which this machine has no route.
                 _ if addr.is_ipv4() != own.is_ipv4() => may_be_more = true,
                 _ => {
-                    let problem = problem.unwrap_or_else(|| "it has not been asked yet".to_owned());
+                    let problem =
+                        problem.unwrap_or_else(|| "it has not been contacted yet".to_owned());
                     silent.push((addr.to_string(), problem));
                 }
             }
@@ -126,7 +128,7 @@ impl Node {
         if may_be_more && !has_waited {
             obstacles.push(Obstacle::Looking);
         }
-        // Whoever says how many nodes are enough need not wait for more.
+        // With an expected number of nodes, there is no need to wait for more.
         if expected.is_none() || !has_waited {
             let silent = silent.into_iter();
             obstacles.extend(silent.map(|(seed, reason)| Obstacle::Seed { seed, reason }));

@@ -138,7 +138,7 @@ async fn a_node_waits_beside_one_that_refuses_it_for_a_reason_that_it_does_not_k
 }
 
 #[tokio::test]
-async fn a_name_that_the_dns_does_not_know_is_an_answer_and_its_silence_is_none() {
+async fn a_node_waits_for_an_unreachable_dns_but_not_for_an_unknown_name() {
     let bare = Bare::start(Security::Plaintext).await;
     let replica = || Replica::new(ReplicaOptions::new(Incarnation(bare.incarnation())));
     let (events, _) = mpsc::channel(EVENTS);

@@ -31,8 +31,7 @@ impl Replica {
         let Some(Row::Live(packed)) = self.table.get(id) else {
             return absent;
         };
-        // The contract's own function decides. The rest of this one is about telling the other
-        // nodes.
+        // The contract's own function decides. The rest of this one is about replication.
         let previous = packed.record.clone();
         let record = match previous.apply(change, now.wall, &self.options.bounds) {
             Ok(record) => record,

@@ -1,4 +1,4 @@
-//! The contract's verbs on one node: load, create, delete and scan.
+//! The contract's methods on one node: load, create, delete and scan.
 
 use session_core::store::{
     CreateOutcome, Ended, LoadOutcome, NewRecord, Record, Remember, SessionId,

@@ -1,4 +1,4 @@
-//! The results of a replica's steps: effects that the caller performs, and answers.
+//! The results of a replica's steps: effects that the caller performs, and outcomes.
 
 use session_core::store::feed::FeedItem;
 use session_core::store::{SessionId, Subject, TooLarge};
@@ -20,7 +20,7 @@ pub(crate) enum Effect {
     LookupDone { lookup: LookupId, certain: bool },
     /// Publish an event of a session.
     Feed(FeedItem),
-    /// Log that this node has ended a session after a merge: no caller hears of it.
+    /// Log that this node has ended a session after a merge: no caller learns of it.
     EndedByLimit { id: SessionId, subject: Subject },
     /// Report a state that only a bug, or two nodes with one identity, can produce.
     Alarm(Alarm),
@@ -41,7 +41,7 @@ pub(crate) type Effects = Vec<Effect>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LookupId(pub(crate) u64);
 
-/// The answer of a verb, and the operation that other nodes must acknowledge first.
+/// The outcome of a call, and the operation that other nodes must acknowledge first.
 #[derive(Clone, Debug)]
 pub(crate) struct Written<T> {
     pub(crate) outcome: T,
@@ -73,7 +73,7 @@ pub(crate) enum LookedUp {
     Yes,
 }
 
-/// The reason why a replica refuses a verb. Nothing was changed.
+/// The reason why a replica refuses a call. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReplicaError {
     /// The session is unknown here, and not every peer that may have it was asked.

@@ -169,7 +169,8 @@ impl Replica {
                 link.scan = self.scan_since(&known);
             }
         }
-        // A sync takes what is left of the line: a change that was just made must not wait for it.
+        // A sync takes what is left of the bandwidth: a change that was just made must not wait for
+        // it.
         if let Some(mut scan) = link.scan.take() {
             let message = self.scan_step(&mut scan);
             if let Message::SyncDone { known } = &message {

@@ -65,8 +65,8 @@ impl Replica {
         self.table.remove(id);
     }
 
-    /// Makes sure that there is room for `live` once the `leaving` sessions have ended. Removes all
-    /// expired sessions if that is necessary.
+    /// Ensures that there is capacity for `live` once the `leaving` sessions have ended. Removes
+    /// all expired sessions if that is necessary.
     pub(super) fn ensure_capacity(
         &mut self,
         now: Now,
@@ -102,7 +102,7 @@ impl Replica {
         }
     }
 
-    /// Returns true if three quarters of the room are used.
+    /// Returns true if three quarters of the capacity are used.
     pub(crate) fn is_nearly_full(&self) -> bool {
         let Usage {
             sessions, bytes, ..
@@ -111,7 +111,8 @@ impl Replica {
         sessions >= of(self.options.max_sessions) || bytes >= of(self.options.max_bytes)
     }
 
-    /// Visitors' sessions may use four fifths of the room, so that they cannot prevent sign-ins.
+    /// Visitors' sessions may use four fifths of the capacity, so that they cannot prevent
+    /// sign-ins.
     fn has_capacity(&self, live: &Live, leaving: &[SessionId]) -> bool {
         let (max_sessions, max_bytes) = (self.options.max_sessions, self.options.max_bytes);
         if max_sessions == usize::MAX && max_bytes == usize::MAX {

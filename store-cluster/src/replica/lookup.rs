@@ -1,4 +1,4 @@
-//! Asking the peers for a session that this node does not have.
+//! Lookups: querying the peers for a session that this node does not have.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use super::row::Row;
 use crate::state::{Incarnation, Item, State};
 use crate::wire::Message;
 
-/// The number of a lookup whose answer nobody waits for: it fetches the rest of a session of which
+/// The number of a lookup whose reply nobody waits for: it fetches the rest of a session of which
 /// only a part has arrived.
 pub(super) const UNATTENDED: u64 = 0;
-/// The time limit of catching up, after which the caller tries again.
+/// The timeout of catching up, after which the caller retries.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Replica {
@@ -34,8 +34,8 @@ impl Replica {
         }
     }
 
-    /// Asks all peers for a session. The result is not certain if a peer that may have it cannot be
-    /// asked.
+    /// Queries all peers for a session. The result is not certain if a peer that may have it is
+    /// unreachable.
     ///
     /// Lookups are limited, since anybody can invent ids.
     pub(crate) fn look_up(
@@ -57,7 +57,7 @@ impl Replica {
 
     /// Asks all peers what they have, and waits until it has arrived here: then this node has
     /// everything that was done anywhere before the call. The result is not certain if a peer
-    /// cannot be asked, or if the time limit is reached.
+    /// is unreachable, or on a timeout.
     pub(crate) fn flush(&mut self, now: Now, effects: &mut Effects) -> LookupId {
         let until = now.uptime + self.options.lookup_timeout;
         self.request_heads(now, until, self.can_reach_all(), effects)
@@ -92,7 +92,7 @@ impl Replica {
         self.query_peers(until, is_certain, request, effects)
     }
 
-    /// Asks all linked peers. `is_certain` is false if another peer cannot be asked.
+    /// Queries all linked peers. `is_certain` is false if another peer is unreachable.
     fn query_peers(
         &mut self,
         until: Duration,
@@ -185,8 +185,9 @@ impl Replica {
             .replied(LookupId(lookup), peer, is_certain, effects);
     }
 
-    /// Merges the state in a reply. With `replicates`, news becomes an operation of this replica,
-    /// so that it reaches all nodes even if the peer fails before it has sent it to anybody else.
+    /// Merges the state in a reply. With `replicates`, anything new becomes an operation of this
+    /// replica, so that it reaches all nodes even if the peer fails before it has sent it to
+    /// anybody else.
     fn merge_reply(
         &mut self,
         now: Now,

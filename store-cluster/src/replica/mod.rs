@@ -4,13 +4,13 @@
 //! | file | content |
 //! |---|---|
 //! | `mod.rs` | the type [`Replica`]: its fields, its peers, its timers |
-//! | `calls.rs`, `apply.rs`, `sign_in.rs` | the verbs of the contract |
+//! | `calls.rs`, `apply.rs`, `sign_in.rs` | the methods of the contract |
 //! | `limit.rs` | the limit on a subject's sessions, when they come from several nodes |
 //! | `commit.rs`, `merge.rs` | local operations, and the one way in which anything changes |
 //! | `table.rs`, `rows.rs`, `row.rs` | the sessions as they are stored |
 //! | `frames.rs`, `sync.rs`, `scan.rs` | replication |
 //! | `ring.rs`, `log.rs`, `link.rs`, `member.rs` | what is kept for peers, and known about them |
-//! | `lookup.rs`, `open_lookups.rs` | asking the peers before answering "no such session" |
+//! | `lookup.rs`, `open_lookups.rs` | querying the peers before answering "no such session" |
 //! | `gc.rs`, `verify.rs` | removing what is over, comparing two nodes |
 
 mod apply;
@@ -85,9 +85,9 @@ pub(crate) struct Replica {
     pub(crate) stability: Stability,
     pub(crate) lookups: Lookups,
     /// Whether it holds everything that the others hold, so that it may write. The node serves a
-    /// little later, once it also hears of every change: see `node/ready.rs`.
+    /// little later, once it also receives every change: see `node/ready.rs`.
     pub(crate) is_ready: bool,
-    /// The uptime until which other nodes may hold sessions of which this one has not heard.
+    /// The uptime until which other nodes may hold sessions that this one does not know.
     pub(crate) unsure_until: Duration,
     pub(crate) timers: Timers,
 }

@@ -1,4 +1,4 @@
-//! The lookups that are waiting for answers from peers, and the limit on their number.
+//! The lookups that are waiting for replies from peers, and the limit on their number.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -62,8 +62,8 @@ impl Lookups {
         LookupId(self.last)
     }
 
-    /// Waits for the answers of these peers, until `until` at the latest. `is_certain` is false if
-    /// another peer cannot be asked.
+    /// Waits for the replies of these peers, until `until` at the latest. `is_certain` is false if
+    /// another peer is unreachable.
     pub(crate) fn wait(
         &mut self,
         until: Duration,
@@ -80,7 +80,7 @@ impl Lookups {
         self.pending.insert(lookup, pending);
     }
 
-    /// Notes that a peer has answered.
+    /// Notes that a peer has replied.
     pub(crate) fn replied(
         &mut self,
         lookup: LookupId,
@@ -96,7 +96,7 @@ impl Lookups {
         self.finish(effects);
     }
 
-    /// Notes that the session was found: no other answer matters.
+    /// Notes that the session was found: no other reply matters.
     pub(crate) fn found(&mut self, lookup: LookupId) {
         if let Some(pending) = self.pending.get_mut(&lookup) {
             pending.waiting.clear();
@@ -141,7 +141,7 @@ impl Lookups {
         self.finish(effects);
     }
 
-    /// Ends the lookups that have reached their time limit.
+    /// Ends the lookups that have timed out.
     pub(crate) fn tick(&mut self, now: Now, effects: &mut Effects) {
         for pending in self.pending.values_mut() {
             if now.uptime >= pending.until {

@@ -37,7 +37,7 @@ pub(crate) struct ReplicaOptions {
     pub(crate) gossip_every: Duration,
     /// The interval at which touches are replicated.
     pub(crate) touches_every: Duration,
-    /// The time limit of a lookup.
+    /// The timeout of a lookup.
     pub(crate) lookup_timeout: Duration,
     /// The maximum number of lookups in a second, and at once.
     pub(crate) lookups_per_second: u32,

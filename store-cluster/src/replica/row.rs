@@ -25,7 +25,7 @@ pub(crate) struct Packed {
     extra: Extra,
 }
 
-/// What a record cannot hold of its session.
+/// The part of a session that its record cannot hold.
 #[derive(Clone, Debug)]
 enum Extra {
     /// All registers have this stamp, because nobody has changed the session yet.

@@ -1,4 +1,4 @@
-//! A map of rows in the order of their ids. It leaves a twentieth of its room free, where a
+//! A map of rows in the order of their ids. It leaves a twentieth of its capacity free, where a
 //! `BTreeMap` leaves a third.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The contract's verbs about all sessions of a subject: ticket, sign-in, list and revoke.
+//! The contract's methods about all sessions of a subject: ticket, sign-in, list and revoke.
 
 use session_core::store::{
     Fence as TicketFence, LoadOutcome, NewRecord, Record, Remember, SessionId, SignInLimit,
@@ -60,11 +60,11 @@ impl Replica {
             live.set_limit(limit);
         }
         self.ensure_capacity(now, &live, &ended)?;
-        // Only now, so that a session still fits into the room of the one that it ends.
+        // Only now, so that a session still fits into the capacity freed by the one that it ends.
         if limit.is_some() {
             live.set_ends(self.ends_before_sign_in(now.wall, subject, &ended));
         }
-        // One operation, so that no node ever sees the new session beside those that made room.
+        // One operation, so that no node ever sees the new session beside those that it evicts.
         let end = |id: &SessionId| self.end_of(*id, Remember::Id);
         let mut items: Vec<_> = ended.iter().filter_map(end).collect();
         items.push(Item::live(id, live));

@@ -10,7 +10,7 @@ use super::clients::LIMIT;
 use super::world::World;
 use crate::state::State;
 
-/// What the node of a sign-in knew about the user's other sessions.
+/// The knowledge of a sign-in's node about the user's other sessions.
 #[derive(Debug, Default)]
 pub(super) struct Others {
     live: BTreeSet<SessionId>,
@@ -49,7 +49,7 @@ impl World {
             return;
         }
         let counted = kept.iter().filter(|id| !had_ended(id)).count();
-        // A cookie that never came back makes room first. Within a millisecond the id decides.
+        // A cookie that never came back is evicted first. Within a millisecond the id decides.
         let is_lost = known(&id).created_at + UNPRESENTED_GRACE <= self.latest_wall();
         let is_older = |other: &&SessionId| {
             known(&id).others.live.contains(*other)

@@ -131,8 +131,8 @@ fn open(server: &Sessions, id: SessionId) -> SessionHandle {
 }
 
 /// A phone whose answers are lost at times is never signed out, and each number has one successor,
-/// whichever sides of a split give it. Somebody who has copied a token is found out once the
-/// cluster is whole.
+/// whichever sides of a partition give it. Somebody who has copied a token is detected once the
+/// partition has healed.
 async fn run(seed: u64) {
     let site = Site::new(seed).await;
     site.world.lock().at(0, Event::Fault);

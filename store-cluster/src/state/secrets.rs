@@ -13,12 +13,12 @@ use super::stamp::Stamp;
 /// The number of secrets that a record can hold.
 const SHOWN: usize = 4;
 /// The distance between the time of a revocation and that of the last secret before it: more
-/// automatic renewals than another node makes while it has not heard of the revocation.
+/// automatic renewals than another node makes while it has not received the revocation.
 const GAP: u64 = 1 << 16;
 /// The bits of a stamp's writer that number the secrets of one revocation.
 const INDEX_BITS: u16 = 0b111;
 
-/// One secret, and the stamp that gives it its place among the others.
+/// One secret, and the stamp that gives it its position among the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Secret {
     pub(crate) issued: Stamp,
@@ -109,7 +109,7 @@ impl Secrets {
     ///
     /// They are replicated as a whole, so that no secret overtakes the revocation before it.
     pub(crate) fn changed(&self, after: impl Iterator<Item = Slot>, writer: u16) -> Self {
-        // Not by the clock: it must not pass a revocation of which this node has not heard.
+        // Not by the clock: it must not pass a revocation that this node has not received.
         let time = self.latest().time.saturating_add(1);
         let shown = self.shown();
         let mut changed = self.clone();
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_refuses_secrets_that_no_record_has_room_for() {
+    fn a_revocation_refuses_secrets_that_do_not_fit_in_the_record() {
         let mut secrets = Secrets::default();
         for time in 1..=4 {
             secrets.list.push(secret(time, SecretState::Current));
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_that_made_room_in_a_cut_does_not_come_back_by_a_first_presentation() {
+    fn a_secret_dropped_by_a_revocation_does_not_come_back_by_a_first_presentation() {
         let mut secrets = Secrets::default();
         for time in 1..=4 {
             secrets.list.push(secret(time, SecretState::Unpresented));

@@ -101,7 +101,7 @@ pub(crate) struct LastChange {
 
 /// The number of the opaque register that holds the limit under which a session was signed in.
 pub(crate) const LIMIT: u8 = 64;
-/// The number of the opaque register that holds the ends that made room for a session.
+/// The number of the opaque register that holds the ends that a session's sign-in had seen.
 const ENDS: u8 = 65;
 /// The maximum number of these ends.
 const MAX_ENDS: usize = 32;

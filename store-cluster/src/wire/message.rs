@@ -26,16 +26,16 @@ pub(crate) enum Message {
     SyncData { items: Vec<Item> },
     /// The end of a sync: the receiver now has everything up to `known`.
     SyncDone { known: VersionVector },
-    /// A question for the state of a session.
+    /// A request for the state of a session.
     Lookup { lookup: u64, id: SessionId },
-    /// The answer to a lookup.
+    /// The reply to a lookup.
     LookupReply {
         lookup: u64,
         state: Option<(SessionId, State)>,
         /// Without a state: whether the sender is sure that it has never received the session.
         is_certain: bool,
     },
-    /// A question for the number of the receiver's last operation.
+    /// A request for the number of the receiver's last operation.
     HeadRequest { lookup: u64 },
     /// The number of the sender's last operation.
     Head { lookup: u64, seq: u64 },

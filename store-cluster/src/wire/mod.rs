@@ -2,15 +2,15 @@
 //!
 //! A frame consists of its length (4 bytes, big-endian, not counting itself), its kind, the version
 //! of its body, and the body. Two nodes use the highest version that both support, which they agree
-//! on in the handshake; today there is one. Frames of an unknown kind are skipped. A body begins
-//! with the number of its frame: one replica numbers all its frames for another in ascending order,
-//! across all connections between the two. Numbers in a body are LEB128 varints unless stated
-//! otherwise.
+//! on in the handshake; there is only one so far. Frames of an unknown kind are skipped. A body
+//! begins with the number of its frame: one replica numbers all its frames for another in ascending
+//! order, across all connections between the two. Numbers in a body are LEB128 varints unless
+//! stated otherwise.
 //!
 //! # Adding a message
 //!
 //! Raise [`LEVEL`], and return the new level for the message in [`Message::level`]: a link drops
-//! what its peer does not know. Where an answer is awaited, ask only peers whose link has the
+//! what its peer does not know. Where a reply is awaited, query only peers whose link has the
 //! level. Nodes skip frames of an unknown kind, but close the link if a message that they know has
 //! another layout, or if an operation has an unknown kind of item. So a change of either is a new
 //! message. A new reason to refuse a node needs no level.
@@ -35,8 +35,8 @@ pub(crate) use self::writer::Writer;
 pub(crate) const VERSION: u8 = 1;
 /// The oldest version that it supports.
 pub(crate) const OLDEST: u8 = 1;
-/// The number of this release's latest addition to the protocol. Nodes tell it in the handshake, so
-/// that a new message goes only to those that know it.
+/// The number of this release's latest addition to the protocol. Nodes announce it in the
+/// handshake, so that a new message goes only to those that know it.
 ///
 /// | level | a node understands |
 /// |---|---|

@@ -154,7 +154,7 @@ fn errand(rng: &mut Rng) -> Errand {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_never_comes_back_keeps_nobody_out() {
+async fn a_node_that_never_comes_back_locks_nobody_out() {
     let seed = std::env::var("CLUSTER_VISITORS_SEED").map_or_else(
         |_| Revision::random().to_u64(),
         |seed| seed.parse().unwrap(),

@@ -62,7 +62,7 @@ async fn is_live(node: &ClusterStore, id: SessionId) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_ends_takes_nothing_with_it_and_comes_back_with_everything() {
+async fn a_node_that_crashes_loses_nothing_and_resyncs_after_its_restart() {
     let authority = Authority::new();
     let one = started(builder(&authority, "one", &[])).await;
     let two = started(builder(&authority, "two", &[&one])).await;
@@ -87,7 +87,7 @@ async fn a_node_that_ends_takes_nothing_with_it_and_comes_back_with_everything()
     assert!(one.delete(id, Remember::Secrets).await.unwrap());
     ended.push(id);
 
-    // What the node held alone nobody knows: no "no" until it is back.
+    // Nobody knows what only that node held, so no session is reported absent until it is back.
     for node in [&one, &two] {
         let is_uncertain = async || match node.load(unknown_id(), Freshness::Source).await {
             Ok(_) => false,
@@ -289,7 +289,7 @@ async fn a_node_that_hangs_leaves_an_end_in_doubt_until_it_is_down_and_catches_u
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_does_not_start_without_being_told_how_connections_are_secured() {
+async fn a_node_does_not_start_without_tls_or_explicit_plaintext() {
     let refused = ClusterStore::builder(CLUSTER)
         .listen("127.0.0.1:0")
         .start()

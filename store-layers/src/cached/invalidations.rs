@@ -74,7 +74,7 @@ impl Invalidations {
 
     #[expect(
         clippy::indexing_slicing,
-        reason = "a remainder by the number of places"
+        reason = "a remainder by the number of counters"
     )]
     fn last_of(&self, id: SessionId) -> &AtomicU64 {
         // The last bytes of an id are random.
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_began_before_an_invalidation_is_not_good_after_it() {
+    fn a_load_that_began_before_an_invalidation_is_invalid() {
         let (invalidations, (one, other)) = (Invalidations::new(), ids());
         let began = invalidations.begin();
         assert!(invalidations.is_valid(one, began));

@@ -9,7 +9,7 @@ use session_core::Timestamp;
 
 use super::time::SteadyTime;
 
-/// The largest number of nonces under way. If there are more, the oldest are forgotten.
+/// The largest number of nonces under way. If there are more, the oldest are dropped.
 const MAX_PENDING: usize = 16;
 
 /// The right to answer from memory. A nonce extends it when it comes back.
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn nonces_of_others_old_ones_and_doubles_bring_nothing() {
+    fn foreign_old_and_repeated_nonces_do_not_extend_the_lease() {
         let lease = Lease::new(BOUND);
         lease.sending(1, at(0));
         lease.sending(2, at(3));
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_sent_before_a_gap_brings_nothing_after_it() {
+    fn a_nonce_sent_before_a_gap_does_not_extend_the_lease() {
         let lease = Lease::new(BOUND);
         lease.sending(1, at(0));
         lease.returned(1);
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_over_when_either_clock_says_so() {
+    fn the_lease_expires_by_either_clock() {
         let lease = Lease::new(BOUND);
         lease.sending(1, both(0, 0));
         lease.returned(1);
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn nonces_that_never_come_back_take_no_more_than_their_place() {
+    fn pending_nonces_are_bounded() {
         let lease = Lease::new(BOUND);
         for nonce in 0..100 {
             lease.sending(nonce, at(0));

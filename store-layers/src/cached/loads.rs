@@ -10,7 +10,7 @@ use tokio::sync::oneshot::{self, Receiver, Sender};
 pub(crate) type LoadResult = Result<LoadOutcome, StoreError>;
 
 /// The loads under way. Only one runs at a time for each id. Callers that arrive meanwhile share
-/// the next one, so each answer comes from a load that began after the call.
+/// the next one, so each result comes from a load that began after the call.
 #[derive(Debug, Default)]
 pub(crate) struct Loads {
     /// For each id with a running load, the callers that wait for the next one.
@@ -18,8 +18,8 @@ pub(crate) struct Loads {
 }
 
 impl Loads {
-    /// Waits for the next load of `id`. If none is running, also returns a turn, with which the
-    /// caller must run it.
+    /// Waits for the next load of `id`. If none is running, also returns a [`Loader`], with which
+    /// the caller must run it.
     pub(crate) fn join(self: &Arc<Self>, id: SessionId) -> (Receiver<LoadResult>, Option<Loader>) {
         let (sender, result) = oneshot::channel();
         let mut waiting = self.waiting.lock();
@@ -34,7 +34,7 @@ impl Loads {
     }
 }
 
-/// The task to load a session for all waiting callers.
+/// The duty to load a session for all waiting callers.
 #[derive(Debug)]
 pub(crate) struct Loader {
     loads: Arc<Loads>,
@@ -43,7 +43,7 @@ pub(crate) struct Loader {
 }
 
 impl Loader {
-    /// Takes the callers that the next load will answer. Returns `None`, and ends the turn, if
+    /// Takes the callers that the next load will answer. Returns `None`, and finishes, if
     /// there are none.
     pub(crate) fn next(&mut self) -> Option<Vec<Sender<LoadResult>>> {
         let mut waiting = self.loads.waiting.lock();
@@ -59,7 +59,7 @@ impl Loader {
 }
 
 impl Drop for Loader {
-    /// If the turn ends early, its waiting callers receive an error.
+    /// If the loader is dropped early, its waiting callers receive an error.
     fn drop(&mut self) {
         if !self.is_over {
             self.loads.waiting.lock().remove(&self.id);
@@ -67,7 +67,7 @@ impl Drop for Loader {
     }
 }
 
-/// Sends an answer to all callers that wait for it.
+/// Sends a result to all callers that wait for it.
 pub(crate) fn send_to_all(callers: Vec<Sender<LoadResult>>, result: &LoadResult) {
     for sender in callers {
         // Fails only if the caller is gone.

@@ -25,18 +25,18 @@ use super::usage::CachedUsage;
 /// that time after the end was acknowledged, even if the feed fails. A session that ended through
 /// this cache is refused at once.
 ///
-/// - **Only the source says no.** The answer that a session is absent, ended or expired always
+/// - **Absence is never cached.** The result that a session is absent, ended or expired always
 ///   comes from the source, by a load that began after the call. Concurrent calls for the same
 ///   session share a load: one runs, and the others wait for the next one.
 /// - **The cache answers only while it holds a lease.** Three times within the bound, it publishes
 ///   a nonce through the [feed](session_core::store::Watch::echo). When the nonce comes back, every
 ///   end before it has been received, and the lease is extended to the time of sending plus the
-///   bound. So a feed that is cut, slow or stuck stops the cache. If messages may have been lost,
-///   all copies and the lease are dropped.
+///   bound. So a feed that is disconnected, slow or stuck stops the cache. If messages may have
+///   been lost, all copies and the lease are dropped.
 /// - **A copy is never older than an event.** The result of a load or a change is only kept if the
 ///   feed has reported nothing about the session since the call began.
 /// - **All changes go to the source,** and only the source refuses one. [`Freshness::Source`]
-///   always asks it.
+///   always reads it.
 ///
 /// # Stale data
 ///
@@ -51,14 +51,16 @@ use super::usage::CachedUsage;
 /// reads its server's. If these differ, a session may seem to live longer by the difference, but at
 /// most by `max_age`.
 ///
-/// # Time limits
+/// # Timeouts
 ///
-/// A load that waits for another one takes at most twice the source's time limit.
+/// A load that waits for another one takes at most twice the source's timeout.
 ///
 /// ```
 /// use std::time::Duration;
 ///
-/// use session_core::store::{Freshness, LoadOutcome, NewRecord, Remember, SessionId, SessionStore, Shard};
+/// use session_core::store::{
+///     Freshness, LoadOutcome, NewRecord, Remember, SessionId, SessionStore, Shard,
+/// };
 /// use session_core::store::record::SessionSecret;
 /// use session_core::Timeouts;
 /// use store_layers::Cached;
@@ -90,8 +92,8 @@ impl<S: SessionStore> Cached<S> {
     ///
     /// `bound` is the longest time for which a session that ended on another server may still seem
     /// live: usually some seconds, and at least 30 ms. Each server publishes three small messages
-    /// within that time. If the feed takes longer than two thirds of the bound, the cache asks the
-    /// source instead.
+    /// within that time. If the feed takes longer than two thirds of the bound, the cache reads
+    /// from the source instead.
     pub fn builder(source: S, bound: Duration) -> CachedBuilder<S> {
         CachedBuilder::new(source, bound)
     }

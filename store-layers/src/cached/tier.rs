@@ -59,12 +59,12 @@ impl<S: SessionStore> Tier<S> {
         copy
     }
 
-    /// Asks the source, by a load that begins after this call.
+    /// Reads from the source, by a load that begins after this call.
     pub(crate) async fn load_from_source(self: &Arc<Self>, id: SessionId) -> LoadResult {
         Counts::add(&self.counts.misses);
         let (result, loader) = self.loads.join(id);
         if let Some(loader) = loader {
-            // A separate task, because the first caller may go away while others wait.
+            // A separate task, because the first caller may be cancelled while others wait.
             self.runtime.spawn(Arc::clone(self).load(id, loader));
         }
         result.await.unwrap_or_else(|_| {
@@ -88,7 +88,8 @@ impl<S: SessionStore> Tier<S> {
         }
     }
 
-    /// The best copy from which a change can start. It needs no lease, because it is not an answer.
+    /// The best copy from which a change can start. It needs no lease, because it is not returned
+    /// to a caller.
     pub(crate) fn hint(&self, id: SessionId) -> Option<Record> {
         self.copies.get(id, self.clock.now())
     }

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Statistics of a [`Cached`](crate::Cached) since it was started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "CacheStats")]
 pub struct CachedUsage {
     /// The number of loads answered from memory.
     pub hits: u64,
@@ -15,7 +16,7 @@ pub struct CachedUsage {
     /// The approximate number of copies.
     pub copies: u64,
     /// Whether the cache may answer from memory now. If this stays `false`, the feed of the source
-    /// is cut, slow or stuck.
+    /// is disconnected, slow or stuck.
     pub holds_lease: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The abilities of two stores together.
+//! The capabilities of two stores together.
 
 use std::ops::RangeInclusive;
 

@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn each_store_gets_its_own_fence_and_instant_under_the_nonce_and_try_of_the_whole() {
+    fn each_store_gets_its_own_fence_and_time_with_the_joint_nonce_and_attempt() {
         let (new, old) = (ticket(b"new's", 7), ticket(b"", 5));
         let joint = join("a+b", &new, &old).next_attempt();
         for (side, own) in [(Side::New, &new), (Side::Old, &old)] {
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn any_other_spelling_is_a_ticket_of_the_old_store_alone() {
+    fn any_other_fence_is_a_ticket_of_the_old_store_alone() {
         let joint = join("a+b", &ticket(b"1", 1), &ticket(b"2", 2));
         let whole = joint.fence().as_bytes();
         let spellings = (0..whole.len())

@@ -21,7 +21,7 @@
 //!
 //! - **A session is in one store**, so a call on it takes effect at one instant. Both stores are
 //!   searched, first the one in which the last session was found. If one of them is unreachable,
-//!   the other can only confirm that it has the session: a "no" needs both.
+//!   the other can only confirm that it has the session: absence must be confirmed by both.
 //! - **A list contains the sessions of both stores.** Each of them was live at some time during the
 //!   call.
 //! - **A ticket carries the fences of both stores.** A revoke takes effect in the new store first,
@@ -31,10 +31,10 @@
 //! - **The limit on sign-ins holds in each store.** Until its old sessions end, a subject may have
 //!   as many in the new store as well.
 //! - **Each session is judged by the clock of its store.**
-//! - **Facts:** the weaker consistency, at best [`Consistency::PerSession`]; the smaller bounds;
-//!   the shorter lifetime of tickets; a server's clock if either store reads one.
-//! - **Abilities:** expired sessions are purged if either store needs it; the feed and scans work
-//!   if both stores have them.
+//! - **Properties:** the weaker consistency, at best [`Consistency::PerSession`]; the smaller
+//!   bounds; the shorter lifetime of tickets; a server's clock if either store reads one.
+//! - **Capabilities:** expired sessions are purged if either store needs it; the feed and scans
+//!   work if both stores have them.
 
 mod abilities;
 mod fence;
@@ -91,6 +91,7 @@ const PAGE: usize = 1_000;
 /// # })?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(alias = "migration")]
 pub struct Draining<New, Old>(Arc<Shared<New, Old>>);
 
 struct Shared<New, Old> {
@@ -163,6 +164,7 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
     /// # Errors
     ///
     /// `Unavailable`.
+    #[doc(alias = "remaining")]
     pub async fn left(&self, at_most: usize) -> Result<Option<usize>, StoreError> {
         let Some(scan) = self.0.old.abilities().scan else {
             return Ok(None);
@@ -201,8 +203,8 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         }
     }
 
-    /// Asks the store that probably has the session, then the other one if the answer is "no" or an
-    /// error. Returns the error unless the other store has the session.
+    /// Calls the store that probably has the session, then the other one after a miss or an error.
+    /// Returns the error unless the other store has the session.
     async fn try_both<'a, T>(
         &'a self,
         is_miss: impl Fn(&T) -> bool + Send + 'a,

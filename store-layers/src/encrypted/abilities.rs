@@ -1,4 +1,4 @@
-//! The abilities of the store behind the layer, with decrypted records.
+//! The capabilities of the store behind the layer, with decrypted records.
 
 use std::ops::RangeInclusive;
 

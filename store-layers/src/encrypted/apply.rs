@@ -110,7 +110,7 @@ fn bytes_of(entries: &BTreeMap<&str, usize>) -> usize {
 }
 
 /// Returns whether a change certainly keeps within the bounds: it only removes entries, or leaves
-/// half of the room free.
+/// half of the capacity free.
 fn is_far_from(bounds: &Bounds, change: &Change, seen: Option<&Record>) -> bool {
     let values = change.edits().values().flatten();
     let mut longest = 0;

@@ -20,7 +20,7 @@ const USER: &str = "session:user";
 /// another name of its user. The entry is never stored.
 const FOREIGN: &str = "session:foreign";
 
-/// What happens to values that are not encrypted.
+/// The handling of values that are not encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Plain {
     Refused,

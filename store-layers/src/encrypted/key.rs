@@ -105,7 +105,7 @@ impl EncryptionKey {
     }
 }
 
-/// The same for all entries of a session. With AES-GCM-SIV (RFC 8452), that tells nobody more than
+/// The same for all entries of a session. With AES-GCM-SIV (RFC 8452), that reveals only
 /// whether an entry has the value that it had at another time, and it lets the same record always
 /// be stored as the same bytes.
 fn nonce(id: SessionId) -> Nonce {
@@ -113,7 +113,7 @@ fn nonce(id: SessionId) -> Nonce {
     Nonce::assume_unique_for_key(nonce)
 }
 
-/// The place of an entry, to which its value is bound.
+/// The associated data that binds a value to its session and its name.
 fn associated_data(id: SessionId, name: &str) -> Vec<u8> {
     [id.as_bytes(), name.as_bytes()].concat()
 }

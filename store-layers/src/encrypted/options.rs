@@ -32,6 +32,7 @@ impl<S: SessionStore> EncryptedBuilder<S> {
 
     /// Also decrypts what was encrypted with `key`: the previous key, or the next one.
     #[must_use]
+    #[doc(alias = "key_rotation")]
     pub fn accept(mut self, key: EncryptionKey) -> Self {
         self.cipher.keys.push(key);
         self

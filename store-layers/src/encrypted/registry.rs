@@ -23,7 +23,7 @@ use super::store::Encrypted;
 /// The time for which a key counts as in use: as long as a visitor's session lasts by default.
 const IN_USE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 
-/// The time for which an announcement lasts. The upkeep renews it.
+/// The time for which an announcement lasts. The periodic cleanup renews it.
 const ANNOUNCED: Duration = Duration::from_secs(10 * 60);
 
 /// The time for which calls of a refused server fail without another look at the list.
@@ -41,7 +41,7 @@ const LACKS_OLDER: &str = "other servers still accept an earlier encryption key 
                            lacks: here its sessions count as damaged, and those of hidden users \
                            cannot be signed out";
 
-/// What the last check has shown.
+/// The result of the last check.
 #[derive(Debug)]
 pub(super) struct Registry {
     has_key: AtomicBool,
@@ -134,7 +134,7 @@ impl<S: SessionStore> Encrypted<S> {
             && let Err(error) = self.register(&own, &stored).await
         {
             // A store that is full or read-only still serves sessions.
-            tracing::debug!(%error, "the encryption keys could not be registered; trying again");
+            tracing::debug!(%error, "the encryption keys could not be registered; retrying");
         }
         Ok(())
     }

@@ -192,7 +192,7 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
-        // Tickets for metadata also tell the store's time, which a server needs whatever its key:
+        // Tickets for metadata also carry the store's time, which a server needs whatever its key:
         // by a wrong clock, it would call good tokens expired.
         if !subject.as_str().starts_with(RESERVED_PREFIX) {
             self.require_key().await?;

@@ -64,7 +64,7 @@ async fn stored(source: &MemoryStore, id: SessionId) -> Record {
 }
 
 #[tokio::test]
-async fn a_dump_tells_nobody_who_lives_where() {
+async fn a_dump_reveals_no_users_and_no_values() {
     let source = MemoryStore::new();
     let (id, _) = sign_in(builder(&source, OLD).build(), "alice").await;
     let record = stored(&source, id).await;
@@ -197,7 +197,7 @@ async fn a_server_with_a_wrong_key_or_none_is_refused() {
     assert_refused(builder(&source, TYPO).write_plain().build(), &cookie).await;
     assert_refused(source.clone(), &cookie).await;
 
-    // The last release kept no list of keys.
+    // An earlier release kept no list of keys.
     source
         .revoke(&Subject::new(KEYS).unwrap(), None)
         .await

@@ -85,7 +85,7 @@ async fn a_user_is_in_one_store_and_every_call_goes_there_alone() {
 }
 
 #[tokio::test]
-async fn one_that_is_out_of_reach_costs_its_own_sessions_alone() {
+async fn an_unreachable_store_affects_only_its_own_sessions() {
     let (stores, sharded, _) = three();
     let ids = [
         visitor(&sharded, 0).await,
@@ -102,7 +102,7 @@ async fn one_that_is_out_of_reach_costs_its_own_sessions_alone() {
 }
 
 #[tokio::test]
-async fn the_feed_tells_of_all_and_an_echo_has_passed_through_each() {
+async fn the_feed_covers_all_stores_and_an_echo_has_passed_through_each() {
     let (_, sharded, _) = three();
     let watch = sharded.abilities().watch.unwrap();
     let mut feed = watch.watch();
@@ -134,7 +134,7 @@ impl Interceptor<MemoryStore> for OutOfReach {
 }
 
 #[tokio::test]
-async fn one_that_is_out_of_reach_does_not_keep_the_others_from_being_purged() {
+async fn an_unreachable_store_does_not_keep_the_others_from_being_purged() {
     let clock = ManualClock::default();
     let store = || MemoryStore::builder().clock(clock.clone()).build();
     let away: SharedStore = Arc::new(Intercept::new(store(), OutOfReach));
@@ -175,7 +175,7 @@ async fn a_list_of_stores_that_cannot_be_used_together_is_refused() {
 }
 
 #[tokio::test]
-async fn facts_are_the_weakest_of_all() {
+async fn properties_are_the_weakest_of_all() {
     let (_, sharded, clock) = three();
     assert_eq!(sharded.facts().consistency, Consistency::Linearizable);
     assert_eq!(sharded.facts().clock.local().now(), clock.now());

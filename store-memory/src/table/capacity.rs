@@ -16,8 +16,8 @@ pub struct Usage {
     /// The number of sessions. Expired ones count until they are removed. A full store removes them
     /// before it refuses a session.
     pub sessions: usize,
-    /// The number of sessions that ended less than 60 s ago, whose ids and hashes of secrets are
-    /// kept.
+    /// The number of tombstones: sessions that ended less than 60 s ago, whose ids and hashes of
+    /// secrets are kept.
     pub ended: usize,
     /// The bytes of both, rounded up: every session counts as if it had four secrets. Fences are
     /// not counted. There is one for each subject that was revoked in the last minutes, and never
@@ -26,20 +26,20 @@ pub struct Usage {
 }
 
 /// The bytes of a session besides its subject and its entries: the record's header with four
-/// secrets, its allocation, its slot, and its places in the indices and in the queue.
+/// secrets, its allocation, its slot, and its entries in the indices and in the queue.
 const SESSION_BYTES: usize = 400;
-/// The largest number of bytes kept of an ended session, always fewer than the session had.
+/// The maximum size of a tombstone in bytes, always fewer than the session had.
 const TOMBSTONE_BYTES: usize = 272;
 
 impl Usage {
-    /// The room for the remains of an ended session.
+    /// The usage of a tombstone.
     pub(crate) const TOMBSTONE: Self = Self {
         sessions: 0,
         ended: 1,
         bytes: TOMBSTONE_BYTES,
     };
 
-    /// The room for a session. It only changes with the session's entries, so a renewal never fails
+    /// The usage of a session. It only changes with the session's entries, so a renewal never fails
     /// because the store is full.
     pub(crate) fn of(record: &Record) -> Self {
         let subject = record.subject().map_or(0, str::len);
@@ -75,7 +75,7 @@ pub(crate) struct Capacity {
     /// Locked inside a stripe's lock, never around one. Sessions and bytes change together, so that
     /// no step is refused because of another one that is refused in the end.
     used: Mutex<Usage>,
-    /// The number of times that room was released.
+    /// The number of times that capacity was released.
     releases: AtomicU64,
     is_half_full: AtomicBool,
 }
@@ -106,7 +106,7 @@ impl Capacity {
     }
 
     /// The limit on a subject's sessions. Once the store is half full, it is lowered to the
-    /// subject's share, and the subject's oldest sessions make room. So a single account cannot
+    /// subject's share, and the subject's oldest sessions are evicted. So a single account cannot
     /// fill the store.
     pub(crate) fn limit(&self, limit: Option<SignInLimit>) -> Option<SignInLimit> {
         if !self.is_half_full.load(Ordering::Relaxed) {
@@ -179,7 +179,7 @@ impl Capacity {
         self.releases.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// The number of times that room was released. When it changes, a step that found the store
+    /// The number of times that capacity was released. When it changes, a step that found the store
     /// full may try again.
     pub(crate) fn releases(&self) -> u64 {
         self.releases.load(Ordering::SeqCst)

@@ -5,8 +5,8 @@ use session_core::Timestamp;
 /// A binary heap of slots, ordered by the time before which a slot need not be checked.
 ///
 /// Slots are numbered from zero without gaps, and each is in the queue exactly once. A session that
-/// is used keeps its place; its time is corrected when its turn comes. So a touch costs nothing
-/// here.
+/// is used keeps its position; its time is corrected when it reaches the top. So a touch costs
+/// nothing here.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     heap: Vec<Entry>,
@@ -117,7 +117,8 @@ impl Queue {
         self.note(position);
     }
 
-    /// Returns whether both entries exist and the one at `position` comes before the one at `other`.
+    /// Returns whether both entries exist and the one at `position` comes before the one at
+    /// `other`.
     fn is_before(&self, position: usize, other: usize) -> bool {
         match (self.heap.get(position), self.heap.get(other)) {
             (Some(&Entry { due, .. }), Some(&Entry { due: other, .. })) => due < other,

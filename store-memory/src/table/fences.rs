@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use session_core::store::{Fence, Subject, Ticket, Timestamp};
 
-/// The largest number of fences in one stripe. If there are more, the oldest is forgotten early,
+/// The largest number of fences in one stripe. If there are more, the oldest is pruned early,
 /// and all tickets older than it are refused.
 const MAX_FENCES: usize = 1024;
 
 /// The fences of one stripe's subjects.
 ///
 /// Each revoke gets the next number, and a ticket carries a number that was given before it was
-/// issued. So the numbers tell which came first, even if the clock jumps. A fence is forgotten in
+/// issued. So the numbers tell which came first, even if the clock jumps. A fence is pruned in
 /// three steps:
 ///
 /// 1. When it is older than the life of a ticket, new tickets start to carry its number or a later
@@ -63,7 +63,7 @@ impl Fences {
         number.is_some_and(|number| (oldest..=self.last).contains(&number))
     }
 
-    /// The time of the next step towards forgetting a fence.
+    /// The time of the next step towards pruning a fence.
     pub(crate) fn first_due(&self, life: Duration) -> Option<Timestamp> {
         let first = self.queue.front()?;
         Some(if first.number <= self.floor {
@@ -75,7 +75,7 @@ impl Fences {
         })
     }
 
-    /// Takes at most `steps` towards forgetting fences that no longer make a difference.
+    /// Takes at most `steps` towards pruning fences that no longer make a difference.
     pub(crate) fn prune(&mut self, now: Timestamp, life: Duration, steps: usize) {
         for _ in 0..steps {
             if self.first_due(life).is_none_or(|due| now < due) {
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fence_is_forgotten_in_time_and_outlives_every_ticket_that_is_older() {
+    fn a_fence_is_pruned_in_time_and_outlives_every_older_ticket() {
         let (mut fences, alice, _) = subjects();
         let before = fences.ticket(&alice, start());
         fences.raise(&alice, start());
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn forgetting_refuses_no_good_ticket() {
+    fn pruning_refuses_no_valid_ticket() {
         let (mut fences, alice, bob) = subjects();
         let mut issued = VecDeque::new();
         let mut now = start();
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forgotten_fence_that_is_raised_again_refuses_what_came_before() {
+    fn a_pruned_fence_that_is_raised_again_refuses_earlier_tickets() {
         let (mut fences, alice, _) = subjects();
         fences.raise(&alice, start());
         let with_fence = fences.ticket(&alice, start() + LIFE);
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_early_for_want_of_room_refuses_rather_than_admits() {
+    fn a_fence_that_is_pruned_early_fails_closed() {
         let mut fences = Fences::default();
         let tickets: Vec<_> = (0..MAX_FENCES + 10)
             .map(|number| fences.ticket(&subject(&number.to_string()), start()))

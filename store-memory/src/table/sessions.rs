@@ -12,7 +12,7 @@ use crate::table::expiry::{Queue, grow};
 pub(crate) enum State {
     /// A session, which is live until it expires.
     Live(Record),
-    /// The remains of a session that ended.
+    /// The tombstone of a session that ended.
     Ended(Box<Ended>),
 }
 
@@ -128,7 +128,7 @@ impl Sessions {
         }
     }
 
-    /// Replaces a session with its remains.
+    /// Replaces a session with its tombstone.
     pub(crate) fn end(&mut self, id: SessionId, ended: Ended, due: Timestamp) {
         let Some(at) = self.find(id) else { return };
         self.unlist(at);

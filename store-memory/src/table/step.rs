@@ -11,8 +11,8 @@ use crate::table::capacity::{Usage, full};
 use crate::table::sessions::State;
 use crate::table::stripe::{Context, Stripe};
 
-/// A stripe under its lock, at one instant. A write takes the room that it needs before it changes
-/// anything.
+/// A stripe under its lock, at one instant. A write reserves the capacity that it needs before it
+/// changes anything.
 #[derive(Debug)]
 pub(crate) struct Step<'a> {
     pub(crate) stripe: &'a mut Stripe,
@@ -107,7 +107,7 @@ impl View for Step<'_> {
 }
 
 impl Step<'_> {
-    /// Takes the room of `after` for that of `before`, on behalf of `record`. Its subject may only
+    /// Reserves the usage `after` in place of `before`, on behalf of `record`. Its subject may only
     /// use its share.
     fn reserve(&mut self, record: &Record, before: Usage, after: Usage) -> Result<(), StoreError> {
         let capacity = &self.context.capacity;
@@ -126,7 +126,7 @@ impl Step<'_> {
         Ok(())
     }
 
-    /// Replaces a live session with the remains that are kept after its end.
+    /// Replaces a live session with its tombstone.
     fn keep_tombstone(&mut self, id: SessionId, record: &Record, remember: Remember) {
         let ended = Ended::of(record, self.now, remember);
         let sessions = &mut self.stripe.sessions;

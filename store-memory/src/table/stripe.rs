@@ -102,7 +102,7 @@ impl Stripe {
         expired
     }
 
-    /// Removes an expired session, which is returned, or the remains of an ended one.
+    /// Removes an expired session, which is returned, or a tombstone.
     pub(crate) fn remove(&mut self, context: &Context, id: SessionId) -> Option<Record> {
         let (freed, expired) = match self.sessions.remove(id)? {
             State::Live(record) => (Usage::of(&record), Some(record)),

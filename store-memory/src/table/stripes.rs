@@ -144,7 +144,7 @@ impl Stripes {
             .sum()
     }
 
-    /// The room that all stripes use.
+    /// The usage of all stripes together.
     pub(crate) fn used(&self) -> Usage {
         self.stripes
             .iter()

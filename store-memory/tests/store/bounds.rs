@@ -26,7 +26,7 @@ async fn visitors_are_refused_at_four_fifths_and_users_at_the_bound() {
 }
 
 #[tokio::test]
-async fn who_is_signing_in_is_no_visitor() {
+async fn a_session_in_the_middle_of_a_sign_in_is_not_a_visitors() {
     let (store, _) = store(|builder| builder.max_bytes(10_000));
     let id = create(&store, &new_record()).await.unwrap();
     apply(&store, id, &set("cart", 6_500)).await.unwrap();
@@ -37,7 +37,7 @@ async fn who_is_signing_in_is_no_visitor() {
 }
 
 #[tokio::test]
-async fn a_store_that_is_told_no_bound_holds_256_mib() {
+async fn the_default_capacity_is_256_mib() {
     let (store, _) = store(|builder| builder);
     let entries = ["a", "b", "c", "d"].map(|name| entry(name, (1 << 20) - 200));
     let large = new_record().with_entries(entries);
@@ -94,7 +94,7 @@ async fn one_account_cannot_fill_the_store_with_sessions_or_with_bytes() {
 }
 
 #[tokio::test]
-async fn other_refusals_take_no_room() {
+async fn other_refusals_use_no_capacity() {
     let bounds = Bounds {
         value_bytes: 1 << 20,
         session_bytes: 4 << 20,
@@ -123,7 +123,7 @@ async fn other_refusals_take_no_room() {
 }
 
 #[tokio::test]
-async fn a_sign_in_that_replaces_a_session_needs_no_more_room() {
+async fn a_sign_in_that_replaces_a_session_needs_no_more_capacity() {
     let (store, _) = store(|builder| builder.max_sessions(1));
     let first = sign_in(&store, "alice").await.unwrap();
     let ticket = store.ticket(&Subject::new("alice").unwrap()).await.unwrap();
@@ -138,7 +138,7 @@ async fn a_sign_in_that_replaces_a_session_needs_no_more_room() {
 }
 
 #[tokio::test]
-async fn who_uses_more_than_a_share_can_still_sign_in_by_using_less() {
+async fn a_user_over_the_share_can_still_sign_in_by_using_less() {
     let (store, _) = store(|builder| builder.max_bytes(1 << 20));
     let first = sign_in(&store, "alice").await.unwrap();
     let second = sign_in(&store, "alice").await.unwrap();
@@ -201,7 +201,7 @@ async fn visitors_edits_stop_at_four_fifths_too() {
 }
 
 #[tokio::test]
-async fn a_visitor_may_edit_while_users_hold_the_last_places() {
+async fn a_visitor_may_edit_while_users_hold_the_last_slots() {
     let (store, _) = store(|builder| builder.max_sessions(5));
     let visitor = create(&store, &new_record()).await.unwrap();
     for name in ["alice", "bob", "carol", "dave"] {
@@ -223,7 +223,7 @@ async fn a_visitor_may_shrink_while_users_hold_the_last_bytes() {
 }
 
 #[tokio::test]
-async fn sessions_that_made_room_take_bytes_for_a_minute_too() {
+async fn evicted_sessions_leave_tombstones_too() {
     let (store, clock) = store(|builder| builder.max_bytes(10_000));
     let alice = Subject::new("alice").unwrap();
     let limit = Some(SignInLimit {
@@ -281,7 +281,7 @@ async fn a_full_store_still_renews_touches_shrinks_and_ends() {
 }
 
 #[tokio::test]
-async fn expired_sessions_give_way_before_any_is_refused() {
+async fn expired_sessions_are_purged_before_any_is_refused() {
     let (store, clock) = store(|builder| builder.max_sessions(100));
     for _ in 0..80 {
         create(&store, &living(MINUTE)).await.unwrap();
@@ -295,7 +295,7 @@ async fn expired_sessions_give_way_before_any_is_refused() {
 }
 
 #[tokio::test]
-async fn many_small_expired_sessions_give_way_to_one_large_edit() {
+async fn many_small_expired_sessions_are_purged_for_one_large_edit() {
     let (store, clock) = store(|builder| builder.max_bytes(1 << 20));
     let alice = sign_in(&store, "alice").await.unwrap();
     while create(&store, &living(MINUTE)).await.is_ok() {}
@@ -304,14 +304,14 @@ async fn many_small_expired_sessions_give_way_to_one_large_edit() {
 }
 
 #[tokio::test]
-async fn ended_sessions_take_bytes_for_a_minute_and_no_place() {
+async fn tombstones_take_bytes_for_a_minute_and_do_not_count_as_sessions() {
     let (store, clock) = store(|builder| builder.max_sessions(1).max_bytes(1_500));
     let mut ended = 0;
     while let Ok(id) = create(&store, &new_record()).await {
         assert!(store.delete(id, Remember::Id).await.unwrap());
         ended += 1;
     }
-    assert!(ended > 1, "the place was free at once");
+    assert!(ended > 1, "the slot was free at once");
     assert_eq!((store.usage().sessions, store.usage().ended), (0, ended));
     clock.advance(MINUTE);
     create(&store, &new_record()).await.unwrap();
@@ -319,7 +319,7 @@ async fn ended_sessions_take_bytes_for_a_minute_and_no_place() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn concurrent_sign_ins_fill_the_store_to_the_last_place() {
+async fn concurrent_sign_ins_fill_the_store_to_the_last_slot() {
     let (store, _) = store(|builder| builder.max_sessions(1_000).max_bytes(1 << 30));
     let tasks: Vec<_> = (0..8)
         .map(|task| {
@@ -342,7 +342,7 @@ async fn concurrent_sign_ins_fill_the_store_to_the_last_place() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn no_one_is_refused_while_expired_sessions_hold_the_places() {
+async fn no_one_is_refused_while_expired_sessions_hold_the_slots() {
     for _ in 0..50 {
         let (store, clock) = store(|builder| builder.max_sessions(80));
         // In one stripe, so that one call collects what several need.
@@ -364,7 +364,7 @@ async fn no_one_is_refused_while_expired_sessions_hold_the_places() {
 }
 
 #[tokio::test]
-async fn what_is_counted_returns_to_nothing() {
+async fn usage_returns_to_zero() {
     let (store, clock) = store(|builder| builder.max_sessions(1_000).max_bytes(1 << 20));
     for at in 0..200 {
         let id = create(&store, &living(MINUTE)).await.unwrap();
@@ -384,7 +384,7 @@ async fn what_is_counted_returns_to_nothing() {
     assert_eq!(store.usage().sessions, 0);
     assert_eq!(store.usage().ended, 0);
     assert_eq!(store.usage().bytes, 0);
-    // The bound has forgotten them too: as many fit as into an empty store.
+    // The bound does not count them either: as many fit as into an empty store.
     while create(&store, &new_record()).await.is_ok() {}
     assert_eq!(store.usage().sessions, 800);
 }

@@ -38,7 +38,7 @@ async fn a_purge_removes_at_most_its_batch_and_every_one_in_the_end() {
 }
 
 #[tokio::test]
-async fn a_session_in_use_outlives_its_first_turn_and_goes_at_its_last() {
+async fn a_session_in_use_is_purged_only_at_its_final_expiry() {
     let (store, clock) = store(|builder| builder);
     let timeouts = Timeouts::new(60 * MINUTE).with_idle(10 * MINUTE);
     let new = NewRecord::new(SessionSecret::generate().hash(), timeouts);
@@ -68,7 +68,7 @@ async fn a_shortened_session_goes_when_it_now_expires() {
 }
 
 #[tokio::test]
-async fn what_an_end_leaves_goes_after_a_minute() {
+async fn a_tombstone_is_purged_after_a_minute() {
     let (store, clock) = store(|builder| builder);
     let id = create(&store, &living(60 * MINUTE)).await.unwrap();
     assert!(store.delete(id, Remember::Id).await.unwrap());

@@ -16,7 +16,7 @@ const CHANGES: usize = 2_000;
 /// this, neither of the sessions nor of the application's own tables.
 const PERIOD: Duration = Duration::from_secs(10);
 
-/// The longest wait for other connections, where a checkpoint has to keep them from writing.
+/// The timeout of the wait for other connections, where a checkpoint has to keep them from writing.
 const BUSY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A connection that only copies the log. Otherwise, the change that fills the log would wait for
@@ -83,7 +83,7 @@ fn copy_log(connection: &Connection, statement: &str) {
         tracing::warn!(
             %error,
             "the write-ahead log cannot be copied into the sessions' file, and keeps growing; \
-             the next checkpoint tries again"
+             the next checkpoint retries"
         );
     }
 }

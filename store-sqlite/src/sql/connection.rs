@@ -69,7 +69,7 @@ pub(crate) struct Settings {
 #[derive(Clone)]
 struct Operation {
     bytes: usize,
-    /// The time until which its caller waits.
+    /// The deadline of its caller.
     deadline: Deadline,
     call: Call,
 }
@@ -201,7 +201,7 @@ impl BatchSender for Executor {
             sent
         });
         sent.await.unwrap_or_else(|error| {
-            // A change may have been committed before its thread failed. For a read, this answer
+            // A change may have been committed before its thread failed. For a read, this error
             // does no harm.
             let error = StoreError::new(NAME, ErrorKind::Unavailable).because(error);
             Err(BatchFailure::All(error.unknown()))
@@ -254,7 +254,7 @@ impl From<FailedAt> for BatchFailure {
     }
 }
 
-/// Tries again while another connection is in the way, until `deadline`.
+/// Retries while another connection holds the lock, until `deadline`.
 fn retry_while_busy<T, E>(
     deadline: Deadline,
     is_busy: impl Fn(&E) -> bool,

@@ -26,7 +26,7 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
     }
 }
 
-/// Refuses the options of a [resolved](resolve) URL that SQLite would drop in silence.
+/// Refuses the options of a [resolved](resolve) URL that SQLite would silently ignore.
 pub(crate) fn check_options(path: &Path) -> Result<(), String> {
     const OF_SQLITE: &str = "mode, cache, vfs, immutable, nolock, psow, modeof";
     const OF_THE_APPLICATION: &str = "pool, timeout, connection_limit, socket_timeout, \
@@ -95,7 +95,7 @@ impl OpenFile {
     pub(crate) fn is_in_place(&self) -> bool {
         match identity(&self.path) {
             Ok(identity) => identity == self.identity,
-            // The right to look into the folder may have been given up.
+            // The process may have dropped its permission to read the folder.
             Err(error) => error.kind() != io::ErrorKind::NotFound,
         }
     }

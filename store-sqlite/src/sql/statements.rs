@@ -15,8 +15,8 @@ pub(crate) const IDS_OF: &str =
     "SELECT id FROM session_records WHERE subject = ?1 AND expires_at > ?2";
 pub(crate) const SCAN: &str = "SELECT id, record FROM session_records
     WHERE id > ?1 AND record IS NOT NULL AND expires_at > ?2 ORDER BY id";
-/// Reads a part of the table, in the order in which it is stored: only staff count sessions, and
-/// all of it may take longer than a call may.
+/// Reads a part of the table, in the order in which it is stored: only administrators count
+/// sessions, and all of it may take longer than a call may.
 pub(crate) const COUNT: &str = "SELECT count(live), max(place) FROM (
     SELECT rowid AS place, CASE WHEN record IS NOT NULL AND expires_at > ?2
         AND (subject IS NULL OR subject NOT GLOB 'session:*') THEN 1 END AS live

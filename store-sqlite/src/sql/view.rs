@@ -75,7 +75,7 @@ impl View for &Step<'_> {
         Ok(())
     }
 
-    /// It replaces any remains under the id, which are neither live nor remembered.
+    /// It replaces any row under the id: an expired session, or an expired tombstone.
     fn insert(
         &mut self,
         id: SessionId,

@@ -184,7 +184,7 @@ async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
     assert!(matches!(loaded, LoadOutcome::Live(_)));
 }
 
-/// openrun #100: while a program reads for long, SQLite cannot empty its log, which then stays as
+/// While a program reads for long, SQLite cannot empty its log, which then stays as
 /// large.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_of_a_file_shrinks_again_after_a_long_read() {

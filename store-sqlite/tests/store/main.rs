@@ -1,4 +1,4 @@
-//! A store and its file: locks, damage, full disks, backups and upkeep.
+//! A store and its file: locks, damage, full disks, backups and cleanup.
 
 #![allow(
     clippy::expect_used,

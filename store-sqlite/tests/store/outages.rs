@@ -57,7 +57,7 @@ async fn while_another_process_holds_the_file_reads_go_on_and_writes_say_that_no
     let other = Connection::open(file.path()).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
     assert!(is_live(&store, id).await);
-    // The store gives up on the lock after three quarters of the time limit.
+    // The store gives up on the lock after three quarters of the timeout.
     let waiting = async {
         tokio::time::sleep(Duration::from_secs(2)).await;
         skip(TIME_LIMIT * 3 / 4).await;
@@ -105,7 +105,7 @@ impl Clock for SlowClock {
 }
 
 #[tokio::test]
-async fn a_call_that_joins_others_behind_a_slow_transaction_has_its_whole_time() {
+async fn a_call_that_joins_others_behind_a_slow_transaction_has_its_full_timeout() {
     let clock = Arc::new(SlowClock::default());
     let builder = SqliteStore::builder(":memory:").clock(Arc::clone(&clock));
     let store = builder.time_limit(TIME_LIMIT);
@@ -130,7 +130,7 @@ async fn a_call_that_joins_others_behind_a_slow_transaction_has_its_whole_time()
 }
 
 #[tokio::test]
-async fn a_file_that_another_process_keeps_to_itself_is_refused_in_time() {
+async fn a_file_that_another_process_locks_exclusively_is_refused_in_time() {
     let file = File::new();
     let other = Connection::open(file.path()).unwrap();
     let keep =

@@ -1,4 +1,4 @@
-//! Upkeep on SQLite: a purge holds nobody up.
+//! Cleanup on SQLite: a purge blocks nobody.
 
 use std::time::Duration;
 

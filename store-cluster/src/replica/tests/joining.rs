@@ -60,7 +60,8 @@ fn a_new_node_fetches_everything_from_one_peer_or_from_another_if_that_one_hangs
             "looked_up: {looked_up:?}"
         );
         new.tick(now, &mut Effects::new());
-        // All are heard before any is answered. The first one that is asked then falls silent.
+        // The frames of all peers arrive before any is answered. The first one that is queried then
+        // hangs.
         for node in &mut old {
             if looked_up.first() == Some(&node.me()) {
                 continue;
@@ -94,7 +95,7 @@ fn a_new_node_fetches_everything_from_one_peer_or_from_another_if_that_one_hangs
     for node in &mut old {
         let said = talk(node, &mut new);
         let kinds: Vec<_> = said.iter().map(|frame| frame[4]).collect();
-        // The one that was asked in vain answers late.
+        // The one that hung replies late.
         assert_eq!(
             kinds.contains(&data),
             node.me() == looked_up[0],
@@ -141,7 +142,7 @@ fn a_node_that_joins_catches_up_with_ends_that_did_not_wait_for_it() {
 }
 
 #[test]
-fn a_node_that_started_alone_does_not_deny_a_session_before_others_can_turn_up() {
+fn a_node_that_started_alone_reports_no_absence_while_others_may_join() {
     let (mut one, mut other) = (replica(1), replica(2));
     let id = create(&mut other, 1);
     one.unsure_until = NOW.uptime + Duration::from_secs(1);
@@ -165,7 +166,7 @@ fn a_node_that_started_alone_does_not_deny_a_session_before_others_can_turn_up()
 }
 
 #[test]
-fn the_answer_of_a_lookup_survives_the_node_that_gave_it() {
+fn the_reply_to_a_lookup_survives_the_node_that_sent_it() {
     let mut maker = replica(1);
     let (mut asker, mut third) = (replica(2), replica(3));
     link(&mut maker, &mut asker);

@@ -54,7 +54,7 @@ fn new_node(name: u64) -> Replica {
 }
 
 #[test]
-fn sessions_that_arrive_are_held_against_the_limit() {
+fn replicated_sessions_count_against_the_limit() {
     let (mut one, mut other) = (replica(1), replica(2));
     for at in [&mut one, &mut other] {
         for number in 0..3 {
@@ -67,7 +67,7 @@ fn sessions_that_arrive_are_held_against_the_limit() {
 }
 
 #[test]
-fn a_session_found_by_a_lookup_is_held_against_the_limit() {
+fn a_session_found_by_a_lookup_counts_against_the_limit() {
     let (mut one, mut other) = (replica(1), replica(2));
     link(&mut one, &mut other);
     talk(&mut one, &mut other);
@@ -75,7 +75,7 @@ fn a_session_found_by_a_lookup_is_held_against_the_limit() {
     let id = sign_in(&mut other, NOW, 1, None, up_to(1), HOUR);
     one.look_up(NOW, id, &mut Effects::new()).unwrap();
     for request in frames(&mut one, &other) {
-        // The other node has not heard of the first session, and fails once it has answered.
+        // The other node has not received the first session, and fails once it has answered.
         let lookup = 21;
         if request[4] == lookup {
             give(&mut other, one.me(), &request).unwrap();
@@ -138,7 +138,7 @@ fn a_node_whose_clock_is_behind_counts_no_session_that_had_expired() {
 }
 
 /// Alice has two sessions, and one node takes the second away. A sign-in on another node takes
-/// its place, and is all that a third node hears of.
+/// its place, and is all that a third node receives.
 fn sign_in_overtakes(take_away: fn(&mut Replica, SessionId)) {
     let (mut a, mut b, mut paused) = (replica(1), replica(2), replica(3));
     let first = sign_in(&mut a, NOW, 1, None, up_to(2), HOUR);
@@ -193,7 +193,7 @@ fn the_limit_waits_for_the_rest_of_a_sync() {
 }
 
 #[test]
-fn the_oldest_session_makes_room_whatever_the_clocks_say() {
+fn the_oldest_session_is_evicted_despite_clock_skew() {
     let (mut one, mut other) = (replica(1), replica(2));
     link(&mut one, &mut other);
     let off_by = |millis| Now {

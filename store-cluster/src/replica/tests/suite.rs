@@ -82,7 +82,7 @@ fn one_replica_keeps_the_contract() {
 }
 
 #[test]
-fn holding_sessions_against_the_limit_again_ends_none_that_signed_in_one_after_another() {
+fn enforcing_the_limit_again_evicts_none_that_signed_in_one_after_another() {
     let clock = ManualClock::default();
     let given = clock.clone();
     let hold_all = |replica: &mut Replica| {

@@ -56,7 +56,7 @@ async fn it_falls_back_to_the_source_when_the_feed_is_cut_or_stuck_or_slower_tha
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_that_ended_elsewhere_is_refused_at_once_when_that_is_told() {
+async fn a_session_that_ended_elsewhere_is_refused_once_the_notification_arrives() {
     let (source, cache) = cached();
     let id = create(&cache).await;
     leased(&cache).await;
@@ -68,7 +68,7 @@ async fn a_session_that_ended_elsewhere_is_refused_at_once_when_that_is_told() {
 
 /// Whoever holds an earlier cookie is out, at a server with a copy too.
 #[tokio::test(start_paused = true)]
-async fn a_secret_that_was_refused_elsewhere_is_refused_at_once_when_that_is_told() {
+async fn a_secret_that_was_revoked_elsewhere_is_refused_once_the_notification_arrives() {
     let (source, cache) = cached();
     let [old, new] = [(); 2].map(|()| SessionSecret::generate().hash());
     let id = create_of(&cache, &NewRecord::new(old, Timeouts::default())).await;
@@ -90,8 +90,8 @@ async fn a_secret_that_was_refused_elsewhere_is_refused_at_once_when_that_is_tol
     assert!(!is_accepted().await);
 }
 
-/// The way changes at random, and with it what becomes of what is on it. Nothing that ended is ever
-/// served for longer than the bound.
+/// The state of the feed changes at random, and with it the fate of the items in transit. Nothing
+/// that ended is ever served for longer than the bound.
 #[tokio::test(start_paused = true)]
 async fn no_end_is_missed_for_longer_than_the_bound_whatever_becomes_of_the_feed() {
     let (mut served_late, mut longest) = (0, Duration::ZERO);
@@ -133,7 +133,7 @@ async fn no_end_is_missed_for_longer_than_the_bound_whatever_becomes_of_the_feed
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_gap_takes_all_copies_and_the_lease() {
+async fn a_gap_drops_all_copies_and_the_lease() {
     let (source, cache) = cached();
     let id = create(&cache).await;
     leased(&cache).await;

@@ -5,7 +5,7 @@ use session_core::store::{ApplyOutcome, Change, Remember, SessionStore};
 use super::{any, cached, create, leased, set};
 
 #[tokio::test(start_paused = true)]
-async fn what_a_change_gave_is_the_copy() {
+async fn the_result_of_a_change_is_cached() {
     let (source, cache) = cached();
     let id = create(&cache).await;
     leased(&cache).await;

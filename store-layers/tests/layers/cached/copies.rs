@@ -26,7 +26,7 @@ async fn entries_that_another_server_changed_are_seen_within_the_age_of_a_copy()
 }
 
 #[tokio::test(start_paused = true)]
-async fn copies_grow_no_older_than_the_bound_unless_told() {
+async fn the_max_age_defaults_to_the_bound() {
     let clock = ManualClock::default();
     let source = super::source::source(clock.clone());
     let cache = Cached::builder(source.clone(), BOUND).start();
@@ -43,7 +43,7 @@ async fn copies_grow_no_older_than_the_bound_unless_told() {
 
 /// A session that expired by its copy may have been used elsewhere since: only the source knows.
 #[tokio::test(start_paused = true)]
-async fn a_copy_that_expired_is_no_answer() {
+async fn an_expired_copy_is_not_served() {
     let clock = ManualClock::default();
     let source = super::source::source(clock.clone());
     let builder = Cached::builder(source.clone(), 60 * MINUTE);
@@ -85,7 +85,7 @@ async fn a_wall_clock_that_is_set_back_prolongs_nothing_and_one_set_forward_asks
 }
 
 #[tokio::test]
-async fn there_are_no_more_copies_than_told_in_number_and_in_bytes() {
+async fn copies_are_limited_in_number_and_in_bytes() {
     let many = 2_000;
     for set_up in [
         |builder: CachedBuilder<Source>| builder.max_copies(100),
@@ -106,7 +106,7 @@ async fn there_are_no_more_copies_than_told_in_number_and_in_bytes() {
 }
 
 #[tokio::test]
-async fn a_source_that_tells_nothing_is_refused() {
+async fn a_source_without_a_feed_is_refused() {
     let silent = super::source::source(ManualClock::default());
     silent.disable_feed();
     let refused = Cached::builder(silent, BOUND).start().unwrap_err();

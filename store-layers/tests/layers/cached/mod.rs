@@ -1,5 +1,5 @@
 //! A cache serves nothing that ended longer ago than its bound, holds nothing that was overtaken,
-//! and says no only after its source.
+//! and reports absence only from its source.
 
 mod bound;
 mod changes;
@@ -50,7 +50,7 @@ async fn leased(cache: &Cached<Source>) {
     panic!("no lease");
 }
 
-/// Waits until what was told so far has been heard.
+/// Waits until everything published so far has been delivered.
 async fn feed_delivered() {
     tokio::time::sleep(Duration::from_millis(1)).await;
 }

@@ -19,7 +19,7 @@ async fn after_a_while(rng: &mut Rng) {
 }
 
 /// Fills race with the end of a session, through this cache or through another. From when the end
-/// was acknowledged here, or heard, the session is dead to every later question, and no late fill
+/// was acknowledged here, or delivered, the session is dead to every later load, and no late fill
 /// revives it.
 #[tokio::test(start_paused = true)]
 async fn no_fill_that_races_with_an_end_outlives_it() {
@@ -67,7 +67,7 @@ async fn no_fill_that_races_with_an_end_outlives_it() {
             assert!(cache.delete(id, Remember::Id).await.unwrap());
         } else {
             assert!(source.delete(id, Remember::Id).await.unwrap());
-            // Long enough for what is told to be heard, not for all that is under way.
+            // Long enough for notifications to be delivered, not for all that is under way.
             for _ in 0..8 {
                 tokio::task::yield_now().await;
             }
@@ -132,8 +132,7 @@ async fn change_and_read(cache: Cached<Source>, id: SessionId, task: u64, seed: 
     }
 }
 
-/// A change whose caller goes away may or may not have been made: what was known before is
-/// forgotten.
+/// A change whose caller is cancelled may or may not have been made: the earlier copy is dropped.
 #[tokio::test(start_paused = true)]
 async fn a_dropped_change_leaves_no_copy_of_before() {
     for seed in 0..200 {
@@ -154,8 +153,8 @@ async fn a_dropped_change_leaves_no_copy_of_before() {
     }
 }
 
-/// Sessions that a revoke or another sign-in ended are dead here when it returns, before that is
-/// heard.
+/// Sessions that a revoke or another sign-in ended are dead here when it returns, before the
+/// notification arrives.
 #[tokio::test(start_paused = true)]
 async fn what_a_revoke_or_a_sign_in_ended_is_dead_when_it_returns() {
     let (source, cache) = cached();

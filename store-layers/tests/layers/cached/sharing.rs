@@ -1,4 +1,4 @@
-//! Callers that ask at the same time share a load.
+//! Callers that load at the same time share a load.
 
 use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SessionStore, Shard};
 use tokio::task::JoinHandle;
@@ -13,7 +13,7 @@ fn spawn_load(cache: &store_layers::Cached<super::source::Source>, id: SessionId
 }
 
 #[tokio::test(start_paused = true)]
-async fn those_who_ask_while_a_load_runs_share_the_next_one() {
+async fn callers_that_arrive_during_a_load_share_the_next_one() {
     let (source, cache) = cached();
     let id = create(&source).await;
     source.hold_loads(true);
@@ -33,7 +33,7 @@ async fn those_who_ask_while_a_load_runs_share_the_next_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_question_is_answered_by_a_load_that_began_before_it() {
+async fn no_call_is_served_by_a_load_that_began_before_it() {
     let (source, cache) = cached();
     let id = create(&source).await;
     source.hold_loads(true);
@@ -53,7 +53,7 @@ async fn no_question_is_answered_by_a_load_that_began_before_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_no_is_asked_for_each_time() {
+async fn absence_is_never_cached() {
     let (source, cache) = cached();
     leased(&cache).await;
     let id = SessionId::generate(Shard::random());
@@ -64,7 +64,7 @@ async fn a_no_is_asked_for_each_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_who_goes_away_takes_the_answer_from_nobody() {
+async fn a_cancelled_caller_does_not_cancel_a_shared_load() {
     let (source, cache) = cached();
     let id = create(&source).await;
     source.hold_loads(true);
@@ -81,7 +81,7 @@ async fn one_who_goes_away_takes_the_answer_from_nobody() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_who_share_a_load_are_told_why_it_failed() {
+async fn all_callers_of_a_shared_load_receive_its_error() {
     let (source, cache) = cached();
     let id = create(&source).await;
     source.hold_loads(true);
@@ -99,7 +99,7 @@ async fn all_who_share_a_load_are_told_why_it_failed() {
             reason = because.source();
         }
         assert!(
-            reasons.iter().any(|why| why == "told to fail"),
+            reasons.iter().any(|why| why == "injected failure"),
             "{reasons:?}"
         );
     }

@@ -15,16 +15,16 @@ use test_intercept::{Intercept, Interceptor, Script, Verb};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// The state of the way from the store's feed to its readers.
+/// The state of the connection from the store's feed to its readers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FeedState {
     /// Items arrive at once.
     Open,
     /// Items arrive so much later.
     Slow(Duration),
-    /// Items wait until the way is another.
+    /// Items wait until the state changes.
     Stuck,
-    /// Items are lost, and nobody is told so before the way is another.
+    /// Items are lost, and no gap is reported until the state changes.
     Cut,
 }
 
@@ -38,7 +38,7 @@ pub(crate) fn source(clock: ManualClock) -> Source {
     Intercept::new(store, faults)
 }
 
-/// The obstacles that a test puts in the way of calls and of the feed.
+/// The faults that a test injects into calls and into the feed.
 #[derive(Debug)]
 pub(crate) struct Faults {
     script: Script,
@@ -115,8 +115,8 @@ impl Faults {
         self.script.yield_by(seed);
     }
 
-    /// Changes the way. When one that was cut is mended, a gap is told, as stores do that listen
-    /// anew.
+    /// Sets the state of the feed. After a disconnection it publishes a gap, as stores do when they
+    /// resubscribe.
     pub(crate) fn set_feed_state(&self, feed_state: FeedState) {
         let before = self.feed_state.send_replace(feed_state);
         if before == FeedState::Cut && feed_state != FeedState::Cut {
@@ -180,7 +180,7 @@ impl Interceptor<MemoryStore> for Faults {
         holds.wait_for(|holds| !holds).await.unwrap();
         let fails = *self.fails.lock();
         match fails {
-            Some(kind) => Err(StoreError::new("source", kind).because("told to fail")),
+            Some(kind) => Err(StoreError::new("source", kind).because("injected failure")),
             None => loaded,
         }
     }

@@ -32,9 +32,9 @@ async fn visitors() -> (World, [SessionId; 2]) {
     (world, visitors)
 }
 
-/// "Not there" needs both; a session that is there is served while the other store is out of reach.
+/// "Not there" needs both; a session that is there is served while the other store is unreachable.
 #[tokio::test]
-async fn while_one_store_is_out_of_reach_the_other_one_serves_its_own_and_nobody_hears_no() {
+async fn while_one_store_is_unreachable_the_other_serves_its_own_and_nothing_is_reported_absent() {
     for number in 0..2 {
         for gone_is_old in [false, true] {
             let (world, [in_old, in_new]) = visitors().await;

@@ -141,7 +141,7 @@ async fn a_store_that_is_draining_can_be_drained() {
 }
 
 #[tokio::test]
-async fn facts_are_the_weaker_of_both() {
+async fn properties_are_the_weaker_of_both() {
     let world = World::new();
     assert_eq!(world.reading.facts().consistency, Consistency::PerSession);
     let clock = world.reading.facts().clock.local();
@@ -152,7 +152,7 @@ async fn facts_are_the_weaker_of_both() {
 }
 
 #[tokio::test]
-async fn the_feed_tells_of_both_stores_and_a_scan_walks_both_in_order() {
+async fn the_feed_covers_both_stores_and_a_scan_walks_both_in_order() {
     let world = World::new();
     let watch = world.switched.abilities().watch.unwrap();
     let mut feed = watch.watch();
