@@ -60,7 +60,7 @@ fn kind(error: &sqlx::Error) -> ErrorKind {
     match number(error) {
         // The disk, or the table, is full.
         Some(1021 | 1114) => ErrorKind::Full,
-        // No right, no such database, table or column, or a refused login.
+        // A missing privilege, no such database, table or column, or a refused login.
         Some(1044 | 1045 | 1049 | 1054 | 1142 | 1143 | 1146 | 1227 | 1698) => ErrorKind::Config,
         Some(_) => ErrorKind::Unavailable,
         None => match error {
@@ -72,7 +72,7 @@ fn kind(error: &sqlx::Error) -> ErrorKind {
 }
 
 /// Returns whether the cause of an error may be an old connection: the server closes some, perhaps
-/// with a message, and grants new rights only to new ones.
+/// with a message, and applies new privileges only to new ones.
 pub(crate) fn is_stale(error: &sqlx::Error) -> bool {
     matches!(error, sqlx::Error::Io(_))
         || matches!(

@@ -4,7 +4,8 @@
 //! # async fn start() -> Result<(), session_core::StoreError> {
 //! use store_mysql::MySqlStore;
 //!
-//! let store = MySqlStore::open("mysql://app@db.example/app").await?; // creates the tables, or updates them
+//! // Creates the tables, or updates them.
+//! let store = MySqlStore::open("mysql://app@db.example/app").await?;
 //! # Ok(())
 //! # }
 //! ```
@@ -17,7 +18,7 @@
 //! clock**. An acknowledged change is as durable as the server's commits: with
 //! `innodb_flush_log_at_trx_commit = 1`, the default, it survives a power cut.
 //!
-//! Every call ends within the [time limit](MySqlStoreBuilder::time_limit). If the answer to a
+//! Every call ends within the [timeout](MySqlStoreBuilder::time_limit). If the reply to a
 //! change is lost, its outcome is [`Unknown`](session_core::store::Applied::Unknown), and it is
 //! never sent again.
 //!
@@ -25,15 +26,15 @@
 //!
 //! A load is one round trip. So is an edit: one `UPDATE`, on the condition that the session is as
 //! the request loaded it. After a conflict, and for all other changes, the rows are locked and read
-//! first. Calls that arrive while others are under way share the next statement or transaction, so
+//! first. Calls that arrive while others are in flight share the next statement or transaction, so
 //! the more users there are, the less each costs.
 //!
 //! # Other servers
 //!
-//! MySQL has no notifications, so the servers of the application ask four times a second which
-//! sessions have ended. A cache therefore hears of a sign-out on another server up to a quarter of
-//! a second late. Servers without a cache notice it at once. A sign-out that failed, and still
-//! commits more than 45 seconds later, does not reach the caches.
+//! MySQL has no notifications, so the servers of the application poll for ended sessions four times
+//! a second. A cache therefore learns of a sign-out on another server up to a quarter of a second
+//! late. Servers without a cache notice it at once. A sign-out that failed, and still commits more
+//! than 45 seconds later, does not reach the caches.
 //!
 //! # Galera and replicas
 //!
@@ -46,7 +47,7 @@
 //! changes fail, even with an administrator's login. Connections are then replaced twice a second,
 //! so that they follow the address to the next primary.
 //!
-//! # Rights
+//! # Privileges
 //!
 //! The store needs `SELECT`, `INSERT`, `UPDATE` and `DELETE` on the database. If the tables are
 //! missing or out of date, `MySqlStore::open` also needs `CREATE`, `ALTER` and `INDEX`. Or run

@@ -17,13 +17,13 @@ use crate::sql::migrate::{self, ADDITIONS};
 use crate::sql::names::Names;
 use crate::store::MySqlStore;
 
-/// The longest time of a migration.
-const MIGRATION_LIMIT: Duration = Duration::from_secs(5 * 60);
+/// The timeout of a migration.
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The longest wait for a lock, and the shortest that MySQL has. The changes that shared the
 /// transaction then go on separately.
 const LOCK_WAIT: Duration = Duration::from_secs(1);
 /// The number of times that a migration is tried.
-const MIGRATIONS: usize = 5;
+const MIGRATION_ATTEMPTS: usize = 5;
 
 /// Configures a [`MySqlStore`].
 ///
@@ -86,26 +86,28 @@ impl MySqlStoreBuilder {
     }
 
     /// Limits the number of connections, 10 by default; the feed takes one more. Further calls
-    /// wait, within their time limit.
+    /// wait, within their timeout.
     ///
     /// A commit that the server has not answered in time keeps its connection until it is over on
     /// the server, as when it waits for a semi-synchronous replica. About a fifth of the
     /// connections is left to calls that only read.
+    #[doc(alias = "pool_size")]
     pub const fn connections(mut self, max: usize) -> Self {
         self.connections = max;
         self
     }
 
-    /// Limits the time of every call, 5 seconds by default. Calls that take longer return
+    /// Sets the timeout of every call, 5 seconds by default. Calls that take longer return
     /// `Unavailable`. If an application server vanishes in a transaction, the database releases its
     /// locks after the same time. Keep it at 2 seconds or more: a change may wait one second for a
     /// lock that another change of its batch needs.
+    #[doc(alias = "timeout")]
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
         self
     }
 
-    /// Turns off the feed, which asks the server which sessions have ended. A cache in front of the
+    /// Turns off the feed, which polls the server for ended sessions. A cache in front of the
     /// store needs it.
     pub const fn without_feed(mut self) -> Self {
         self.has_feed = false;
@@ -134,23 +136,23 @@ impl MySqlStoreBuilder {
     ///
     /// # Errors
     ///
-    /// `Config` if the prefix is invalid or a right is missing; `Unavailable`.
+    /// `Config` if the prefix is invalid or a privilege is missing; `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let (script, tables) = (self.migration()?, self.migration_tables()?);
         let running = async {
-            if migrate::is_complete(&mut tables.work(Purpose::Read).await?, ADDITIONS).await {
+            if migrate::is_complete(&mut tables.acquire(Purpose::Read).await?, ADDITIONS).await {
                 return Ok(());
             }
             // Another server may be adding the same things.
-            for _ in 0..MIGRATIONS {
-                match tables.work(Purpose::Change).await?.run(&script).await {
+            for _ in 0..MIGRATION_ATTEMPTS {
+                match tables.acquire(Purpose::Change).await?.run(&script).await {
                     Err(failure) if failure.is::<Overtaken>() => {}
                     done => return done.map(drop),
                 }
             }
             Err(Overtaken.into())
         };
-        let done = within(NAME, Deadline::after(MIGRATION_LIMIT), running).await;
+        let done = within(NAME, Deadline::after(MIGRATION_TIMEOUT), running).await;
         done.map_err(|error| match error.kind() {
             ErrorKind::Config => error,
             _ => error.unknown(),
@@ -165,35 +167,35 @@ impl MySqlStoreBuilder {
     /// servers with another sharding, if the server is read-only, or if one of its
     /// [settings](crate#settings-of-the-server) does not fit; `Unavailable`.
     pub async fn connect(self) -> Result<MySqlStore, StoreError> {
-        let limit = self.facts.time_limit;
-        let tables = self.tables(self.connections, limit, LOCK_WAIT)?;
+        let timeout = self.facts.time_limit;
+        let tables = self.tables(self.connections, timeout, LOCK_WAIT)?;
         let checking = async {
-            let mut work = tables.work(Purpose::Read).await?;
-            migrate::check(&mut work, &self.facts.sharding, ADDITIONS).await
+            let mut call = tables.acquire(Purpose::Read).await?;
+            migrate::check(&mut call, &self.facts.sharding, ADDITIONS).await
         };
-        within(NAME, Deadline::after(limit), checking).await?;
-        // The feed has a connection of its own: a busy store must not delay the news of a sign-out.
+        within(NAME, Deadline::after(timeout), checking).await?;
+        // The feed has a connection of its own: a busy store must not delay notifications.
         let feed = match self.has_feed {
-            true => Some(Poller::start(self.tables(1, limit, LOCK_WAIT)?, limit).await?),
+            true => Some(Poller::start(self.tables(1, timeout, LOCK_WAIT)?, timeout).await?),
             false => None,
         };
         Ok(MySqlStore {
             sessions: Arc::new(DatabaseStore::new(tables.clone(), self.facts)),
             tables,
-            time_limit: limit,
+            timeout,
             feed,
         })
     }
 
     /// A migration waits for other migrations as long as they take.
     pub(crate) fn migration_tables(&self) -> Result<Tables, StoreError> {
-        self.tables(1, MIGRATION_LIMIT, MIGRATION_LIMIT / 2)
+        self.tables(1, MIGRATION_TIMEOUT, MIGRATION_TIMEOUT / 2)
     }
 
     fn tables(
         &self,
         connections: usize,
-        limit: Duration,
+        timeout: Duration,
         lock_wait: Duration,
     ) -> Result<Tables, StoreError> {
         let names = Names::new(&self.table_prefix)?;
@@ -207,8 +209,8 @@ impl MySqlStoreBuilder {
             server: self.server.clone(),
             names,
             lock_wait: lock_wait.as_secs(),
-            client_wait: limit.as_secs().clamp(2, 120),
+            client_wait: timeout.as_secs().clamp(2, 120),
         };
-        Ok(Tables::new(driver, connections, limit))
+        Ok(Tables::new(driver, connections, timeout))
     }
 }

@@ -16,7 +16,8 @@ const NO_DATABASE: &str =
 /// use store_mysql::{MySqlServer, sqlx::mysql::MySqlConnectOptions};
 ///
 /// let by_url = MySqlServer::from("mysql://app@db.example/app?ssl-mode=VERIFY_IDENTITY");
-/// let by_options = MySqlServer::from(MySqlConnectOptions::new().socket("/run/mysqld/mysqld.sock").database("app"));
+/// let options = MySqlConnectOptions::new().socket("/run/mysqld/mysqld.sock").database("app");
+/// let by_options = MySqlServer::from(options);
 /// ```
 ///
 /// # Options of the URL
@@ -61,10 +62,10 @@ const NO_DATABASE: &str =
 ///   `multiStatements`, `multipleStatements`, `rewriteBatchedStatements`, `cachePrepStmts`,
 ///   `useServerPrepStmts`.
 #[derive(Clone)]
-pub struct MySqlServer(Way);
+pub struct MySqlServer(Source);
 
 #[derive(Clone)]
-enum Way {
+enum Source {
     Url(String),
     Options(Box<MySqlConnectOptions>),
     Pool(MySqlPool),
@@ -75,9 +76,9 @@ impl MySqlServer {
     pub(crate) fn options(&self) -> Result<MySqlConnectOptions, sqlx::Error> {
         let wrong = |why: String| sqlx::Error::Configuration(why.into());
         let options = match &self.0 {
-            Way::Pool(pool) => pool.connect_options().as_ref().clone(),
-            Way::Options(options) => options.as_ref().clone(),
-            Way::Url(url) => crate::url::parse(url).map_err(wrong)?,
+            Source::Pool(pool) => pool.connect_options().as_ref().clone(),
+            Source::Options(options) => options.as_ref().clone(),
+            Source::Url(url) => crate::url::parse(url).map_err(wrong)?,
         };
         match options.get_database() {
             Some(_) => Ok(options),
@@ -100,19 +101,19 @@ impl From<&String> for MySqlServer {
 
 impl From<String> for MySqlServer {
     fn from(url: String) -> Self {
-        Self(Way::Url(url))
+        Self(Source::Url(url))
     }
 }
 
 impl From<MySqlConnectOptions> for MySqlServer {
     fn from(options: MySqlConnectOptions) -> Self {
-        Self(Way::Options(Box::new(options)))
+        Self(Source::Options(Box::new(options)))
     }
 }
 
 impl From<MySqlPool> for MySqlServer {
     fn from(pool: MySqlPool) -> Self {
-        Self(Way::Pool(pool))
+        Self(Source::Pool(pool))
     }
 }
 

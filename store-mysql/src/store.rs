@@ -19,7 +19,7 @@ use crate::sql::database::Tables;
 pub struct MySqlStore {
     pub(crate) sessions: Arc<DatabaseStore<Tables>>,
     pub(crate) tables: Tables,
-    pub(crate) time_limit: Duration,
+    pub(crate) timeout: Duration,
     /// `None` if it was turned off.
     pub(crate) feed: Option<Poller>,
 }
@@ -86,19 +86,19 @@ impl SessionStore for MySqlStore {
     }
 }
 
-/// News that every server has heard are removed as well.
+/// Notifications that every server has received are removed as well.
 #[async_trait]
 impl PurgeExpired for MySqlStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let purged = self.sessions.purge_expired(batch).await?;
         if purged.is_empty() {
-            self.tables.forget_news(self.time_limit).await?;
+            self.tables.purge_notifications(self.timeout).await?;
         }
         Ok(purged)
     }
 }
 
-/// The server counts the sessions. The time limit applies to each part of the table.
+/// The server counts the sessions. The timeout applies to each part of the table.
 #[async_trait]
 impl Scan for MySqlStore {
     async fn scan(
@@ -110,6 +110,6 @@ impl Scan for MySqlStore {
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
-        self.tables.count(self.time_limit).await
+        self.tables.count(self.timeout).await
     }
 }

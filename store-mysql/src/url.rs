@@ -25,7 +25,7 @@ pub(crate) fn parse(text: &str) -> Result<MySqlConnectOptions, String> {
     let rank = |mode| mode as u8;
     let mode = server_url::obey_options(text, &query, rank, |name, value| {
         let mode;
-        (options, mode) = obey(options.clone(), name, value)?;
+        (options, mode) = apply_option(options.clone(), name, value)?;
         Ok(mode)
     })?;
     Ok(mode
@@ -34,7 +34,7 @@ pub(crate) fn parse(text: &str) -> Result<MySqlConnectOptions, String> {
 }
 
 /// Applies one option, and returns the mode of TLS that it asks for.
-fn obey(
+fn apply_option(
     options: MySqlConnectOptions,
     name: &str,
     value: &str,

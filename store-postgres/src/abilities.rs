@@ -1,4 +1,4 @@
-//! The optional abilities of the store.
+//! The optional capabilities of the store: purging, scans and the feed.
 
 use std::time::Duration;
 
@@ -30,15 +30,15 @@ const MARGIN: Duration = Duration::from_secs(60 * 60);
 const PART: i64 = 16 << 10;
 
 /// Only one of several concurrent calls works, on whatever server; the others return at once. Rows
-/// that other calls have locked are skipped. Remains of ended sessions, and fences that are older
+/// that other calls have locked are skipped. Tombstones, and fences that are older
 /// than every valid ticket, are removed as well.
 #[async_trait]
 impl PurgeExpired for PostgresStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let step = STEP.min(batch);
         for _ in 0..MAX_STEPS {
-            let (looked, expired) = self.purge_step(step).await?;
-            if !expired.is_empty() || looked < step.max(1) {
+            let (checked, expired) = self.purge_step(step).await?;
+            if !expired.is_empty() || checked < step.max(1) {
                 return Ok(expired);
             }
         }
@@ -60,14 +60,14 @@ impl PostgresStore {
             .bind(i64::try_from(step).unwrap_or(i64::MAX))
             .bind(STEP_BYTES)
             .bind(row::duration_millis(memory));
-        let by = shared.connections.deadline();
-        let rows = shared.connections.rows(query, Purpose::Change, by).await?;
+        let deadline = shared.pool.deadline();
+        let rows = shared.pool.rows(query, Purpose::Change, deadline).await?;
         let Some((last, rows)) = rows.split_last() else {
             return Ok((0, Vec::new()));
         };
-        let looked = usize::try_from(row::get::<i64>(last, row::MORE)?).unwrap_or_default();
+        let checked = usize::try_from(row::get::<i64>(last, row::MORE)?).unwrap_or_default();
         let expired = rows.iter().map(begun).collect::<Result<Vec<_>, _>>()?;
-        Ok((looked, expired.into_iter().flatten().collect()))
+        Ok((checked, expired.into_iter().flatten().collect()))
     }
 }
 
@@ -83,7 +83,7 @@ fn begun(row: &PgRow) -> Result<Option<(SessionId, Record)>, StoreError> {
     skip_corrupt(id, read)
 }
 
-/// Sessions are counted in parts of the table, each within the time limit. One that is changed
+/// Sessions are counted in parts of the table, each within the timeout. One that is changed
 /// meanwhile may move to another part, and be counted twice or not at all.
 #[async_trait]
 impl Scan for PostgresStore {
@@ -100,8 +100,8 @@ impl Scan for PostgresStore {
                 .bind(after.as_ref().map_or(&[][..], |id| id.as_bytes()))
                 .bind(i64::try_from(wanted).unwrap_or(i64::MAX))
                 .bind(self.test_now());
-            let by = shared.connections.deadline();
-            let rows = shared.connections.rows(query, Purpose::Read, by).await?;
+            let deadline = shared.pool.deadline();
+            let rows = shared.pool.rows(query, Purpose::Read, deadline).await?;
             for row in &rows {
                 sessions.extend(begun(row)?);
             }
@@ -132,9 +132,8 @@ impl Scan for PostgresStore {
 impl PostgresStore {
     /// Asks for one number.
     async fn number(&self, query: Statement) -> Result<i64, StoreError> {
-        let connections = &self.shared().connections;
-        let by = connections.deadline();
-        let rows = connections.rows(query, Purpose::Read, by).await?;
+        let pool = &self.shared().pool;
+        let rows = pool.rows(query, Purpose::Read, pool.deadline()).await?;
         rows.first().map_or(Ok(0), |row| row::get(row, 0))
     }
 }
@@ -156,8 +155,11 @@ impl Watch for PostgresStore {
         let query = sqlx::query("SELECT pg_notify($1, $2)")
             .bind(channel)
             .bind(nonce_payload(nonce));
-        let by = shared.connections.deadline();
-        shared.connections.rows(query, Purpose::Upkeep, by).await?;
+        let deadline = shared.pool.deadline();
+        shared
+            .pool
+            .rows(query, Purpose::Maintenance, deadline)
+            .await?;
         Ok(())
     }
 }

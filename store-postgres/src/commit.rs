@@ -1,4 +1,4 @@
-//! Writing what the rules decided.
+//! Compare-and-swap writes of what the rules decided.
 
 use std::sync::Arc;
 
@@ -30,20 +30,20 @@ impl Server for PostgresStore {
     }
 
     /// The parts need not be from one instant, because a commit compares all of them.
-    async fn read(&self, scope: Scope<'_>, by: Deadline) -> Result<Snapshot, StoreError> {
+    async fn read(&self, scope: Scope<'_>, deadline: Deadline) -> Result<Snapshot, StoreError> {
         let nothing = || Snapshot::new(self.clock().estimate());
         let session = async {
             match scope.session {
-                Some(id) => self.session(id, by).await,
+                Some(id) => self.session(id, deadline).await,
                 None => Ok(nothing()),
             }
         };
         let subject = async {
             match (scope.sessions, scope.fence) {
-                (Some(subject), _) => self.sessions(subject, by).await,
+                (Some(subject), _) => self.sessions(subject, deadline).await,
                 (None, Some(subject)) => {
                     let mut found = nothing();
-                    found.fence = Some(self.fence(subject, by).await?.1);
+                    found.fence = Some(self.fence(subject, deadline).await?.1);
                     Ok(found)
                 }
                 (None, None) => Ok(nothing()),
@@ -51,44 +51,49 @@ impl Server for PostgresStore {
         };
         let (session, mut found) = tokio::try_join!(session, subject)?;
         found.session = session.session;
-        // A list comes with the server's time. The answer for a free id does not.
+        // A list comes with the server's time. The reply for a free id does not.
         if scope.sessions.is_none() {
             found.now = session.now;
         }
         Ok(found)
     }
 
-    async fn commit(&self, decision: Decision, by: Deadline) -> Result<Committed, StoreError> {
+    async fn commit(
+        &self,
+        decision: Decision,
+        deadline: Deadline,
+    ) -> Result<Committed, StoreError> {
+        let shared = self.shared();
         let (id, is_new) = (decision.id, decision.before.is_none());
         let call = async {
             match is_new {
-                true => self.insert(decision, by).await,
-                false => self.shared().replacing.call(Replace(decision), by).await,
+                true => self.insert(decision, deadline).await,
+                false => shared.replacing.call(Replace(decision), deadline).await,
             }
         };
-        let answer = self.clock().timed(call, |answer| {
-            let instant: Option<i64> = row::get(answer.as_ref().ok()?.as_ref()?, 1).ok()?;
+        let reply = self.clock().timed(call, |reply| {
+            let instant: Option<i64> = row::get(reply.as_ref().ok()?.as_ref()?, 1).ok()?;
             instant.map(row::instant)
         });
-        let answer = answer.await?;
-        let Some(row) = answer else {
+        let reply = reply.await?;
+        let Some(row) = reply else {
             // Another transaction has locked the row of the session, or it has ended.
-            let found = match self.held(id, by).await? {
+            let found = match self.held(id, deadline).await? {
                 Some(stored) => stored.into(),
                 None => Snapshot::new(self.clock().estimate()),
             };
             return Ok(Committed::Missed(Some(Box::new(found))));
         };
-        let answer = || Ok((row::get(&row, 0)?, row::get(&row, 1)?, row::get(&row, 2)?));
+        let reply = || Ok((row::get(&row, 0)?, row::get(&row, 1)?, row::get(&row, 2)?));
         let (is_written, instant, is_in_time): (bool, Option<i64>, Option<bool>) =
-            answer().map_err(StoreError::unknown)?;
+            reply().map_err(StoreError::unknown)?;
         let instant = instant.map(row::instant);
         Ok(match (instant, is_in_time) {
             _ if is_written => Committed::Done,
             (Some(instant), Some(false)) => Committed::ClockDiffers(instant),
             (Some(_), _) if is_new => {
                 // The id is taken, perhaps by an expired session that nobody has removed yet.
-                self.forget(id, by).await?;
+                self.remove_expired(id, deadline).await?;
                 Committed::Missed(None)
             }
             _ => Committed::Missed(None),
@@ -101,16 +106,16 @@ impl PostgresStore {
     async fn insert(
         &self,
         mut decision: Decision,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Option<Arc<PgRow>>, StoreError> {
         let shared = self.shared();
         let Some(ticket) = decision.ticket.take() else {
-            return shared.creating.call(Insert(decision), by).await;
+            return shared.creating.call(Insert(decision), deadline).await;
         };
         // So that no statement takes too long, the first of very many end in advance. That changes
         // the mark, so the rules will decide again.
         if let Some(first) = decision.leaving.get(..ENDED_AT_ONCE) {
-            self.end(first, Remember::Id, by).await?;
+            self.end(first, Remember::Id, deadline).await?;
         }
         let (mark, leaving) = (decision.mark.take(), bytes_of(&decision.leaving));
         let statement = shared.statements.sign_in.clone();
@@ -118,7 +123,7 @@ impl PostgresStore {
             .bind(ticket.fence().to_u64().map(u64::cast_signed))
             .bind(mark)
             .bind(leaving);
-        let row = shared.connections.row(query, Purpose::Change, by).await?;
+        let row = shared.pool.row(query, Purpose::Change, deadline).await?;
         Ok(row.map(Arc::new))
     }
 
@@ -127,24 +132,27 @@ impl PostgresStore {
         &self,
         ids: &[SessionId],
         remember: Remember,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<usize, StoreError> {
         let shared = self.shared();
         let query = sqlx::query(shared.statements.end.clone())
             .bind(bytes_of(ids))
             .bind(self.test_now())
             .bind(remember == Remember::Secrets);
-        let rows = shared.connections.rows(query, Purpose::Change, by).await?;
+        let rows = shared.pool.rows(query, Purpose::Change, deadline).await?;
         Ok(rows.len())
     }
 
-    /// Removes what is left of an expired session, so that its id is free.
-    async fn forget(&self, id: SessionId, by: Deadline) -> Result<(), StoreError> {
+    /// Removes the row of an expired session, so that its id is free.
+    async fn remove_expired(&self, id: SessionId, deadline: Deadline) -> Result<(), StoreError> {
         let shared = self.shared();
-        let query = sqlx::query(shared.statements.forget.clone())
+        let query = sqlx::query(shared.statements.remove_expired.clone())
             .bind(*id.as_bytes())
             .bind(self.test_now());
-        shared.connections.rows(query, Purpose::Upkeep, by).await?;
+        shared
+            .pool
+            .rows(query, Purpose::Maintenance, deadline)
+            .await?;
         Ok(())
     }
 }

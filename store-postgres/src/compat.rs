@@ -1,4 +1,4 @@
-//! Signing in by two steps, as programs for the first release may do.
+//! The deprecated two-step sign-in of the first release.
 
 #![allow(deprecated, reason = "the first release offered it")]
 
@@ -13,15 +13,19 @@ use crate::store::PostgresStore;
 impl SignInSteps for PostgresStore {
     const ENDED_AT_ONCE: usize = 20_000;
 
-    async fn look(&self, subject: &Subject, by: Deadline) -> Result<SubjectSessions, StoreError> {
-        sign_in::look(self, subject, by).await
+    async fn look(
+        &self,
+        subject: &Subject,
+        deadline: Deadline,
+    ) -> Result<SubjectSessions, StoreError> {
+        sign_in::look(self, subject, deadline).await
     }
 
     async fn begin(
         &self,
         step: SignInStep<'_>,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Option<SignInOutcome>, StoreError> {
-        sign_in::begin(self, step, by).await
+        sign_in::begin(self, step, deadline).await
     }
 }

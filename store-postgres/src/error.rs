@@ -8,9 +8,9 @@ use sqlx::error::DatabaseError;
 /// The store's name in errors, logs and metrics.
 pub(crate) const NAME: &str = "postgres";
 
-/// The advice for whoever has a pooler that loses prepared statements, or gives one client those of
+/// The advice for users of a pooler that loses prepared statements, or gives one client those of
 /// another.
-pub(crate) const MIXES_UP: &str = "a pooler mixes up prepared statements: use PgBouncer 1.21 or newer with \
+pub(crate) const POOLER_ADVICE: &str = "a pooler mixes up prepared statements: use PgBouncer 1.21 or newer with \
      `max_prepared_statements` above 0, or the session mode of the pooler (Supabase: port 5432)";
 
 /// An error of the driver, translated.
@@ -28,12 +28,12 @@ impl Failure {
     /// Translates the error of a statement that was sent. `in_doubt` is its outcome if the server
     /// did not answer.
     pub(crate) fn of(error: sqlx::Error, in_doubt: Applied) -> Self {
-        let judged = judge(&error, in_doubt);
+        let failure = classify(&error, in_doubt);
         let reason: Box<dyn Error + Send + Sync> = match error.as_database_error() {
             // The driver would add a line number, which is that of the server's own source code.
-            Some(told) => match told.code().unwrap_or_default().as_ref() {
-                "42P05" => MIXES_UP.into(),
-                code => format!("{} (SQLSTATE {code})", told.message()).into(),
+            Some(reported) => match reported.code().unwrap_or_default().as_ref() {
+                "42P05" => POOLER_ADVICE.into(),
+                code => format!("{} (SQLSTATE {code})", reported.message()).into(),
             },
             None => match error {
                 // The driver would repeat what the kind already says.
@@ -41,8 +41,8 @@ impl Failure {
                 error => error.into(),
             },
         };
-        let error = judged.error.because(reason);
-        Self { error, ..judged }
+        let error = failure.error.because(reason);
+        Self { error, ..failure }
     }
 
     /// The same for a store that is in use, where [a refusal is an outage](StoreError::in_use).
@@ -54,10 +54,10 @@ impl Failure {
         }
     }
 
-    /// The error of a call that exceeded its time limit.
-    pub(crate) fn overdue(in_doubt: Applied) -> StoreError {
-        let error = StoreError::new(NAME, ErrorKind::Unavailable)
-            .because("no answer within the time limit");
+    /// The error of a call that exceeded its timeout.
+    pub(crate) fn timed_out(in_doubt: Applied) -> StoreError {
+        let error =
+            StoreError::new(NAME, ErrorKind::Unavailable).because("timed out waiting for a reply");
         with(error, in_doubt)
     }
 }
@@ -79,14 +79,14 @@ impl From<Failure> for StoreError {
 }
 
 /// Returns whether a server or a pooler refused a connection because it has too many.
-pub(crate) fn is_one_too_many(error: &sqlx::Error) -> bool {
+pub(crate) fn is_too_many_connections(error: &sqlx::Error) -> bool {
     let Some(error) = error.as_database_error() else {
         return false;
     };
     // PgBouncer and Supavisor have no code of their own for this.
-    let told = ["no more connections", "max clients reached"];
+    let messages = ["no more connections", "max clients reached"];
     error.code().is_some_and(|code| code == "53300")
-        || told.iter().any(|told| error.message().contains(told))
+        || messages.iter().any(|text| error.message().contains(text))
 }
 
 /// Returns whether a server refused the user or the password.
@@ -95,9 +95,9 @@ pub(crate) fn is_login_refused(error: &sqlx::Error) -> bool {
     code.is_some_and(|code| code.starts_with("28"))
 }
 
-/// The error for an answer that no statement of this store can have.
-pub(crate) fn unexpected_answer() -> StoreError {
-    StoreError::new(NAME, ErrorKind::Corrupt).because("unexpected answer from the server")
+/// The error for a reply that no statement of this store can have.
+pub(crate) fn unexpected_reply() -> StoreError {
+    StoreError::new(NAME, ErrorKind::Corrupt).because("unexpected reply from the server")
 }
 
 fn with(error: StoreError, applied: Applied) -> StoreError {
@@ -107,11 +107,11 @@ fn with(error: StoreError, applied: Applied) -> StoreError {
     }
 }
 
-/// Judges an error of the driver.
+/// Classifies an error of the driver.
 ///
 /// After an error that the server reports, the transaction has been rolled back. The exceptions are
 /// errors that end the connection: the server may have committed before it sent them.
-fn judge(error: &sqlx::Error, in_doubt: Applied) -> Failure {
+fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
     let of = |kind, applied, connection_lives| Failure {
         error: with(StoreError::new(NAME, kind), applied),
         connection_lives,
@@ -143,7 +143,7 @@ fn judge(error: &sqlx::Error, in_doubt: Applied) -> Failure {
         "53100" => of(ErrorKind::Full, Applied::No, true),
         // Data or an index is corrupted.
         "XX001" | "XX002" => refusal(ErrorKind::Corrupt, true),
-        // A missing database, schema, table, column or function; a missing right or log-in; a
+        // A missing database, schema, table, column or function; a missing privilege or login; a
         // session that is set to another isolation level. Last, a statement of that name that
         // another client of a pooler has prepared.
         "3D000" | "3F000" | "42P01" | "42703" | "42883" | "42501" | "55000" | "42P05" => {
@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_that_never_came_leaves_it_open_whether_the_change_was_applied() {
+    fn a_lost_reply_leaves_the_outcome_of_a_change_unknown() {
         let lost = || sqlx::Error::Io(io::Error::from(io::ErrorKind::ConnectionReset));
         let failure = Failure::of(lost(), Applied::Unknown);
         assert_eq!(failure.error.kind(), ErrorKind::Unavailable);

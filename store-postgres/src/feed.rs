@@ -15,7 +15,7 @@ use crate::sql::server::PostgresServer;
 
 /// The number of items by which a reader may lag behind before it receives a gap.
 const CAPACITY: usize = 4096;
-/// The time after which a silent connection is checked.
+/// The time after which an idle connection is checked.
 const SILENCE: Duration = Duration::from_secs(2);
 /// The pause after a failed attempt to connect.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -40,12 +40,12 @@ impl FeedListener {
     pub(crate) async fn start(
         server: PostgresServer,
         channel: String,
-        time_limit: Duration,
+        timeout: Duration,
     ) -> Result<Self, StoreError> {
         let channel = Channel {
             server,
             name: channel,
-            time_limit,
+            timeout,
         };
         let listener = channel.listen().await?;
         let publisher = FeedPublisher::new(CAPACITY);
@@ -73,7 +73,7 @@ impl Drop for FeedListener {
 struct Channel {
     server: PostgresServer,
     name: String,
-    time_limit: Duration,
+    timeout: Duration,
 }
 
 impl Channel {
@@ -85,7 +85,7 @@ impl Channel {
                 .max_connections(1)
                 .idle_timeout(None)
                 .max_lifetime(None)
-                .acquire_timeout(self.time_limit);
+                .acquire_timeout(self.timeout);
             let connect = |options| pool.clone().connect_with(options);
             let pool = self.server.log_in(connect).await?;
             let mut listener = PgListener::connect_with(&pool).await?;
@@ -96,10 +96,10 @@ impl Channel {
             listener.listen(&self.name).await?;
             Ok(listener)
         };
-        match tokio::time::timeout(self.time_limit, opening).await {
+        match tokio::time::timeout(self.timeout, opening).await {
             Ok(Ok(listener)) => Ok(listener),
             Ok(Err(error)) => Err(Failure::of(error, Applied::No).error),
-            Err(_) => Err(Failure::overdue(Applied::No)),
+            Err(_) => Err(Failure::timed_out(Applied::No)),
         }
     }
 
@@ -136,8 +136,8 @@ impl Channel {
                 },
                 Ok(Ok(None) | Err(_)) => return,
                 Err(_) => {
-                    let answer = tokio::time::timeout(self.time_limit, listener.fetch_one(ROLE));
-                    let role = answer.await.map(|row| role(&row?));
+                    let reply = tokio::time::timeout(self.timeout, listener.fetch_one(ROLE));
+                    let role = reply.await.map(|row| role(&row?));
                     if !matches!(role, Ok(Ok(Role::Primary))) {
                         return;
                     }

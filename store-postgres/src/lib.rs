@@ -11,7 +11,7 @@
 //!
 //! It creates its tables if they do not exist. If your application may not do that, run the file
 //! `tables.sql` of this crate as another role, and run it again with each new release. It names the
-//! rights that the application needs. For another schema,
+//! privileges that the application needs. For another schema,
 //! [`migration`](PostgresStoreBuilder::migration) returns this SQL.
 //!
 //! [`PostgresServer`] lists the options of the URL, such as those for TLS.
@@ -50,14 +50,14 @@
 //! | table or view | content |
 //! |---|---|
 //! | `session_list` | the live sessions: id, subject, created, last seen, expires, bytes |
-//! | `session_records` | all sessions, and the remains of ended ones for 60 s |
+//! | `session_records` | all sessions, and the tombstones of ended ones for 60 s |
 //! | `session_fences` | the time at which a subject was last revoked, while older tickets may exist |
 //! | `session_meta` | the version of the tables, and the fingerprint of the sharding |
 //!
 //! The tables only hold the SHA-256 of secrets. Entries are kept in a `bytea` column, not as JSON,
 //! so that they are returned byte for byte.
 //!
-//! # Upkeep
+//! # Cleanup
 //!
 //! [`Sessions`](session_core::Sessions) remove the rows of expired sessions every minute. A program
 //! that uses the store without them calls

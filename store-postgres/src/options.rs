@@ -128,7 +128,7 @@ impl PostgresStoreBuilder {
     }
 
     /// Limits the number of connections, 10 by default; the feed takes one more. Further calls
-    /// wait, within their time limit.
+    /// wait, within their timeout.
     ///
     /// A statement that the server has not answered in time keeps its connection until it is over
     /// on the server, such as a commit that waits for a synchronous standby. About a fifth of the
@@ -136,16 +136,18 @@ impl PostgresStoreBuilder {
     ///
     /// Choose about twice the number of the server's cores. All your servers together must stay
     /// below its `max_connections`.
+    #[doc(alias = "pool_size")]
     pub const fn connections(mut self, max: usize) -> Self {
         self.connections = max;
         self
     }
 
-    /// Limits the time of every call, 5 seconds by default. Calls that take longer return
+    /// Sets the timeout of every call, 5 seconds by default. Calls that take longer return
     /// `Unavailable`.
     ///
-    /// The server gives up waiting for a lock after half of the limit, and on a statement after
+    /// The server gives up waiting for a lock after half of the timeout, and on a statement after
     /// three quarters. So a call that failed is usually known to have had no effect.
+    #[doc(alias = "timeout")]
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
         self
@@ -195,7 +197,7 @@ impl PostgresStoreBuilder {
     /// 1.21 or newer with `pool_mode = transaction` and `max_prepared_statements` above 0.
     ///
     /// The store then changes no settings of its connections. Instead, set `lock_timeout` and
-    /// `statement_timeout` of its role below the time limit, with `ALTER ROLE … SET`. Also call
+    /// `statement_timeout` of its role below the timeout, with `ALTER ROLE … SET`. Also call
     /// [`listen_on`](Self::listen_on) with a direct connection, or
     /// [`without_feed`](Self::without_feed).
     ///
@@ -209,17 +211,17 @@ impl PostgresStoreBuilder {
     /// Creates the tables, or updates them to this version of the store, in one transaction.
     /// Several servers may call this at the same time. It takes at most five minutes.
     ///
-    /// The role needs the right to create tables in the schema, and the schema itself if it does
-    /// not exist. In the schema `public`, only the owner of the database has it:
+    /// The role needs the privilege to create tables in the schema, and the schema itself if it
+    /// does not exist. In the schema `public`, only the owner of the database has it:
     /// `CREATE DATABASE app OWNER app`, or `GRANT CREATE ON SCHEMA public TO app`.
     ///
     /// If the application's role may not change tables, run the SQL of
-    /// [`migration`](Self::migration) as another one. It names the rights that the application
-    /// needs. This function then finds nothing to do, and needs no other right.
+    /// [`migration`](Self::migration) as another one. It names the privileges that the application
+    /// needs. This function then finds nothing to do, and needs no other privilege.
     ///
     /// # Errors
     ///
-    /// `Config` if a name is invalid, a right is missing, or the tables belong to servers with
+    /// `Config` if a name is invalid, a privilege is missing, or the tables belong to servers with
     /// another sharding; `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let script = self.migration()?;
@@ -227,9 +229,9 @@ impl PostgresStoreBuilder {
             let mut connection = self.direct().await?;
             migrate::migrate(&mut connection, &script).await
         };
-        tokio::time::timeout(migrate::TIME_LIMIT, migration)
+        tokio::time::timeout(migrate::TIMEOUT, migration)
             .await
-            .unwrap_or_else(|_| Err(Failure::overdue(Applied::Unknown)))
+            .unwrap_or_else(|_| Err(Failure::timed_out(Applied::Unknown)))
     }
 
     /// The SQL that [`migrate`](Self::migrate) runs, for `psql` or a tool for migrations. It
@@ -265,7 +267,7 @@ impl PostgresStoreBuilder {
     /// # Errors
     ///
     /// `Config` if a name is invalid; if the tables are missing, of another version, or belong to
-    /// servers with another sharding; if a right is missing; if the database is not encoded as
+    /// servers with another sharding; if a privilege is missing; if the database is not encoded as
     /// UTF-8; if the server is a standby; or if there is a transaction pooler and
     /// [`through_transaction_pooler`](Self::through_transaction_pooler) was not called.
     /// `Unavailable`.
@@ -286,21 +288,21 @@ impl PostgresStoreBuilder {
         };
         tokio::time::timeout(self.facts.time_limit, check)
             .await
-            .unwrap_or_else(|_| Err(Failure::overdue(Applied::No)))?;
-        let time_limit = self.facts.time_limit;
+            .unwrap_or_else(|_| Err(Failure::timed_out(Applied::No)))?;
+        let timeout = self.facts.time_limit;
         let driver = PostgresDriver {
             server: self.server.clone(),
-            time_limit,
+            timeout,
             prepares_sessions: self.prepares_sessions,
             tag: names.tag(),
         };
-        let connections = Connections(Pool::new(driver, self.connections, time_limit));
-        // The feed has a connection of its own: a pooler, or a busy server, must not delay the news
-        // of a sign-out.
+        let pool = Connections(Pool::new(driver, self.connections, timeout));
+        // The feed has a connection of its own: a pooler, or a busy server, must not delay
+        // notifications.
         let (feed, channel) = if self.has_feed {
             let server = self.listen_server.as_ref().unwrap_or(&self.server);
             let channel = names.channel();
-            let feed = FeedListener::start(server.clone(), channel.clone(), time_limit).await?;
+            let feed = FeedListener::start(server.clone(), channel.clone(), timeout).await?;
             (feed, Some(channel))
         } else {
             (FeedListener::off(), None)
@@ -308,13 +310,13 @@ impl PostgresStoreBuilder {
         let statements = Statements::new(&names, channel.as_deref());
         let clock = Arc::new(ServerClock::new(self.facts.clock.clone()));
         Ok(PostgresStore(Arc::new(Shared {
-            loading: batcher(&statements.load, &connections, &clock, self.batching),
-            creating: batcher(&statements.create, &connections, &clock, self.batching),
-            replacing: batcher(&statements.replace, &connections, &clock, self.batching),
+            loading: batcher(&statements.load, &pool, &clock, self.batching),
+            creating: batcher(&statements.create, &pool, &clock, self.batching),
+            replacing: batcher(&statements.replace, &pool, &clock, self.batching),
             clock,
             facts: self.facts,
             statements,
-            connections,
+            pool,
             feed,
             turns: Turns::default(),
             // Lists get only half of the connections, so that they cannot starve sign-ins.
@@ -355,14 +357,14 @@ async fn check_server(
     names: &Names,
     prepares_sessions: bool,
 ) -> Result<(), StoreError> {
-    let question = names.statement(
+    let query = names.statement(
         "SELECT pg_is_in_recovery(), row_security_active('{records}'),
             '0' IN (current_setting('lock_timeout'), current_setting('statement_timeout'))
         FROM {now}(NULL)",
     );
-    let answer = sqlx::query_as(question).fetch_one(connection).await;
+    let reply = sqlx::query_as(query).fetch_one(connection).await;
     let (is_standby, hides_rows, waits_forever): (bool, bool, bool) =
-        answer.map_err(|error| Failure::of(error, Applied::No).error)?;
+        reply.map_err(|error| Failure::of(error, Applied::No).error)?;
     if is_standby {
         return Err(StoreError::new(NAME, ErrorKind::Config).because(STANDBY));
     }
@@ -371,7 +373,7 @@ async fn check_server(
     }
     if waits_forever && !prepares_sessions {
         tracing::warn!(
-            "the role has no `lock_timeout` or no `statement_timeout`: set both below the store's time limit with \
+            "the role has no `lock_timeout` or no `statement_timeout`: set both below the store's timeout with \
              ALTER ROLE … SET, or a locked table keeps all connections waiting"
         );
     }

@@ -6,20 +6,21 @@ use session_core::store::snapshot::Snapshot;
 use session_core::store::wait::Deadline;
 use session_core::store::{Fence, LoadOutcome, Record, SessionId, StoreError, Subject, Timestamp};
 
-use crate::error::unexpected_answer;
+use crate::error::unexpected_reply;
 use crate::sql::batched::Load;
 use crate::sql::row::{self, State, Stored};
 use crate::store::PostgresStore;
 
 impl PostgresStore {
-    /// Reads a session. The time in the answer is that at which the server had it.
+    /// Reads a session. The time in the reply is that at which the server had it.
     pub(crate) async fn session(
         &self,
         id: SessionId,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Snapshot, StoreError> {
-        Ok(match self.shared().loading.call(Load(id), by).await? {
-            Some(row) => self.settled(id, row::stored(&row)?, by).await?.into(),
+        let row = self.shared().loading.call(Load(id), deadline).await?;
+        Ok(match row {
+            Some(row) => self.settled(id, row::stored(&row)?, deadline).await?.into(),
             None => Snapshot::new(self.clock().estimate()),
         })
     }
@@ -28,13 +29,13 @@ impl PostgresStore {
     pub(crate) async fn sessions(
         &self,
         subject: &Subject,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Snapshot, StoreError> {
         let shared = self.shared();
         let query = sqlx::query(shared.statements.sessions_of.clone())
             .bind(subject.as_str())
             .bind(self.test_now());
-        let rows = shared.connections.rows(query, Purpose::Read, by).await?;
+        let rows = shared.pool.rows(query, Purpose::Read, deadline).await?;
         let mut found = Snapshot::new(Timestamp::MIN);
         for row in rows {
             // Each row has the time, the mark and the fence as well. If there are no sessions, one
@@ -46,9 +47,15 @@ impl PostgresStore {
                 break;
             };
             let session = match row::summary(&row) {
-                Ok(Some(stored)) => self.settled(id, stored, by).await.map(Stored::judged),
+                Ok(Some(stored)) => self
+                    .settled(id, stored, deadline)
+                    .await
+                    .map(Stored::outcome),
                 // Its labels are longer than the part that was read.
-                Ok(None) => self.session(id, by).await.and_then(|found| found.session),
+                Ok(None) => self
+                    .session(id, deadline)
+                    .await
+                    .and_then(|found| found.session),
                 Err(error) => Err(error),
             };
             match session {
@@ -68,14 +75,14 @@ impl PostgresStore {
     pub(crate) async fn fence(
         &self,
         subject: &Subject,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<(Timestamp, Fence), StoreError> {
         let shared = self.shared();
         let query = sqlx::query(shared.statements.fence.clone())
             .bind(subject.as_str())
             .bind(self.test_now());
-        let row = shared.connections.row(query, Purpose::Read, by).await?;
-        let row = row.ok_or_else(unexpected_answer)?;
+        let row = shared.pool.row(query, Purpose::Read, deadline).await?;
+        let row = row.ok_or_else(unexpected_reply)?;
         Ok((row::instant(row::get(&row, 0)?), row::fence(&row, 1)?))
     }
 
@@ -84,9 +91,9 @@ impl PostgresStore {
         &self,
         id: SessionId,
         stored: Stored,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Stored, StoreError> {
-        // No step takes longer than the time limit.
+        // No step takes longer than the timeout.
         let longest = self.shared().facts.time_limit.saturating_mul(2);
         let may_be_touched = |record: &Record| {
             let until = record.deadline().min(record.expires_at() + longest);
@@ -94,7 +101,7 @@ impl PostgresStore {
         };
         match &stored.state {
             State::Begun(record) if may_be_touched(record) => {
-                Ok(self.held(id, by).await?.unwrap_or(stored))
+                Ok(self.held(id, deadline).await?.unwrap_or(stored))
             }
             State::Begun(_) | State::Ended(_) => Ok(stored),
         }
@@ -104,20 +111,23 @@ impl PostgresStore {
     pub(crate) async fn held(
         &self,
         id: SessionId,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Option<Stored>, StoreError> {
         let shared = self.shared();
         let query = sqlx::query(shared.statements.hold.clone())
             .bind(*id.as_bytes())
             .bind(self.test_now());
         // A lock on a row is written, and committed.
-        let row = shared.connections.row(query, Purpose::Upkeep, by).await?;
+        let row = shared
+            .pool
+            .row(query, Purpose::Maintenance, deadline)
+            .await?;
         row.map(|row| row::stored(&row)).transpose()
     }
 }
 
 impl From<Stored> for Snapshot {
     fn from(stored: Stored) -> Self {
-        Self::new(stored.now).with_session(Ok(stored.judged()))
+        Self::new(stored.now).with_session(Ok(stored.outcome()))
     }
 }

@@ -18,7 +18,7 @@ use session_core::store::{
 };
 use tokio::sync::Semaphore;
 
-use crate::error::{Failure, unexpected_answer};
+use crate::error::{Failure, unexpected_reply};
 use crate::feed::FeedListener;
 use crate::sql::batched::{Batched, Insert, Load, Replace};
 use crate::sql::call::Connections;
@@ -34,7 +34,7 @@ pub(crate) struct Shared {
     pub(crate) facts: StoreFacts,
     pub(crate) clock: Arc<ServerClock>,
     pub(crate) statements: Statements,
-    pub(crate) connections: Connections,
+    pub(crate) pool: Connections,
     pub(crate) loading: Batcher<Batched<Load>>,
     pub(crate) creating: Batcher<Batched<Insert>>,
     pub(crate) replacing: Batcher<Batched<Replace>>,
@@ -64,7 +64,7 @@ impl fmt::Debug for PostgresStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PostgresStore")
             .field("facts", &self.0.facts)
-            .field("connections", &self.0.connections)
+            .field("pool", &self.0.pool)
             .finish_non_exhaustive()
     }
 }
@@ -88,12 +88,12 @@ impl SessionStore for PostgresStore {
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
-        commit::create(self, id, record, self.0.connections.deadline()).await
+        commit::create(self, id, record, self.0.pool.deadline()).await
     }
 
     async fn load(&self, id: SessionId, _: Freshness) -> Result<LoadOutcome, StoreError> {
-        let by = self.0.connections.deadline();
-        self.session(id, by).await?.session
+        let deadline = self.0.pool.deadline();
+        self.session(id, deadline).await?.session
     }
 
     async fn apply(
@@ -102,16 +102,16 @@ impl SessionStore for PostgresStore {
         change: &Change,
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
-        commit::apply(self, id, change, seen, self.0.connections.deadline()).await
+        commit::apply(self, id, change, seen, self.0.pool.deadline()).await
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
-        let by = self.0.connections.deadline();
-        Ok(self.end(&[id], remember, by).await? > 0)
+        let deadline = self.0.pool.deadline();
+        Ok(self.end(&[id], remember, deadline).await? > 0)
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
-        let (now, fence) = self.fence(subject, self.0.connections.deadline()).await?;
+        let (now, fence) = self.fence(subject, self.0.pool.deadline()).await?;
         Ok(Ticket::new(subject.clone(), fence, now))
     }
 
@@ -122,16 +122,16 @@ impl SessionStore for PostgresStore {
         record: &NewRecord,
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
-        let by = self.0.connections.deadline();
-        commit::sign_in(self, ticket, id, record, limit, by).await
+        let deadline = self.0.pool.deadline();
+        commit::sign_in(self, ticket, id, record, limit, deadline).await
     }
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let by = self.0.connections.deadline();
-        let Some(_turn) = by.within(self.0.lists.acquire()).await else {
-            return Err(Failure::overdue(Applied::No));
+        let deadline = self.0.pool.deadline();
+        let Some(_permit) = deadline.within(self.0.lists.acquire()).await else {
+            return Err(Failure::timed_out(Applied::No));
         };
-        self.sessions(subject, by).await?.sessions_of(subject)
+        self.sessions(subject, deadline).await?.sessions_of(subject)
     }
 
     async fn revoke(
@@ -144,9 +144,9 @@ impl SessionStore for PostgresStore {
             .bind(subject.as_str())
             .bind(except.map(|id| id.as_bytes().to_vec()))
             .bind(self.0.channel.as_deref());
-        let (connections, by) = (&self.0.connections, self.0.connections.deadline());
-        let row = connections.row(query, Purpose::Change, by).await?;
-        row.ok_or_else(unexpected_answer)
+        let (pool, deadline) = (&self.0.pool, self.0.pool.deadline());
+        let row = pool.row(query, Purpose::Change, deadline).await?;
+        row.ok_or_else(unexpected_reply)
             .and_then(|row| row::ids(&row, 0))
             .map_err(StoreError::unknown)
     }

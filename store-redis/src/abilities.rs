@@ -1,4 +1,4 @@
-//! The optional abilities of the store.
+//! The optional capabilities of the store: scans and the feed.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -9,7 +9,7 @@ use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::{Record, RecordFilter, Scan, SessionId, StoreError, Watch};
 
 use crate::redis::error::config;
-use crate::scan::{Finder, Listed};
+use crate::scan::{KeyScanner, Listed};
 use crate::store::RedisStore;
 
 /// The number of sessions that are in memory while some are looked for.
@@ -17,9 +17,9 @@ const LOADED_AT_ONCE: usize = 100;
 
 /// A scan first lists all keys, some hundred at a time, so that other calls do not have to wait.
 /// Sessions that begin after the first page may be missing. Only one scan at a time is fast: if
-/// several take turns, each page lists all keys again.
+/// several alternate, each page lists all keys again.
 ///
-/// The first page takes as long as the list of keys. The store's time limit applies to each step of
+/// The first page takes as long as the list of keys. The store's timeout applies to each step of
 /// it.
 #[async_trait]
 impl Scan for RedisStore {
@@ -32,7 +32,7 @@ impl Scan for RedisStore {
         let list = |after| Listed::after(after, &store.client, &store.keys);
         let mut sessions = Vec::new();
         let mut after = after;
-        let kept = store.rest_of_scan.lock().take();
+        let kept = store.pending_scan.lock().take();
         let mut rest = match (kept, after) {
             (Some(rest), Some(after)) if rest.after == after => rest,
             _ => list(after).await?,
@@ -41,20 +41,20 @@ impl Scan for RedisStore {
             let next: Vec<_> = rest.ids.by_ref().take(limit - sessions.len()).collect();
             match next.last() {
                 Some(last) => after = Some(*last),
-                None if rest.is_cut => {
+                None if rest.is_truncated => {
                     rest = list(after).await?;
                     continue;
                 }
                 None => break,
             }
-            let by = store.client.deadline();
-            let loads = next.iter().map(|id| store.load_listed(*id, by));
+            let deadline = store.client.deadline();
+            let loads = next.iter().map(|id| store.load_listed(*id, deadline));
             sessions.extend(try_join_all(loads).await?.into_iter().flatten());
         }
         if let Some((last, _)) = sessions.last() {
             // The ids after the last one checked also come after the last one returned.
             rest.after = *last;
-            *store.rest_of_scan.lock() = Some(rest);
+            *store.pending_scan.lock() = Some(rest);
         }
         Ok(sessions)
     }
@@ -67,13 +67,13 @@ impl Scan for RedisStore {
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let store = &*self.0;
         let mut sessions = BTreeMap::new();
-        let mut finder = Finder::new(&store.client, &store.keys).await?;
+        let mut scanner = KeyScanner::new(&store.client, &store.keys).await?;
         while sessions.len() < limit
-            && let Some(found) = finder.next().await?
+            && let Some(found) = scanner.next().await?
         {
             for ids in found.chunks(LOADED_AT_ONCE) {
-                let by = store.client.deadline();
-                let loads = ids.iter().map(|id| store.load_listed(*id, by));
+                let deadline = store.client.deadline();
+                let loads = ids.iter().map(|id| store.load_listed(*id, deadline));
                 let loaded = try_join_all(loads).await?.into_iter().flatten();
                 sessions.extend(loaded.filter(|(_, record)| is_wanted(record)));
                 if sessions.len() >= limit {

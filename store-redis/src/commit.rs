@@ -1,4 +1,4 @@
-//! The one way in which sessions are inserted and changed: by a command that does nothing if they
+//! Compare-and-swap. Sessions are inserted and changed only by a command that does nothing if they
 //! are no longer as they were read. Ending one needs no decision, so `store.rs` has scripts for
 //! that.
 //!
@@ -22,19 +22,20 @@ use crate::shared::Shared;
 
 /// The number of bytes of each session that a list reads first. Sessions with many entries need
 /// more.
-const FIRST: usize = 1 << 10;
+const FIRST_READ: usize = 1 << 10;
 /// The number of bytes that a list needs of a session within the default bounds.
-const ENOUGH: usize = 16 << 10;
+const SECOND_READ: usize = 16 << 10;
 /// The number of bytes at the beginning of a record that contain its revision and the time of its
 /// last use. Every change alters one of them.
 const BEGINNING: usize = 64;
 /// The size of a record, in bytes, from which it is faster to send only the part that changes.
-const WORTH_SAVING: usize = 1 << 10;
+const MIN_PATCHED: usize = 1 << 10;
 /// The size up to which `SET … IFEQ` with both records is faster still.
-const WORTH_COMPARING: usize = 4 << 10;
+const MAX_COMPARED: usize = 4 << 10;
 /// The milliseconds by which a clock may differ if that does not matter.
-const FOREVER: u64 = Timestamp::MAX.as_millis();
-/// The time in milliseconds for which a key outlives its session if a test clock judges it.
+const ANY_SKEW: u64 = Timestamp::MAX.as_millis();
+/// The time in milliseconds for which a key outlives its session if a test clock decides its
+/// expiry.
 const KEPT_FOR_TESTS: u64 = 60 * 60 * 1000;
 
 impl Server for Shared {
@@ -57,17 +58,18 @@ impl Server for Shared {
         &self.turns
     }
 
-    async fn read(&self, scope: Scope<'_>, by: Deadline) -> Result<Snapshot, StoreError> {
-        let (mut found, mut listed) = self.read_up_to(FIRST, &scope, by).await?;
-        let is_cut = |(_, begin): &(_, Vec<u8>)| matches!(Record::summary_of(begin), Ok(None));
-        if listed.iter().any(is_cut) {
-            (found, listed) = self.read_up_to(ENOUGH, &scope, by).await?;
+    async fn read(&self, scope: Scope<'_>, deadline: Deadline) -> Result<Snapshot, StoreError> {
+        let (mut found, mut listed) = self.read_up_to(FIRST_READ, &scope, deadline).await?;
+        let is_truncated =
+            |(_, begin): &(_, Vec<u8>)| matches!(Record::summary_of(begin), Ok(None));
+        if listed.iter().any(is_truncated) {
+            (found, listed) = self.read_up_to(SECOND_READ, &scope, deadline).await?;
         }
         for (id, beginning) in listed {
             let summary = match Record::summary_of(&beginning) {
                 Ok(Some(summary)) => Ok(summary),
                 // Its labels are longer than the part that was read.
-                Ok(None) => match self.load_listed(id, by).await? {
+                Ok(None) => match self.load_listed(id, deadline).await? {
                     Some((_, record)) => Ok(record.summary()),
                     None => continue,
                 },
@@ -78,39 +80,39 @@ impl Server for Shared {
         Ok(found)
     }
 
-    async fn commit(&self, it: Decision, by: Deadline) -> Result<Committed, StoreError> {
+    async fn commit(&self, it: Decision, deadline: Deadline) -> Result<Committed, StoreError> {
         let slot = slot_of_shard(it.id.shard());
         let is_visitor = it.before.is_none() && it.after.is_visitors();
-        if is_visitor && self.client.is_nearly_full(slot, by).await? {
+        if is_visitor && self.client.is_nearly_full(slot, deadline).await? {
             return Err(StoreError::new(NAME, ErrorKind::Full)
                 .because("more than four fifths of the server's memory is in use"));
         }
         if let Some(short) = self.plain_set(&it, slot) {
-            match self.client.run(short, by).await {
+            match self.client.run(short, deadline).await {
                 Ok(Value::Okay) => return Ok(Committed::Done),
                 Ok(Value::Nil) => return Ok(Committed::Missed(None)),
                 Ok(_) => return Err(unexpected(true)),
                 // A full server refuses before it compares. The script compares first: "the id is
-                // taken" is still the answer.
+                // taken" is still the outcome.
                 Err(error) if error.kind() == ErrorKind::Full => {}
                 Err(error) => return Err(error),
             }
         }
         let command = match &it.ticket {
             Some(ticket) => {
-                self.shard_of(ticket.subject(), by).await?;
+                self.shard_of(ticket.subject(), deadline).await?;
                 self.insertion(&it, ticket)
             }
             None => self.replacement(&it, slot),
         };
-        let mut answer = self.ask(command, by).await?;
-        match answer.next() {
+        let mut reply = self.run_script(command, deadline).await?;
+        match reply.next() {
             Some(Value::Okay) => Ok(Committed::Done),
-            Some(Value::Int(0)) => Ok(Committed::ClockDiffers(answer.time(&self.clock))),
+            Some(Value::Int(0)) => Ok(Committed::ClockDiffers(reply.time(&self.clock))),
             // Only the script for one session says what it found instead.
             Some(Value::Int(1)) => Ok(Committed::Missed(None)),
             Some(stored) => {
-                let now = answer.time(&self.clock);
+                let now = reply.time(&self.clock);
                 let found = Snapshot::new(now).with_session(loaded(stored, Some(now)));
                 Ok(Committed::Missed(Some(Box::new(found))))
             }
@@ -125,11 +127,11 @@ impl Shared {
         &self,
         bytes: usize,
         scope: &Scope<'_>,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<(Snapshot, Vec<(SessionId, Vec<u8>)>), StoreError> {
         // A cluster runs a script only on keys of one slot, which is that of their shard.
         let shard = match scope.fence.or(scope.sessions) {
-            Some(subject) => Some(self.shard_of(subject, by).await?),
+            Some(subject) => Some(self.shard_of(subject, deadline).await?),
             None => None,
         };
         let shard = scope.session.map(|id| id.shard()).or(shard);
@@ -144,15 +146,15 @@ impl Shared {
             .arg(bytes - 1)
             .idempotent();
 
-        // The answer names nothing: its parts come in the order of the keys.
-        let mut answer = self.ask(command, by).await?;
-        let mut found = Snapshot::new(answer.time(&self.clock));
+        // The reply names nothing: its parts come in the order of the keys.
+        let mut reply = self.run_script(command, deadline).await?;
+        let mut found = Snapshot::new(reply.time(&self.clock));
         if scope.session.is_some() {
-            let value = answer.next().unwrap_or_default();
+            let value = reply.next().unwrap_or_default();
             found.session = loaded(value, Some(found.now));
         }
         if scope.fence.is_some() {
-            found.fence = match answer.next() {
+            found.fence = match reply.next() {
                 Some(Value::BulkString(fence)) => Some(Fence::from_bytes(fence)),
                 _ => None,
             };
@@ -161,8 +163,8 @@ impl Shared {
             return Ok((found, Vec::new()));
         }
         // The commit sends the mark back, so that the server notices if the list has changed.
-        found.mark = Some(answer.text()?);
-        Ok((found, answer.sessions()?))
+        found.mark = Some(reply.text()?);
+        Ok((found, reply.sessions()?))
     }
 
     /// The command of Redis that does the same as the script, if there is one: `SET` with a
@@ -172,7 +174,7 @@ impl Shared {
             return None;
         }
         let bytes = it.after.as_bytes().len();
-        let is_cheaper = || bytes <= WORTH_COMPARING || patch(it).is_none();
+        let is_cheaper = || bytes <= MAX_COMPARED || patch(it).is_none();
         let can_compare = || self.client.has_ifeq(slot) && !keeps_entries(it) && is_cheaper();
         if it.before.is_some() && !can_compare() || self.tolerance(it).is_some() {
             return None;
@@ -200,10 +202,10 @@ impl Shared {
         let command = command.arg(before.get(..BEGINNING).unwrap_or(before));
         match patch(it) {
             Some(patch) => {
-                let last = patch.place + patch.after.len() - 1;
+                let last = patch.offset + patch.after.len() - 1;
                 let beginning = it.after.as_bytes().get(..BEGINNING);
                 let bytes = [beginning.unwrap_or_default(), patch.before, patch.after].concat();
-                let terms = format!("{terms}@{} {last}", patch.place);
+                let terms = format!("{terms}@{} {last}", patch.offset);
                 command.arg(bytes).arg(terms)
             }
             None => command.arg(it.after.as_bytes()).arg(terms),
@@ -218,17 +220,17 @@ impl Shared {
         if stays && !it.is_news && tolerance.is_none() {
             return String::new();
         }
-        let gone = match stays {
+        let expiry = match stays {
             true => "same".to_owned(),
             false => self.expiry(it).1.to_string(),
         };
-        let (written, tolerance) = (it.now.as_millis(), tolerance.map_or(FOREVER, millis));
+        let (written, tolerance) = (it.now.as_millis(), tolerance.map_or(ANY_SKEW, millis));
         let part = if keeps_entries { "header" } else { "entries" };
-        let news = if it.is_news { "news" } else { "" };
-        format!("{gone} {written} {tolerance} {part} {news}")
+        let publish = if it.is_news { "publish" } else { "" };
+        format!("{expiry} {written} {tolerance} {part} {publish}")
     }
 
-    /// The command that inserts a session of a subject, and ends those that make room.
+    /// The command that inserts a session of a subject, and ends those that are evicted.
     fn insertion(&self, it: &Decision, ticket: &Ticket) -> Command {
         let (shard, subject) = (it.id.shard(), ticket.subject());
         let keys = [
@@ -236,15 +238,15 @@ impl Shared {
             self.keys.index(shard, subject),
             self.keys.fence(shard, subject),
         ];
-        let leaving: String = it.leaving.iter().map(SessionId::to_string).collect();
+        let evicted: String = it.leaving.iter().map(SessionId::to_string).collect();
         self.script(&SIGN_IN, shard, &keys)
             .arg(it.now.as_millis())
-            .arg(self.tolerance(it).map_or(FOREVER, millis))
+            .arg(self.tolerance(it).map_or(ANY_SKEW, millis))
             .arg(it.after.as_bytes())
             .arg(ticket.fence().as_bytes())
             .arg(self.keys.session_stem(shard))
             .arg(it.mark.as_deref().unwrap_or("any"))
-            .arg(leaving)
+            .arg(evicted)
     }
 
     /// The time by which the server's clock may differ from the time in the record; `None` if that
@@ -253,7 +255,7 @@ impl Shared {
         it.tolerance().filter(|_| !self.knows_time(it))
     }
 
-    /// Returns whether the session's master has told its time a moment ago. That may have been
+    /// Returns whether the session's master has reported its time a moment ago. That may have been
     /// after the decision was dated, so the two are compared.
     fn knows_time(&self, it: &Decision) -> bool {
         let master = self.client.last_connection(slot_of_shard(it.id.shard()));
@@ -274,9 +276,9 @@ impl Shared {
     }
 }
 
-/// A part of a record that changes, and its place.
+/// A part of a record that changes, and its offset.
 struct Patch<'a> {
-    place: usize,
+    offset: usize,
     before: &'a [u8],
     after: &'a [u8],
 }
@@ -285,7 +287,7 @@ struct Patch<'a> {
 /// it is most of it.
 fn patch(it: &Decision) -> Option<Patch<'_>> {
     let (before, after) = (it.before.as_ref()?.as_bytes(), it.after.as_bytes());
-    if before.len() != after.len() || after.len() < WORTH_SAVING {
+    if before.len() != after.len() || after.len() < MIN_PATCHED {
         return None;
     }
     // Compared in chunks, because that is fast. Without a difference, the second one stands for
@@ -298,13 +300,13 @@ fn patch(it: &Decision) -> Option<Patch<'_>> {
     let first = chunks.clone().position(differ).unwrap_or(0);
     let last = chunks.rposition(differ).unwrap_or(0);
     let end = after.len().min((last + 2) * BEGINNING);
-    let place = (first + 1) * BEGINNING;
+    let offset = (first + 1) * BEGINNING;
     let patch = Patch {
-        place,
-        before: before.get(place..end)?,
-        after: after.get(place..end)?,
+        offset,
+        before: before.get(offset..end)?,
+        after: after.get(offset..end)?,
     };
-    (2 * patch.after.len() + WORTH_SAVING <= after.len()).then_some(patch)
+    (2 * patch.after.len() + MIN_PATCHED <= after.len()).then_some(patch)
 }
 
 /// Returns whether only the header of the record changes. A full server accepts that.

@@ -1,4 +1,4 @@
-//! What the first release offered, for programs that use it.
+//! The deprecated API of the first release.
 
 #![allow(deprecated, reason = "the first release offered it")]
 
@@ -13,15 +13,19 @@ use crate::store::RedisStore;
 impl SignInSteps for RedisStore {
     const ENDED_AT_ONCE: usize = usize::MAX;
 
-    async fn look(&self, subject: &Subject, by: Deadline) -> Result<SubjectSessions, StoreError> {
-        look(&*self.0, subject, by).await
+    async fn look(
+        &self,
+        subject: &Subject,
+        deadline: Deadline,
+    ) -> Result<SubjectSessions, StoreError> {
+        look(&*self.0, subject, deadline).await
     }
 
     async fn begin(
         &self,
         step: SignInStep<'_>,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Option<SignInOutcome>, StoreError> {
-        begin(&*self.0, step, by).await
+        begin(&*self.0, step, deadline).await
     }
 }

@@ -4,10 +4,10 @@ use session_core::store::StoreError;
 
 use crate::redis::connection::Connection;
 use crate::redis::protocol::command::COUNT;
-use crate::redis::protocol::reply::Answer;
+use crate::redis::protocol::reply::ScriptReply;
 use crate::redis::protocol::server_info::ServerInfo;
 use crate::redis::routing::node::Node;
-use crate::scan::LOOKS;
+use crate::scan::SCAN_COUNT;
 use crate::shared::Shared;
 
 /// The number of steps whose keys are the sample for an estimate.
@@ -28,9 +28,9 @@ impl Shared {
         if is_complete {
             return Ok(Some(count));
         }
-        let info = self.client.answer(connection.info(Some("keyspace")));
+        let info = self.client.await_reply(connection.info(Some("keyspace")));
         let keys = ServerInfo::new(&info.await?).keys(self.client.connector.login.db());
-        Ok(keys.map(|keys| keys.saturating_mul(count) / (SAMPLED_STEPS * LOOKS) as u64))
+        Ok(keys.map(|keys| keys.saturating_mul(count) / (SAMPLED_STEPS * SCAN_COUNT) as u64))
     }
 
     /// Counts for at most so many steps, and returns whether that was enough for all keys.
@@ -40,19 +40,21 @@ impl Shared {
         connection: &Connection,
     ) -> Result<(u64, bool), StoreError> {
         let now = self.clock.test().map(|now| now.as_millis().to_string());
-        let (mut count, mut place) = (0, "0".to_owned());
+        let (mut count, mut cursor) = (0, "0".to_owned());
         for _ in 0..steps {
             // It has no keys by which a cluster could find the master.
-            let mut look = redis::cmd("EVAL");
-            look.arg(COUNT.text).arg(0);
-            look.arg(now.as_deref().unwrap_or_default());
-            look.arg(&self.channel).arg(self.client.servers.kind());
-            look.arg(&place).arg(self.keys.all_sessions()).arg(LOOKS);
-            let answer = self.client.answer(connection.ask(&look)).await?;
-            let mut answer = Answer::read(answer, false)?;
-            place = answer.text()?;
-            count += answer.number()?;
-            if place == "0" {
+            let mut eval = redis::cmd("EVAL");
+            eval.arg(COUNT.text).arg(0);
+            eval.arg(now.as_deref().unwrap_or_default());
+            eval.arg(&self.channel).arg(self.client.servers.kind());
+            eval.arg(&cursor)
+                .arg(self.keys.all_sessions())
+                .arg(SCAN_COUNT);
+            let reply = self.client.await_reply(connection.query(&eval)).await?;
+            let mut reply = ScriptReply::read(reply, false)?;
+            cursor = reply.text()?;
+            count += reply.number()?;
+            if cursor == "0" {
                 return Ok((count, true));
             }
         }

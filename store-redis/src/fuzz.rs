@@ -13,7 +13,7 @@ use crate::redis::address::{Address, Location, Topology};
 use crate::redis::protocol::server_info::ServerInfo;
 use crate::redis::routing::slot_map::SlotMap;
 
-/// A URL, a message of the feed, and what the store reads in answers.
+/// A URL, a message of the feed, and what the store reads in replies.
 ///
 /// # Panics
 ///
@@ -40,9 +40,9 @@ pub fn redis(input: &[u8]) {
     }
     let _ = Message::read(input);
     // The driver reads the protocol; what it makes of the bytes is ours.
-    if let Ok(answer) = redis::parse_redis_value(input) {
-        let asked = Address::parse("asked", 1).unwrap();
-        let _ = SlotMap::read(&answer, &asked);
+    if let Ok(reply) = redis::parse_redis_value(input) {
+        let source = Address::parse("asked", 1).unwrap();
+        let _ = SlotMap::read(&reply, &source);
     }
 }
 

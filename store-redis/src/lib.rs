@@ -29,8 +29,8 @@
 //! more keeps its length, as it does when a counter or a time changes, the script is sent only what
 //! differs.
 //!
-//! Every call ends within the [time limit](RedisStoreBuilder::time_limit). A command that may have
-//! been executed is never sent again: if its answer is lost, the call fails with `Unavailable`, and
+//! Every call ends within the [timeout](RedisStoreBuilder::time_limit). A command that may have
+//! been executed is never sent again: if its reply is lost, the call fails with `Unavailable`, and
 //! its outcome is [`Unknown`](session_core::store::Applied::Unknown).
 //!
 //! # Durability
@@ -46,7 +46,7 @@
 //! | crash without an append-only file | everything since the last snapshot: users have to sign in again |
 //! | a replica takes over (Sentinel, Cluster) | writes that the replica had not received; [`replicas_ack`](RedisStoreBuilder::replicas_ack) makes that rare |
 //! | `SENTINEL FAILOVER` | writes until the sentinels name the new master, which the store asks five times a second; none if you pause writes first |
-//! | a master is cut off together with some clients | writes of these clients until it notices; set `min-replicas-to-write` |
+//! | a master is partitioned together with some clients | writes of these clients until it notices; set `min-replicas-to-write` |
 //! | the memory is full | none: new sessions are refused with `Full`, anonymous ones from four fifths of the memory; ends, renewals and touches still work |
 //!
 //! A server that evicts keys when its memory is full is refused, unless its policy is
@@ -54,14 +54,14 @@
 //! in use, and the log and the application's health say what to do. A server older than 6.2, such
 //! as Azure Cache for Redis, is refused, too. While a slot of a cluster moves to another node,
 //! calls that need several of its keys, such as sign-ins and signing out everywhere, wait for it.
-//! After three quarters of the time limit they fail with `Unavailable`, and without effect.
+//! After three quarters of the timeout they fail with `Unavailable`, and without effect.
 //!
 //! # Looking at sessions
 //!
 //! ```text
-//! redis-cli --scan --pattern 'session:{*}:u:*'                    who is signed in
-//! redis-cli zrange 'session:{beef}:u:alice' 0 -1 withscores       alice's sessions, and when they began
-//! redis-cli pexpiretime 'session:{beef}:s:beef0123…'              the expiry of a session (6.2: pttl)
+//! redis-cli --scan --pattern 'session:{*}:u:*'               who is signed in
+//! redis-cli zrange 'session:{beef}:u:alice' 0 -1 withscores  alice's sessions, and when they began
+//! redis-cli pexpiretime 'session:{beef}:s:beef0123…'         the expiry of a session (6.2: pttl)
 //! ```
 //!
 //! The list of a subject's sessions may contain expired ones, until the subject signs in again. A
@@ -82,11 +82,12 @@
 //! A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot
 //! +asking`, `replicas_ack` needs `+wait`, and a test clock `+pexpire`. The store checks most of
 //! them when it connects. From Redis 7.2 on, each new connection is noted in `ACL LOG` unless the
-//! user also has `+client|setinfo`.
+//! user also has `+client|setinfo`. Application servers of earlier releases also need `+mget` and
+//! `+zscore`, and those of the first one `+rename`.
 
 #![allow(
     unexpected_cfgs,
-    reason = "programs that make inputs up set `fuzzing`, which cargo does not know"
+    reason = "fuzzers set `fuzzing`, which cargo does not know"
 )]
 
 mod abilities;

@@ -36,7 +36,7 @@ pub(crate) struct LargeLoads {
 /// The callers that load one session.
 struct Queue {
     /// Lets one of them read at a time.
-    turn: Semaphore,
+    lock: Semaphore,
     /// The number of reads that have begun.
     begun: AtomicU64,
     /// The last read that succeeded, with its number.
@@ -46,7 +46,7 @@ struct Queue {
 impl Default for Queue {
     fn default() -> Self {
         Self {
-            turn: Semaphore::new(1),
+            lock: Semaphore::new(1),
             begun: AtomicU64::new(0),
             last: Mutex::default(),
         }
@@ -76,37 +76,43 @@ impl Shared {
     pub(crate) async fn load(
         &self,
         id: SessionId,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<LoadOutcome, StoreError> {
-        let beginning = self.read_range(id, SMALL, by).await?;
+        let beginning = self.read_range(id, SMALL, deadline).await?;
         if beginning.len() < SMALL {
             return self.outcome(beginning);
         }
         drop(beginning);
-        let overdue = || unavailable().because("too many large sessions are being read");
-        let loading = by.within(Box::pin(self.load_large(id, by)));
-        loading.await.unwrap_or_else(|| Err(overdue().contention()))
+        let timed_out = || unavailable().because("too many large sessions are being read");
+        let loading = deadline.within(Box::pin(self.load_large(id, deadline)));
+        loading
+            .await
+            .unwrap_or_else(|| Err(timed_out().contention()))
     }
 
     /// Reads a session for a list. Returns `None` if it does not exist or cannot be read.
     pub(crate) async fn load_listed(
         &self,
         id: SessionId,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Option<(SessionId, Record)>, StoreError> {
-        let loaded = self.load(id, by).await.map(|loaded| match loaded {
+        let loaded = self.load(id, deadline).await.map(|loaded| match loaded {
             LoadOutcome::Live(record) => Some(record),
             LoadOutcome::Ended(_) | LoadOutcome::Absent => None,
         });
         skip_corrupt(id, loaded)
     }
 
-    async fn load_large(&self, id: SessionId, by: Deadline) -> Result<LoadOutcome, StoreError> {
+    async fn load_large(
+        &self,
+        id: SessionId,
+        deadline: Deadline,
+    ) -> Result<LoadOutcome, StoreError> {
         let loads = &self.large_loads;
         let queue = loads.queue(id);
         // A read that began before this call may miss a change that was acknowledged since.
         let too_early = queue.begun.load(Ordering::SeqCst);
-        let _turn = queue.turn.acquire().await;
+        let _guard = queue.lock.acquire().await;
         if let Some((number, outcome)) = &*queue.last.lock()
             && *number > too_early
         {
@@ -115,7 +121,7 @@ impl Shared {
         let number = queue.begun.fetch_add(1, Ordering::SeqCst) + 1;
         let read = async |permits: &Semaphore, bytes| {
             let _permit = permits.acquire().await;
-            self.read_range(id, bytes, by).await
+            self.read_range(id, bytes, deadline).await
         };
         let mut value = read(&loads.medium, MEDIUM).await?;
         if value.len() == MEDIUM {
@@ -131,11 +137,11 @@ impl Shared {
         &self,
         id: SessionId,
         bytes: usize,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Vec<u8>, StoreError> {
         let command = Command::new("GETRANGE", &self.keys.session(id), id.shard(), 16);
         let command = command.arg(0).arg(bytes - 1).idempotent();
-        match self.client.run(command, by).await? {
+        match self.client.run(command, deadline).await? {
             Value::BulkString(value) => Ok(value),
             _ => Err(unexpected(false)),
         }

@@ -216,15 +216,16 @@ impl RedisStoreBuilder {
         self
     }
 
-    /// Limits the time of every call, and of connecting, 3 seconds by default. Choose a time that
+    /// Sets the timeout of every call, and of connecting, 3 seconds by default. Choose a time that
     /// users are willing to wait, and that is longer than usual pauses of the server.
+    #[doc(alias = "timeout")]
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
         self
     }
 
     /// Waits until this many replicas have received a change (`WAIT`), 0 by default. If too few of
-    /// them are in reach, calls fail with `Unavailable` and an unknown outcome.
+    /// them are reachable, calls fail with `Unavailable` and an unknown outcome.
     ///
     /// This makes it less likely that a fail-over loses a change, but not impossible: Redis may
     /// promote a replica that has not received it.
@@ -256,8 +257,8 @@ impl RedisStoreBuilder {
     ///
     /// `Config` if the URL or the prefix is invalid; if the login is refused or lacks permissions;
     /// if a server is older than 6.2, evicts keys, or is of another kind than the URL says; or if
-    /// other users of these sessions have another sharding. `Unavailable` if there is no answer
-    /// within the time limit. On a cluster, one master that answers is enough. If the master that
+    /// other users of these sessions have another sharding. `Unavailable` if there is no reply
+    /// within the timeout. On a cluster, one master that answers is enough. If the master that
     /// knows the sharding does not answer, it is asked again before the first call about a user,
     /// and sign-ins fail until it answers.
     pub async fn connect(self) -> Result<RedisStore, StoreError> {
@@ -277,7 +278,7 @@ impl RedisStoreBuilder {
             turns: Turns::default(),
             large_loads: LargeLoads::new(),
             feed: None,
-            rest_of_scan: parking_lot::Mutex::default(),
+            pending_scan: parking_lot::Mutex::default(),
         };
         // The feed comes first: calls can do with one connection if the server grants no second
         // one.
@@ -315,7 +316,7 @@ impl RedisStoreBuilder {
             },
             is_cluster,
             in_use: Arc::new(InUse::new(self.evictions.clone())),
-            limit: self.facts.time_limit / 2,
+            timeout: self.facts.time_limit / 2,
             acknowledged: self.acknowledged(),
         };
         if location.tls && cfg!(not(feature = "tls")) {
@@ -338,7 +339,7 @@ impl RedisStoreBuilder {
                 let connector = Connector {
                     login,
                     passwords: None,
-                    limit: self.facts.time_limit / 4,
+                    timeout: self.facts.time_limit / 4,
                     ..connector.clone()
                 };
                 let sentinels = Sentinels::new(addresses, name, connector);
@@ -348,12 +349,12 @@ impl RedisStoreBuilder {
         Ok(Client {
             connector,
             servers,
-            limit: self.facts.time_limit,
+            timeout: self.facts.time_limit,
         })
     }
 
     /// The number of replicas that a change waits for, and the longest wait in milliseconds. It is
-    /// shorter than the time limit, so that the error can name the reason.
+    /// shorter than the timeout, so that the error can name the reason.
     fn acknowledged(&self) -> Option<(u32, u64)> {
         let millis = self.facts.time_limit.as_millis() / 2;
         (self.replicas > 0).then(|| (self.replicas, u64::try_from(millis).unwrap_or(u64::MAX)))
@@ -366,7 +367,7 @@ impl fmt::Debug for RedisStoreBuilder {
         f.debug_struct("RedisStoreBuilder")
             .field("location", &Location::parse(&self.url))
             .field("prefix", &self.prefix)
-            .field("limit", &self.facts.time_limit)
+            .field("timeout", &self.facts.time_limit)
             .field("replicas", &self.replicas)
             .field("evictions", &self.evictions)
             .field("facts", &self.facts)

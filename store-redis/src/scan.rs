@@ -22,13 +22,13 @@ pub(crate) struct Listed {
     pub(crate) after: SessionId,
     pub(crate) ids: std::vec::IntoIter<SessionId>,
     /// Whether there are more ids than could be kept.
-    pub(crate) is_cut: bool,
+    pub(crate) is_truncated: bool,
 }
 
 /// The largest number of ids that are kept, which take 16 MiB.
 const MAX_IDS: usize = 1 << 20;
 /// The number of keys that the server checks in one step.
-pub(crate) const LOOKS: usize = 500;
+pub(crate) const SCAN_COUNT: usize = 500;
 
 impl Listed {
     /// Lists the ids after `after`, at most as many as are kept.
@@ -38,35 +38,35 @@ impl Listed {
         keys: &Keys,
     ) -> Result<Self, StoreError> {
         let mut ids = BTreeSet::new();
-        let mut is_cut = false;
-        let mut finder = Finder::new(client, keys).await?;
-        while let Some(found) = finder.next().await? {
+        let mut is_truncated = false;
+        let mut scanner = KeyScanner::new(client, keys).await?;
+        while let Some(found) = scanner.next().await? {
             ids.extend(found.into_iter().filter(|id| Some(*id) > after));
             while ids.len() > MAX_IDS {
                 ids.pop_last();
-                is_cut = true;
+                is_truncated = true;
             }
         }
         let ids: Vec<_> = ids.into_iter().collect();
         Ok(Self {
             after: after.unwrap_or(SessionId::from_bytes([0; 16])),
             ids: ids.into_iter(),
-            is_cut,
+            is_truncated,
         })
     }
 }
 
 /// Finds the ids of all sessions, on one master after the other, in no particular order. It may
 /// find one twice.
-pub(crate) struct Finder<'a> {
+pub(crate) struct KeyScanner<'a> {
     client: &'a Client,
     keys: &'a Keys,
     masters: std::vec::IntoIter<Arc<Node>>,
-    /// The master whose keys are being listed, and the place of the next ones.
+    /// The master whose keys are being listed, and the cursor of the next ones.
     at: Option<(Arc<Connection>, u64)>,
 }
 
-impl<'a> Finder<'a> {
+impl<'a> KeyScanner<'a> {
     pub(crate) async fn new(client: &'a Client, keys: &'a Keys) -> Result<Self, StoreError> {
         let masters = client.masters().await?.into_iter();
         Ok(Self {
@@ -86,14 +86,14 @@ impl<'a> Finder<'a> {
                 None => return Ok(None),
             },
         };
-        let (next, found) = look(self.client, self.keys, &connection, cursor).await?;
+        let (next, found) = scan_step(self.client, self.keys, &connection, cursor).await?;
         self.at = (next != 0).then_some((connection, next));
         Ok(Some(found.iter().filter_map(|key| id_of(key)).collect()))
     }
 }
 
-/// Checks some keys of a server, and returns the place of the next ones.
-async fn look(
+/// Checks some keys of a server, and returns the cursor of the next ones.
+async fn scan_step(
     client: &Client,
     keys: &Keys,
     connection: &Connection,
@@ -104,7 +104,7 @@ async fn look(
         .arg("MATCH")
         .arg(keys.all_sessions())
         .arg("COUNT")
-        .arg(LOOKS);
-    let value = client.answer(connection.ask(&scan)).await?;
+        .arg(SCAN_COUNT);
+    let value = client.await_reply(connection.query(&scan)).await?;
     <_>::from_redis_value(value).map_err(|error| unavailable().because(error))
 }

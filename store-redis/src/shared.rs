@@ -15,7 +15,7 @@ use crate::load::LargeLoads;
 use crate::redis::error::{config, unexpected};
 use crate::redis::protocol::command::{AGREE, Command, Script};
 use crate::redis::protocol::keys::{Keys, META, slot_of, slot_of_shard};
-use crate::redis::protocol::reply::Answer;
+use crate::redis::protocol::reply::ScriptReply;
 use crate::redis::routing::client::Client;
 use crate::scan::Listed;
 
@@ -33,7 +33,7 @@ pub(crate) struct Shared {
     pub(crate) large_loads: LargeLoads,
     pub(crate) feed: Option<FeedListener>,
     /// The ids that the next pages of a scan will return.
-    pub(crate) rest_of_scan: Mutex<Option<Listed>>,
+    pub(crate) pending_scan: Mutex<Option<Listed>>,
 }
 
 impl Shared {
@@ -59,10 +59,14 @@ impl Shared {
         command.arg(&self.channel).arg(self.client.servers.kind())
     }
 
-    /// Sends a command, and reads the answer of its script.
-    pub(crate) async fn ask(&self, command: Command, by: Deadline) -> Result<Answer, StoreError> {
+    /// Sends a command, and reads the reply of its script.
+    pub(crate) async fn run_script(
+        &self,
+        command: Command,
+        deadline: Deadline,
+    ) -> Result<ScriptReply, StoreError> {
         let writes = command.writes();
-        Answer::read(self.client.run(command, by).await?, writes)
+        ScriptReply::read(self.client.run(command, deadline).await?, writes)
     }
 
     /// The shard of a subject. With another sharding than other servers have, this one would miss
@@ -71,29 +75,29 @@ impl Shared {
     pub(crate) async fn shard_of(
         &self,
         subject: &Subject,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Shard, StoreError> {
         if !self.has_agreed.load(Ordering::Relaxed) {
-            Box::pin(self.agree(by)).await?;
+            Box::pin(self.agree(deadline)).await?;
         }
         Ok(self.facts.sharding.shard_of(subject))
     }
 
     /// Checks that all users of these sessions have the same sharding, and that the login has all
     /// permissions.
-    pub(crate) async fn agree(&self, by: Deadline) -> Result<(), StoreError> {
+    pub(crate) async fn agree(&self, deadline: Deadline) -> Result<(), StoreError> {
         let fingerprint = self.facts.sharding.fingerprint();
         let fingerprint: String = fingerprint
             .iter()
             .map(|byte| format!("{byte:02x}"))
             .collect();
-        let keys = [self.keys.sharding(), self.keys.rights()];
+        let keys = [self.keys.sharding(), self.keys.permission_probe()];
         let command = self
             .script_at(&AGREE, slot_of(META), &keys, true)
             .arg(&fingerprint)
             .idempotent();
-        let mut answer = self.ask(command, by).await?;
-        match answer.bytes()? {
+        let mut reply = self.run_script(command, deadline).await?;
+        match reply.bytes()? {
             agreed if agreed == fingerprint.as_bytes() => {
                 self.has_agreed.store(true, Ordering::Relaxed);
                 Ok(())

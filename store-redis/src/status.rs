@@ -1,4 +1,4 @@
-//! The status of the store: health, fullness and figures for metrics.
+//! The status of the store: health, fullness and metrics.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::redis::routing::node::Node;
 use crate::store::RedisStore;
 
 /// The longest wait for one master of a cluster. A probe has two seconds for all of them.
-const PATIENCE: Duration = Duration::from_secs(1);
+const MASTER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The number of random slots that are tried while a master is down.
 const SAMPLES: usize = 32;
@@ -30,12 +30,12 @@ impl Status for RedisStore {
         if let Servers::One(master) = &client.servers {
             return self.status_of(master).await;
         }
-        let (masters, by) = (client.masters().await?, Deadline::after(PATIENCE));
-        let answers = join_all(masters.iter().map(|it| by.within(self.status_of(it)))).await;
+        let (masters, deadline) = (client.masters().await?, Deadline::after(MASTER_TIMEOUT));
+        let replies = join_all(masters.iter().map(|it| deadline.within(self.status_of(it)))).await;
         let mut status = StoreStatus::default();
-        for (master, answer) in masters.iter().zip(answers) {
-            let overdue = || Err(unavailable().because("no answer in time"));
-            match answer.unwrap_or_else(overdue) {
+        for (master, reply) in masters.iter().zip(replies) {
+            let timed_out = || Err(unavailable().because("timed out waiting for a reply"));
+            match reply.unwrap_or_else(timed_out) {
                 Ok(own) => {
                     status.warnings.extend(own.warnings);
                     if own.fullness > status.fullness {
@@ -70,7 +70,7 @@ impl RedisStore {
         let mut status = StoreStatus::default();
         status
             .warnings
-            .extend(connector.in_use.heed(connection.address(), &info));
+            .extend(connector.in_use.check_eviction(connection.address(), &info));
         status.fullness = info.fullness();
         Ok(status)
     }

@@ -77,8 +77,8 @@ impl SessionStore for RedisStore {
                 Remember::Id => "",
                 Remember::Secrets => "replaced",
             });
-        let mut answer = store.ask(command, store.client.deadline()).await?;
-        Ok(answer.number()? == 1)
+        let mut reply = store.run_script(command, store.client.deadline()).await?;
+        Ok(reply.number()? == 1)
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
@@ -117,8 +117,8 @@ impl SessionStore for RedisStore {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         let store = &*self.0;
-        let by = store.client.deadline();
-        let shard = store.shard_of(subject, by).await?;
+        let deadline = store.client.deadline();
+        let shard = store.shard_of(subject, deadline).await?;
         let keys = [
             store.keys.index(shard, subject),
             store.keys.fence(shard, subject),
@@ -131,7 +131,7 @@ impl SessionStore for RedisStore {
             .arg(millis(store.facts.ticket_life))
             .arg(except.map_or(String::new(), |id| id.to_string()))
             .arg(store.keys.session_stem(shard));
-        let answer = store.ask(command, by).await?;
-        answer.ids()
+        let reply = store.run_script(command, deadline).await?;
+        reply.ids()
     }
 }

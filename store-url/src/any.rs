@@ -136,7 +136,7 @@ impl AnyStore {
             #[cfg(feature = "mysql")]
             Kind::MySql => crate::mysql::builder(&url)?.migration(),
             _ => Err(refused(
-                "only PostgreSQL and MySQL have tables to print; other stores need no rights for theirs"
+                "only PostgreSQL and MySQL have tables to print; other stores need no privileges for theirs"
                     .to_owned(),
             )),
         }

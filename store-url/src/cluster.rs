@@ -36,7 +36,7 @@ pub(crate) async fn open(url: &str) -> Result<ClusterStore, StoreError> {
     if let Some(name) = &address.node {
         builder = builder.node(name);
     }
-    if let Some(limit) = address.limit {
+    if let Some(limit) = address.timeout {
         builder = builder.time_limit(limit);
     }
     if let Some(wait) = address.wait {
@@ -80,8 +80,8 @@ struct Address {
     node: Option<String>,
     security: Security,
     ack: WriteAck,
-    /// The time limit of a call.
-    limit: Option<Duration>,
+    /// The timeout of a call.
+    timeout: Option<Duration>,
     /// The time to look for other nodes before starting an empty cluster.
     wait: Option<Duration>,
     /// The number of nodes that start an empty cluster together.
@@ -90,7 +90,7 @@ struct Address {
     memory: Option<usize>,
 }
 
-/// The way in which nodes authenticate each other.
+/// The authentication between nodes.
 #[derive(Debug, PartialEq)]
 enum Security {
     /// Mutual TLS, with the certificates in this directory.
@@ -128,12 +128,12 @@ impl Address {
             node: None,
             security: Security::Plaintext,
             ack: WriteAck::ONE,
-            limit: None,
+            timeout: None,
             wait: None,
             expect: None,
             memory: None,
         };
-        // The options come in any order, so what excludes each other is judged after all are read.
+        // The options come in any order, so conflicts are checked after all are read.
         let (mut certs, mut is_plaintext) = (None, false);
         for (name, value) in url.query_pairs() {
             match (name.as_ref(), value.as_ref()) {
@@ -143,7 +143,7 @@ impl Address {
                 ("plaintext", "") => is_plaintext = true,
                 ("plaintext", _) => return Err("plaintext takes no value".to_owned()),
                 ("ack", ack) => address.ack = acknowledgement(ack)?,
-                ("limit", limit) => address.limit = Some(duration("limit", limit)?),
+                ("limit", value) => address.timeout = Some(duration("limit", value)?),
                 ("wait", wait) => address.wait = Some(duration("wait", wait)?),
                 ("expect", nodes) => address.expect = Some(number("expect", nodes)?),
                 ("memory", size) => address.memory = Some(bytes("memory", size)?),
@@ -183,8 +183,8 @@ impl Address {
         self.checked(first.ip(), true)
     }
 
-    /// Refuses an address at which the other nodes cannot reach this one, or at which strangers
-    /// can.
+    /// Refuses an address at which the other nodes cannot reach this one, or at which untrusted
+    /// hosts can.
     fn checked(&self, ip: IpAddr, is_named: bool) -> Result<SocketAddr, String> {
         let address = SocketAddr::new(ip, self.port);
         let is_plaintext = self.security == Security::Plaintext;
@@ -241,7 +241,7 @@ mod tests {
     const SHORT: &str = "cluster://shop@127.0.0.1:7001?plaintext";
 
     #[test]
-    fn everything_that_can_be_said_is_understood() {
+    fn all_options_are_parsed() {
         let url = "cluster://shop@127.0.0.1:7001?seeds=127.0.0.1:7002,%20other:7003&node=north&certs=a/b&ack=all&limit=2s&wait=60s&expect=2&memory=200MiB";
         let expected = Address {
             cluster: "shop".to_owned(),
@@ -251,7 +251,7 @@ mod tests {
             node: Some("north".to_owned()),
             security: Security::Tls("a/b".into()),
             ack: WriteAck::AllAlive,
-            limit: Some(Duration::from_secs(2)),
+            timeout: Some(Duration::from_secs(2)),
             wait: Some(Duration::from_secs(60)),
             expect: Some(2),
             memory: Some(200 << 20),
@@ -260,12 +260,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_is_the_safe_choice() {
+    fn the_defaults_are_safe() {
         let address = Address::parse(SHORT).unwrap();
         assert_eq!(address.ack, WriteAck::ONE);
         assert_eq!(address.seeds, [""; 0]);
         assert_eq!(address.node, None);
-        assert_eq!((address.limit, address.wait), (None, None));
+        assert_eq!((address.timeout, address.wait), (None, None));
         let six = Address::parse("cluster://shop@[::1]:0/?plaintext").unwrap();
         assert_eq!((&*six.host, six.port), ("::1", 0));
     }
@@ -294,7 +294,7 @@ mod tests {
         }
     }
     #[tokio::test]
-    async fn a_node_listens_where_others_reach_it_and_strangers_do_not() {
+    async fn a_node_listens_where_others_reach_it_and_untrusted_hosts_do_not() {
         for (url, expected) in [
             (
                 "cluster://shop@127.0.0.1:7001?certs=a",

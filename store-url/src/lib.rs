@@ -35,7 +35,7 @@
 //!
 //! | store | option | meaning |
 //! |---|---|---|
-//! | `redis`, `postgres`, `mysql` | `limit=2s` | the time limit of a call |
+//! | `redis`, `postgres`, `mysql` | `limit=2s` | the timeout of a call |
 //! | | `feed=off` | no feed of ended sessions. A cache needs it, on all servers |
 //! | `redis` | `prefix=shop:` | the beginning of all keys, `session:` by default |
 //! | | `tls_roots=FILE`, `tls_cert=FILE`, `tls_key=FILE` | the authorities to trust, and the client's certificate and key, as PEM |
@@ -44,7 +44,7 @@
 //! | | `sentinel_username`, `sentinel_password` | the login to the sentinels. Write `&` as `%26`, and `;` as `%3B` |
 //! | | `replicas_ack=1`, `allow_eviction=volatile-lru` | see `store_redis::RedisStoreBuilder` |
 //! | `postgres`, `mysql` | `connections=20` | the largest number of connections, 10 by default |
-//! | `postgres` | `schema=web`, `table_prefix=shop_` | the place of the tables, `public` and `session_` by default |
+//! | `postgres` | `schema=web`, `table_prefix=shop_` | the location of the tables, `public` and `session_` by default |
 //! | | `pooler=transaction` | the server is a pooler in transaction mode. This needs `listen` or `feed=off` |
 //! | | `listen=URL` | a direct connection for the feed, percent-encoded |
 //! | | `sslmode=verify-full`, `sslrootcert=FILE`, `host=/run/postgresql` and others | see `store_postgres::PostgresServer` |

@@ -12,7 +12,7 @@ pub(crate) fn builder(url: &str) -> Result<MySqlStoreBuilder, StoreError> {
     let (url, options) = take(url, OPTIONS);
     let mut options = options.iter();
     options
-        .try_fold(MySqlStore::builder(url), obey)
+        .try_fold(MySqlStore::builder(url), apply_option)
         .map_err(refused)
 }
 
@@ -22,7 +22,7 @@ pub(crate) async fn open(url: &str) -> Result<MySqlStore, StoreError> {
     builder.connect().await
 }
 
-fn obey(
+fn apply_option(
     builder: MySqlStoreBuilder,
     (name, value): &(String, String),
 ) -> Result<MySqlStoreBuilder, String> {

@@ -14,7 +14,8 @@ pub(crate) fn take(url: &str, names: &[&str]) -> (String, Vec<(String, String)>)
     let (mut taken, mut others) = (Vec::new(), Vec::new());
     for pair in query.split('&') {
         let read = form_urlencoded::parse(pair.as_bytes()).into_owned().next();
-        // The store refuses these signs. What follows them may be another option, and a secret.
+        // The store refuses these characters. What follows them may be another option, and a
+        // secret.
         match read
             .filter(|(name, _)| names.contains(&name.as_str()) && !pair.contains(['#', '?', ';']))
         {
@@ -36,7 +37,7 @@ pub(crate) fn number(name: &str, text: &str) -> Result<usize, String> {
     number.ok_or_else(|| format!("{name}={text}: expected a number above 0"))
 }
 
-/// Reads a time above 0.
+/// Reads a duration above 0.
 #[cfg(any(
     feature = "cluster",
     feature = "redis",
@@ -64,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn options_of_ours_are_taken_out_and_others_stay() {
+    fn the_builders_options_are_taken_out_and_others_stay() {
         for (url, rest, prefix) in [
             ("a://b", "a://b", None),
             ("a://b?prefix=x%3A", "a://b", Some("x:")),

@@ -20,7 +20,7 @@ pub(crate) fn builder(url: &str) -> Result<PostgresStoreBuilder, StoreError> {
     let (url, options) = take(url, OPTIONS);
     let mut options = options.iter();
     options
-        .try_fold(PostgresStore::builder(url), obey)
+        .try_fold(PostgresStore::builder(url), apply_option)
         .map_err(refused)
 }
 
@@ -30,7 +30,7 @@ pub(crate) async fn open(url: &str) -> Result<PostgresStore, StoreError> {
     builder.connect().await
 }
 
-fn obey(
+fn apply_option(
     builder: PostgresStoreBuilder,
     (name, value): &(String, String),
 ) -> Result<PostgresStoreBuilder, String> {

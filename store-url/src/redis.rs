@@ -38,7 +38,9 @@ fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
             OPTIONS.join(", ")
         ));
     }
-    let mut builder = options.iter().try_fold(RedisStore::builder(&url), obey)?;
+    let mut builder = options
+        .iter()
+        .try_fold(RedisStore::builder(&url), apply_option)?;
 
     // These come in pairs.
     let options = BTreeMap::from_iter(options);
@@ -70,7 +72,7 @@ fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
     }
 }
 
-fn obey(
+fn apply_option(
     builder: RedisStoreBuilder,
     (name, value): &(String, String),
 ) -> Result<RedisStoreBuilder, String> {

@@ -1,8 +1,8 @@
-//! The beginning of a URL, which says what store it is for.
+//! The scheme of a URL, which selects the store.
 
 use session_core::{ErrorKind, StoreError};
 
-/// A URL as it was meant: people's settings have quotes, spaces and the names of drivers in them.
+/// A normalized URL. Settings often have quotes, spaces and the names of drivers in them.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Target {
     pub(crate) store: Kind,
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn urls_are_taken_as_people_have_them() {
+    fn common_spellings_of_urls_are_accepted() {
         for (text, store, url) in [
             ("redis://h", Kind::Redis, "redis://h"),
             (" \"redis://h\"\n", Kind::Redis, "redis://h"),
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_url_is_not_repeated() {
+    fn an_invalid_url_is_not_shown_in_the_error() {
         for text in ["", "hunter2", "hunter2@db/0", "hunter2:x@db", "db:6379"] {
             let error = Target::parse(text).err().unwrap();
             let why = error.source().unwrap().to_string();

@@ -10,13 +10,13 @@ use session_core::store::wait::Deadline;
 use crate::error::NAME;
 use crate::sql::database::{Tables, get};
 
-/// Leaves out the remains of sessions that have ended, fences, and records of `session-core`'s own.
+/// Leaves out tombstones, fences, and records of `session-core`'s own.
 const IS_SESSION: &str =
     "LEFT(data, 1) = x'01' AND (subject IS NULL OR LEFT(subject, 8) <> 'session:')";
 
 impl Tables {
-    /// Counts the sessions in parts, by the first byte of their ids, each within the time limit.
-    pub(crate) async fn count(&self, limit: Duration) -> Result<u64, StoreError> {
+    /// Counts the sessions in parts, by the first byte of their ids, each within the timeout.
+    pub(crate) async fn count(&self, timeout: Duration) -> Result<u64, StoreError> {
         let mut count = 0;
         for first in 0..=u8::MAX {
             let last = format!("{first:02x}{}", "ff".repeat(15));
@@ -24,8 +24,8 @@ impl Tables {
                 "SELECT COUNT(*) FROM {{records}}
                 WHERE id BETWEEN x'{first:02x}' AND x'{last}' AND expires_at > {{time}} AND {IS_SESSION}"
             );
-            count += within(NAME, Deadline::after(limit), async {
-                let rows = self.work(Purpose::Read).await?.run(&part).await?;
+            count += within(NAME, Deadline::after(timeout), async {
+                let rows = self.acquire(Purpose::Read).await?.run(&part).await?;
                 let count = rows.first().map_or(Ok(0), |row| get::<i64>(row, 0))?;
                 Ok(u64::try_from(count)?)
             })

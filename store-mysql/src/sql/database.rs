@@ -1,4 +1,4 @@
-//! The verbs of a store in a database.
+//! The database operations of the store.
 //!
 //! What comes from outside is bound to a statement. Numbers and ids are written into it, so that
 //! several statements travel together.
@@ -27,7 +27,7 @@ pub(crate) struct Tables {
 }
 
 /// A connection for one call.
-pub(crate) struct Work {
+pub(crate) struct Call {
     lease: Lease<MySqlDriver>,
     names: Names,
     in_transaction: bool,
@@ -39,15 +39,15 @@ pub(crate) struct Work {
 }
 
 impl Tables {
-    pub(crate) fn new(driver: MySqlDriver, connections: usize, time_limit: Duration) -> Self {
+    pub(crate) fn new(driver: MySqlDriver, connections: usize, timeout: Duration) -> Self {
         Self {
             names: driver.names.clone(),
-            pool: Pool::new(driver, connections, time_limit),
+            pool: Pool::new(driver, connections, timeout),
         }
     }
 
-    pub(crate) async fn work(&self, purpose: Purpose) -> Result<Work, Failure> {
-        Ok(Work {
+    pub(crate) async fn acquire(&self, purpose: Purpose) -> Result<Call, Failure> {
+        Ok(Call {
             lease: self.pool.acquire(purpose).await?,
             names: self.names.clone(),
             in_transaction: false,
@@ -58,27 +58,27 @@ impl Tables {
 }
 
 impl Database for Tables {
-    type Transaction = Work;
+    type Transaction = Call;
 
-    async fn begin(&self, shards: &[Shard]) -> Result<Work, Failure> {
+    async fn begin(&self, shards: &[Shard]) -> Result<Call, Failure> {
         if shards.is_empty() {
-            return self.work(Purpose::Read).await;
+            return self.acquire(Purpose::Read).await;
         }
         let numbers = list(shards.iter().map(|shard| shard.number().to_string()));
         let lock = format!("SELECT COUNT(*) FROM {{shards}} WHERE shard IN ({numbers}) FOR UPDATE");
-        Ok(Work {
+        Ok(Call {
             in_transaction: true,
             beginning: Some((format!("START TRANSACTION; {lock}"), shards.len())),
-            ..self.work(Purpose::Change).await?
+            ..self.acquire(Purpose::Change).await?
         })
     }
 
     async fn find(&self, ids: Vec<[u8; 16]>) -> Result<(Timestamp, Vec<Row>), Failure> {
         let find = format!("{TIME}; {}", by_ids(&ids));
         loop {
-            let mut work = self.work(Purpose::Read).await?;
-            let found = work.run(&find).await;
-            let found = found.and_then(|rows| Ok((work.time(rows.first())?, rows)));
+            let mut call = self.acquire(Purpose::Read).await?;
+            let found = call.run(&find).await;
+            let found = found.and_then(|rows| Ok((call.time(rows.first())?, rows)));
             match found {
                 Ok((now, rows)) => {
                     return Ok((now, rows.iter().skip(1).map(row).collect::<Result<_, _>>()?));
@@ -91,7 +91,7 @@ impl Database for Tables {
 
     async fn swap(&self, rows: &[Swap]) -> Result<bool, Failure> {
         // Nothing was sent if there is no connection, and the transaction will say why.
-        let mut work = self.work(Purpose::Change).await.map_err(|_| Overtaken)?;
+        let mut call = self.acquire(Purpose::Change).await.map_err(|_| Overtaken)?;
         let size = rows.len().next_power_of_two();
         let all = list(iter::repeat_n("?", size));
         let swap = format!(
@@ -107,30 +107,30 @@ impl Database for Tables {
         let swap = swap.bind(rows.iter().map(|it| it.before).min());
         // The server says how many rows it changed, but not which. So several are changed in a
         // transaction.
-        work.in_transaction = rows.len() > 1;
-        if work.in_transaction {
-            work.run("START TRANSACTION").await.map_err(|_| Overtaken)?;
+        call.in_transaction = rows.len() > 1;
+        if call.in_transaction {
+            call.run("START TRANSACTION").await.map_err(|_| Overtaken)?;
         }
-        let done = swap.execute(work.busy()?).await;
-        work.answered(done.is_ok());
+        let done = swap.execute(call.begin_statement()?).await;
+        call.finish_statement(done.is_ok());
         let done = done.map_err(|error| match number(&error) {
             // A new connection may lead to the server that has taken over.
             Some(number) if TAKES_NO_WRITES.contains(&number) => Overtaken.into(),
             // Without its commit, a transaction has no effect.
-            _ if work.in_transaction => Overtaken.into(),
+            _ if call.in_transaction => Overtaken.into(),
             _ => failure(error),
         })?;
         let is_whole = done.rows_affected() == u64::try_from(rows.len())?;
         match is_whole {
-            true => work.end("COMMIT").await?,
+            true => call.end("COMMIT").await?,
             // If this fails, the connection is closed, which has the same effect.
-            false => work.end("ROLLBACK").await.map_err(|_| Overtaken)?,
+            false => call.end("ROLLBACK").await.map_err(|_| Overtaken)?,
         }
         Ok(is_whole)
     }
 }
 
-impl Transaction for Work {
+impl Transaction for Call {
     async fn read(&mut self, rows: &Select) -> Result<Vec<Row>, Failure> {
         let rows = match rows {
             // The lock on the shard does not keep `swap` out.
@@ -195,18 +195,18 @@ impl Transaction for Work {
         self.time(rows.first())
     }
 
-    async fn publish(&mut self, news: &[FeedItem]) -> Result<(), Failure> {
-        let news = news.iter().filter_map(|item| match item {
+    async fn publish(&mut self, items: &[FeedItem]) -> Result<(), Failure> {
+        let items = items.iter().filter_map(|item| match item {
             FeedItem::Ended(id) => Some(format!("({{time}}, {}, 1)", hex(id.as_bytes()))),
             FeedItem::Renewed(id) => Some(format!("({{time}}, {}, 0)", hex(id.as_bytes()))),
             _ => None,
         });
-        let insert = format!("INSERT IGNORE INTO {{news}} VALUES {}", list(news));
+        let insert = format!("INSERT IGNORE INTO {{news}} VALUES {}", list(items));
         self.run(&insert).await.map(drop)
     }
 }
 
-impl Work {
+impl Call {
     /// Runs statements that hold nothing from outside but numbers and ids. Returns the rows of all
     /// of them.
     pub(crate) async fn run(&mut self, statements: &str) -> Result<Vec<MySqlRow>, Failure> {
@@ -241,8 +241,8 @@ impl Work {
     async fn end(mut self, statement: &'static str) -> Result<(), Failure> {
         if std::mem::take(&mut self.in_transaction) {
             // It travels alone: Galera does not report a failed commit if a statement follows it.
-            let done = self.busy()?.execute(statement).await;
-            self.answered(done.is_ok());
+            let done = self.begin_statement()?.execute(statement).await;
+            self.finish_statement(done.is_ok());
             done.map_err(failure)?;
         }
         Ok(())
@@ -253,7 +253,7 @@ impl Work {
         self.send(sqlx::raw_sql(statements)).await
     }
 
-    /// Reads the answer to [`TIME`]. If the server has become read-only, the connection is closed:
+    /// Reads the reply to [`TIME`]. If the server has become read-only, the connection is closed:
     /// a new one may lead to the server that has taken over.
     pub(crate) fn time(&mut self, row: Option<&MySqlRow>) -> Result<Timestamp, Failure> {
         let row = row.ok_or("the server did not return the time")?;
@@ -269,8 +269,8 @@ impl Work {
         &mut self,
         statement: impl Execute<'q, MySql> + 'q,
     ) -> Result<Vec<MySqlRow>, Failure> {
-        let rows = self.busy()?.fetch_all(statement).await;
-        self.answered(rows.is_ok());
+        let rows = self.begin_statement()?.fetch_all(statement).await;
+        self.finish_statement(rows.is_ok());
         rows.map_err(|error| {
             if !(self.lease.is_reused() && is_stale(&error)) {
                 return failure(error);
@@ -282,15 +282,15 @@ impl Work {
 
     /// The connection, for a statement. Only a commit can keep the server busy without a limit, so
     /// a connection that is given up before that is closed, which releases its locks.
-    fn busy(&mut self) -> Result<&mut MySqlConnection, StoreError> {
+    fn begin_statement(&mut self) -> Result<&mut MySqlConnection, StoreError> {
         self.lease.release = match self.in_transaction {
             true => Release::Close,
-            false => Release::AwaitAnswer,
+            false => Release::AwaitReply,
         };
         self.lease.connection()
     }
 
-    const fn answered(&mut self, is_ok: bool) {
+    const fn finish_statement(&mut self, is_ok: bool) {
         self.lease.release = match is_ok && !self.in_transaction {
             true => Release::Keep,
             false => Release::Close,

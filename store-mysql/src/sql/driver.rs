@@ -1,4 +1,4 @@
-//! What the pool needs of MySQL: connections, and their settings.
+//! The pool's driver for MySQL: connections, and their settings.
 
 use std::time::Duration;
 
@@ -52,18 +52,18 @@ impl Driver for MySqlDriver {
     }
 
     async fn role(connection: &mut MySqlConnection) -> Option<Role> {
-        let question = AssertSqlSafe(format!("SELECT {READ_ONLY}"));
-        role(&connection.fetch_all(question).await.ok()?).ok()
+        let query = AssertSqlSafe(format!("SELECT {READ_ONLY}"));
+        role(&connection.fetch_all(query).await.ok()?).ok()
     }
 
     async fn is_running(&self, connection: &mut MySqlConnection, age: Duration) -> Option<bool> {
-        let question = self.names.text(&format!(
+        let query = self.names.text(&format!(
             "SELECT COUNT(*) FROM information_schema.processlist
             WHERE id <> CONNECTION_ID() AND user = SUBSTRING_INDEX(USER(), '@', 1) AND time >= {}
                 AND (info LIKE 'COMMIT%' OR info LIKE '%{{records}}%' OR info LIKE '%{{news}}%')",
             age.as_secs()
         ));
-        let rows = connection.fetch_all(AssertSqlSafe(question)).await.ok()?;
+        let rows = connection.fetch_all(AssertSqlSafe(query)).await.ok()?;
         Some(rows.first()?.try_get::<i64, _>(0).ok()? > 0)
     }
 }

@@ -9,7 +9,7 @@ use session_core::store::Sharding;
 use session_core::store::database::Failure;
 
 use crate::error::{STATEMENT_BINLOG, refused};
-use crate::sql::database::{Work, get, hex};
+use crate::sql::database::{Call, get, hex};
 use crate::sql::names::Names;
 
 /// The version of the tables.
@@ -61,27 +61,27 @@ DEALLOCATE PREPARE step;\n"
 
 const LACKS_SHARDS: &str = "(SELECT COUNT(*) FROM {shards}) < 65536";
 
-/// Returns whether [`script`] has nothing to do. Finding that out needs no right to change tables,
-/// and does not wait for a backup.
-pub(crate) async fn is_complete(work: &mut Work, additions: &[Addition]) -> bool {
+/// Returns whether [`script`] has nothing to do. Finding that out needs no privilege to change
+/// tables, and does not wait for a backup.
+pub(crate) async fn is_complete(call: &mut Call, additions: &[Addition]) -> bool {
     let complete = format!(
         "SELECT 1 FROM {{meta}} WHERE additions >= {} AND NOT {LACKS_SHARDS}
             AND NOT EXISTS (SELECT 1 FROM {{records}} JOIN {{news}} WHERE FALSE)",
         additions.len()
     );
-    work.run(&complete).await.is_ok_and(|rows| !rows.is_empty())
+    call.run(&complete).await.is_ok_and(|rows| !rows.is_empty())
 }
 
 /// Checks the version of the tables, what was added to them, their sharding, and that the server
 /// takes all writes.
 pub(crate) async fn check(
-    work: &mut Work,
+    call: &mut Call,
     sharding: &Sharding,
     additions: &[Addition],
 ) -> Result<(), Failure> {
     let present = "SELECT version, additions, sharding,
         CAST(@@max_allowed_packet AS SIGNED) FROM {meta}";
-    let rows = work.run(present).await?;
+    let rows = call.run(present).await?;
     // Not `@@binlog_format`: MySQL is going to remove it.
     let statement_binlog = "SHOW VARIABLES WHERE (Variable_name, Value)
         IN (('log_bin', 'ON'), ('binlog_format', 'STATEMENT'))";
@@ -96,11 +96,11 @@ pub(crate) async fn check(
         LACKING.to_owned()
     } else if get::<&[u8]>(row, 2)? != sharding.fingerprint() {
         "the servers that share these sessions use another sharding key or version".to_owned()
-    } else if work.is_read_only() {
+    } else if call.is_read_only() {
         "the server is read-only: connect to the primary".to_owned()
     } else if packet < PACKET {
         format!("max_allowed_packet of the server is {packet}, but a session may need {PACKET}")
-    } else if work.run(statement_binlog).await?.len() == 2 {
+    } else if call.run(statement_binlog).await?.len() == 2 {
         STATEMENT_BINLOG.to_owned()
     } else {
         return Ok(());
@@ -158,21 +158,21 @@ mod tests {
         let (names, sharding) = (Names::new(&prefix).unwrap(), Sharding::default());
         let builder = MySqlStore::builder(test_servers::mysql().url()).table_prefix(prefix);
         let tables = builder.migration_tables().unwrap();
-        let mut work = tables.work(Purpose::Change).await.unwrap();
+        let mut call = tables.acquire(Purpose::Change).await.unwrap();
         for additions in [&LATER[..0], &LATER[..1], &LATER, &LATER[..0]] {
             let script = script(&names, &sharding, additions);
-            work.run(&script).await.unwrap();
-            check(&mut work, &sharding, additions).await.unwrap();
+            call.run(&script).await.unwrap();
+            check(&mut call, &sharding, additions).await.unwrap();
         }
         let write = "INSERT INTO {records} (id, expires_at, data) VALUES ('1', 0, '')";
-        work.run(write).await.unwrap();
-        let placed = work.run("SELECT place FROM {records} USE INDEX (by_place)");
+        call.run(write).await.unwrap();
+        let placed = call.run("SELECT place FROM {records} USE INDEX (by_place)");
         let placed = placed.await.unwrap();
         assert_eq!(get::<&[u8]>(&placed[0], 0).unwrap(), b"home");
         let newer = [&LATER[..], &LATER[..1]].concat();
-        let lacking = check(&mut work, &sharding, &newer).await.unwrap_err();
+        let lacking = check(&mut call, &sharding, &newer).await.unwrap_err();
         assert!(lacking.to_string().contains("config"), "{lacking}");
         let clean = "DROP TABLE {records}, {news}, {shards}, {meta}";
-        work.run(clean).await.unwrap();
+        call.run(clean).await.unwrap();
     }
 }

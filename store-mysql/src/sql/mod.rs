@@ -1,4 +1,4 @@
-//! The tables, and the verbs on them.
+//! The tables, and the operations on them.
 
 pub(crate) mod count;
 pub(crate) mod database;

@@ -1,4 +1,4 @@
-//! The connections of a store while commits wait for a replica that is away.
+//! The connections of a store while commits wait for a replica that is down.
 
 use std::time::Duration;
 
@@ -18,8 +18,8 @@ async fn commits_that_hang_take_no_more_connections_than_allowed_and_loads_go_on
 
     let (mut visitors, mut waiting) = (0, 0_i64);
     eventually("commits hang", async || {
-        let patience = Duration::from_millis(200);
-        let created = tokio::time::timeout(patience, visitor(&store, HOUR)).await;
+        let timeout = Duration::from_millis(200);
+        let created = tokio::time::timeout(timeout, visitor(&store, HOUR)).await;
         assert!(created.is_err(), "a commit does not wait for the replica");
         let count = "SELECT COUNT(*) FROM information_schema.processlist WHERE info = 'COMMIT'";
         waiting = query_scalar(count).fetch_one(&mut root).await.unwrap();

@@ -1,4 +1,4 @@
-//! Nodes of Galera that take each other's place.
+//! Failover between nodes of Galera.
 
 use session_core::store::{Freshness, Remember, SessionStore as _};
 use test_servers::MySqlServer;

@@ -1,4 +1,4 @@
-//! What the feed tells.
+//! The notifications of the feed.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A store and its servers: batches, failover, locks, the feed, rights and settings.
+//! A store and its servers: batches, failover, locks, the feed, privileges and settings.
 
 #![allow(
     clippy::expect_used,
@@ -14,6 +14,6 @@ mod failover;
 mod feed;
 mod locks;
 mod other_versions;
-mod rights;
+mod privileges;
 mod server;
 mod support;

@@ -207,8 +207,8 @@ impl<P: Operation> BatchSender for Batched<P> {
 
     /// A statement costs the server as much as a dozen rows. A second one lets calls go on while
     /// the first is held up.
-    fn worth_sending(&self, under_way: usize) -> usize {
-        12 * under_way.saturating_sub(1)
+    fn worth_sending(&self, in_flight: usize) -> usize {
+        12 * in_flight.saturating_sub(1)
     }
 
     async fn connection(&self, deadline: Deadline) -> Result<Call, StoreError> {
@@ -232,9 +232,9 @@ impl<P: Operation> BatchSender for Batched<P> {
         };
         let by_id: Result<HashMap<_, _>, _> = rows.into_iter().map(with_id).collect();
         let by_id = by_id.map_err(|error: StoreError| BatchFailure::All(error.unknown()))?;
-        let answers = operations
+        let replies = operations
             .iter()
             .map(|operation| Ok(by_id.get(&operation.id()).cloned()));
-        Ok(answers.collect())
+        Ok(replies.collect())
     }
 }

@@ -1,4 +1,4 @@
-//! Calls: a statement on a connection, with a time limit.
+//! Calls: a statement on a connection, with a timeout.
 
 use session_core::store::pool::{Lease, Pool, Purpose, Release};
 use session_core::store::wait::Deadline;
@@ -21,13 +21,13 @@ pub(crate) struct Connections(pub(crate) Pool<PostgresDriver>);
 pub(crate) struct Call {
     lease: Lease<PostgresDriver>,
     purpose: Purpose,
-    by: Deadline,
+    deadline: Deadline,
 }
 
 impl Connections {
     /// The deadline of a call that begins now.
     pub(crate) fn deadline(&self) -> Deadline {
-        Deadline::after(self.0.time_limit())
+        Deadline::after(self.0.timeout())
     }
 
     /// Runs a statement and returns its rows.
@@ -35,9 +35,9 @@ impl Connections {
         &self,
         statement: Statement,
         purpose: Purpose,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Vec<PgRow>, StoreError> {
-        let rows = self.call(purpose, by).await?.rows(statement).await;
+        let rows = self.call(purpose, deadline).await?.rows(statement).await;
         rows.map_err(StoreError::from)
     }
 
@@ -46,16 +46,25 @@ impl Connections {
         &self,
         statement: Statement,
         purpose: Purpose,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<Option<PgRow>, StoreError> {
-        Ok(self.rows(statement, purpose, by).await?.into_iter().next())
+        let rows = self.rows(statement, purpose, deadline).await?;
+        Ok(rows.into_iter().next())
     }
 
     /// Waits for a connection.
-    pub(crate) async fn call(&self, purpose: Purpose, by: Deadline) -> Result<Call, StoreError> {
-        let lease = by.within(self.0.acquire(purpose)).await;
-        let lease = lease.unwrap_or_else(|| Err(Failure::overdue(Applied::No)))?;
-        Ok(Call { lease, purpose, by })
+    pub(crate) async fn call(
+        &self,
+        purpose: Purpose,
+        deadline: Deadline,
+    ) -> Result<Call, StoreError> {
+        let lease = deadline.within(self.0.acquire(purpose)).await;
+        let lease = lease.unwrap_or_else(|| Err(Failure::timed_out(Applied::No)))?;
+        Ok(Call {
+            lease,
+            purpose,
+            deadline,
+        })
     }
 }
 
@@ -72,34 +81,34 @@ impl Call {
         let arguments = arguments.map_err(|error| Failure::in_use(error, Applied::No))?;
         let (arguments, text) = (arguments.unwrap_or_default(), statement.sql());
         let first = sqlx::query_with(text.clone(), arguments.clone());
-        let answer = self.send(first).await;
+        let reply = self.send(first).await;
         if self.lease.release != Release::Close {
-            return answer;
+            return reply;
         }
         let connections = Connections(self.lease.pool().clone());
         drop(self.lease);
         // Boxed, because the future is large and rarely needed.
-        let mut again = Box::pin(connections.call(self.purpose, self.by)).await?;
+        let mut again = Box::pin(connections.call(self.purpose, self.deadline)).await?;
         again.send(sqlx::query_with(text, arguments)).await
     }
 
     async fn send(&mut self, statement: Statement) -> Result<Vec<PgRow>, Failure> {
-        self.lease.release = Release::AwaitAnswer;
-        let answering = statement.fetch_all(self.lease.connection()?);
+        self.lease.release = Release::AwaitReply;
+        let sending = statement.fetch_all(self.lease.connection()?);
         let in_doubt = self.purpose.in_doubt();
-        let Some(answer) = self.by.within(answering).await else {
-            // Whatever silenced this connection may have silenced the others.
+        let Some(reply) = self.deadline.within(sending).await else {
+            // The other connections may be unresponsive for the same reason.
             self.lease.pool().distrust_idle();
-            return Err(Failure::overdue(in_doubt).into());
+            return Err(Failure::timed_out(in_doubt).into());
         };
-        let answer = answer.map_err(|error| Failure::in_use(error, in_doubt));
-        self.lease.release = match &answer {
+        let reply = reply.map_err(|error| Failure::in_use(error, in_doubt));
+        self.lease.release = match &reply {
             Err(failure) if !failure.connection_lives => {
                 self.lease.pool().distrust_idle();
                 Release::Close
             }
             _ => Release::Keep,
         };
-        answer
+        reply
     }
 }

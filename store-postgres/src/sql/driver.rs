@@ -1,4 +1,4 @@
-//! What the pool needs of PostgreSQL: connections, and their settings.
+//! The pool's driver for PostgreSQL: connections, and their settings.
 
 use std::io;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use session_core::store::pool::{ConnectError, Driver, Role};
 use sqlx::postgres::{PgConnection, PgRow};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _, Row as _, SqlStr};
 
-use crate::error::{Failure, NAME, is_one_too_many};
+use crate::error::{Failure, NAME, is_too_many_connections};
 use crate::sql::server::PostgresServer;
 
 /// Asks whether the server is a standby, and whether it is read-only.
@@ -32,7 +32,7 @@ const IS_RUNNING: &str = "SELECT EXISTS (
 
 pub(crate) struct PostgresDriver {
     pub(crate) server: PostgresServer,
-    pub(crate) time_limit: Duration,
+    pub(crate) timeout: Duration,
     pub(crate) prepares_sessions: bool,
     /// The beginning of all statements of the store.
     pub(crate) tag: String,
@@ -54,7 +54,7 @@ impl Driver for PostgresDriver {
             Ok((connection, role))
         };
         connecting.await.map_err(|error| ConnectError {
-            is_too_many: is_one_too_many(&error),
+            is_too_many: is_too_many_connections(&error),
             error: Failure::in_use(error, Applied::No).error,
         })
     }
@@ -65,12 +65,12 @@ impl Driver for PostgresDriver {
 
     async fn is_running(&self, connection: &mut PgConnection, age: Duration) -> Option<bool> {
         let millis = f64::from(u32::try_from(age.as_millis()).unwrap_or(u32::MAX));
-        let question = sqlx::query(IS_RUNNING).bind(&self.tag).bind(millis);
-        question.fetch_one(connection).await.ok()?.try_get(0).ok()
+        let query = sqlx::query(IS_RUNNING).bind(&self.tag).bind(millis);
+        query.fetch_one(connection).await.ok()?.try_get(0).ok()
     }
 }
 
-/// Reads the answer to [`ROLE`].
+/// Reads the reply to [`ROLE`].
 pub(crate) fn role(row: &PgRow) -> Result<Role, sqlx::Error> {
     match (row.try_get(0)?, row.try_get(1)?) {
         // After a fail-over, the name of the primary may lead to the old one for a while.
@@ -81,12 +81,12 @@ pub(crate) fn role(row: &PgRow) -> Result<Role, sqlx::Error> {
 }
 
 impl PostgresDriver {
-    /// The settings of a new connection, and the question for its server's [`ROLE`]. The server
+    /// The settings of a new connection, and the query for its server's [`ROLE`]. The server
     /// gives up before the caller does, so that a call that takes too long is usually known to have
     /// had no effect.
     ///
     /// The server keeps idle connections, and asks every 30 s whether the client is there. So
-    /// firewalls do not forget them, and the server closes those whose client is gone.
+    /// firewalls do not drop them, and the server closes those whose client is gone.
     ///
     /// Rows that a policy hides are an error: a session that is not seen would sign its user out.
     ///
@@ -97,16 +97,16 @@ impl PostgresDriver {
         if !self.prepares_sessions {
             return sqlx::raw_sql(SqlStr::from_static(ROLE));
         }
-        let limit = self.time_limit.as_millis();
+        let millis = self.timeout.as_millis();
         sqlx::raw_sql(AssertSqlSafe(format!(
             "SET lock_timeout = {}; SET statement_timeout = {}; \
              SET idle_in_transaction_session_timeout = {}; SET idle_session_timeout = 0; \
              SET tcp_keepalives_idle = 30; SET tcp_keepalives_interval = 10; SET row_security = off; \
              SET default_transaction_isolation = 'read committed'; \
              SET enable_seqscan = off; SET enable_bitmapscan = off; {ROLE}, ({USE_LZ4})",
-            (limit / 2).max(1),
-            (limit * 3 / 4).max(1),
-            limit.max(1),
+            (millis / 2).max(1),
+            (millis * 3 / 4).max(1),
+            millis.max(1),
         )))
     }
 }

@@ -22,8 +22,8 @@ const VERSION: i64 = 1;
 /// Published additions are never edited.
 pub(crate) const ADDITIONS: &[&str] = &[include_str!("lock_subject.sql")];
 
-/// The longest time of a migration, including the wait for concurrent ones.
-pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(5 * 60);
+/// The timeout of a migration, including the wait for concurrent ones.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 const META: &str = "CREATE TABLE {meta} (
     only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),

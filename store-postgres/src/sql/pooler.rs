@@ -4,7 +4,7 @@ use session_core::store::{Applied, ErrorKind, StoreError};
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{ConnectOptions as _, Executor as _, PgConnection};
 
-use crate::error::{Failure, MIXES_UP, NAME};
+use crate::error::{Failure, NAME, POOLER_ADVICE};
 
 const SETTING: &str = "SET session_store.is_kept = 'yes'";
 const IS_KEPT: &str = "SELECT current_setting('session_store.is_kept', true) = 'yes'";
@@ -31,7 +31,7 @@ pub(crate) async fn check(
     };
     let code = error.as_database_error().and_then(|error| error.code());
     if code.is_some_and(|code| MIXED_UP.contains(&&*code)) {
-        Err(refused(MIXES_UP))
+        Err(refused(POOLER_ADVICE))
     } else {
         Err(Failure::of(error, Applied::No).error)
     }

@@ -45,8 +45,8 @@ pub(crate) enum State {
 }
 
 impl Stored {
-    /// Judges the session by the time at which it was read.
-    pub(crate) fn judged(self) -> LoadOutcome {
+    /// The state of the session at the time at which it was read.
+    pub(crate) fn outcome(self) -> LoadOutcome {
         match self.state {
             State::Begun(record) if record.is_live(self.now) => LoadOutcome::Live(record),
             State::Ended(ended) if self.now < ended.at + REMEMBERED => LoadOutcome::Ended(ended),

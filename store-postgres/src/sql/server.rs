@@ -102,13 +102,13 @@ impl PostgresServer {
         connect: impl Fn(PgConnectOptions) -> F,
     ) -> Result<T, sqlx::Error> {
         match connect(self.options()?).await {
-            Err(error) if is_login_refused(&error) => self.forget_password(),
+            Err(error) if is_login_refused(&error) => self.clear_password(),
             outcome => return outcome,
         }
         connect(self.options()?).await
     }
 
-    fn forget_password(&self) {
+    fn clear_password(&self) {
         if let Kind::Url(url) = &self.0 {
             *url.options.lock() = None;
         }
@@ -200,7 +200,7 @@ mod tests {
         let options = Mutex::new(Some(PgConnectOptions::new().port(2)));
         let server = PostgresServer(Kind::Url(Arc::new(Url { text, options })));
         assert_eq!(server.options().unwrap().get_port(), 2);
-        server.forget_password();
+        server.clear_password();
         assert_eq!(server.options().unwrap().get_port(), 1);
     }
 

@@ -17,8 +17,8 @@ pub(crate) struct Statements {
     pub(crate) sign_in: SqlStr,
     /// Replaces the records of several sessions.
     pub(crate) replace: SqlStr,
-    /// Removes what is left of a session.
-    pub(crate) forget: SqlStr,
+    /// Removes the row of an expired session or tombstone.
+    pub(crate) remove_expired: SqlStr,
     pub(crate) end: SqlStr,
     /// Reads the time and the fence of a subject.
     pub(crate) fence: SqlStr,
@@ -35,8 +35,8 @@ pub(crate) struct Statements {
 impl Statements {
     /// `channel` is that of the feed, if there is one.
     pub(crate) fn new(names: &Names, channel: Option<&str>) -> Self {
-        // The statement that ends a session reports it, too: in one transaction, no news is lost or
-        // false.
+        // The statement that ends a session reports it, too: in one transaction, no notification is
+        // lost or false.
         let report = |kind| match channel {
             Some(channel) => {
                 format!("pg_notify('{channel}', '{kind}' || encode(stored.id, 'hex'))")
@@ -65,7 +65,7 @@ impl Statements {
                 include_str!("make_room.sql"),
             ),
             replace: tagged(include_str!("replace.sql")),
-            forget: tagged("DELETE FROM {records} WHERE id = $1 AND {now}($2) >= {until}"),
+            remove_expired: tagged("DELETE FROM {records} WHERE id = $1 AND {now}($2) >= {until}"),
             end: tagged(include_str!("end.sql")),
             fence: tagged("SELECT {now}($2), (SELECT fence FROM {fences} WHERE subject = $1)"),
             sessions_of: tagged(include_str!("sessions_of.sql")),

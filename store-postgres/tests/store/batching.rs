@@ -1,4 +1,4 @@
-//! Operations on Postgres that arrive at the same time: one statement, and yet each on its own.
+//! Concurrent operations share one statement, and each has its own outcome.
 
 use std::time::Duration;
 
@@ -65,7 +65,7 @@ fn begin_edit(store: &PostgresStore, session: &(SessionId, Record), value: usize
 struct Gate(PgConnection);
 
 impl Gate {
-    /// Closed, with one statement of the store on its way, so that what comes now gathers.
+    /// Closed, with one statement of the store in flight, so that further calls are batched.
     async fn closed(schema: &Schema, store: &PostgresStore) -> (Self, Vec<Changing>) {
         let sessions = many(store, 2).await;
         let mut connection = schema.connection().await;
@@ -163,14 +163,14 @@ async fn a_poisoned_change_among_64_fails_alone() {
         change.await.unwrap().unwrap();
     }
     for ((number, (id, _)), change) in (100..).zip(&fresh).zip(changing) {
-        let answer = change.await.unwrap();
+        let reply = change.await.unwrap();
         if *id == poisoned {
-            let error = answer.unwrap_err();
+            let error = reply.unwrap_err();
             assert_eq!(error.applied(), Applied::No);
             assert_eq!(schema.changed(*id).await, 0);
             assert_eq!(value(&store, *id).await.unwrap(), "41");
         } else {
-            assert!(matches!(answer, Ok(ApplyOutcome::Applied { .. })));
+            assert!(matches!(reply, Ok(ApplyOutcome::Applied { .. })));
             assert_eq!(schema.changed(*id).await, 1);
             assert_eq!(value(&store, *id).await, Some(number.to_string()));
         }
@@ -198,7 +198,7 @@ async fn a_poisoned_new_session_among_many_fails_alone() {
 }
 
 #[tokio::test]
-async fn a_caller_that_goes_away_disturbs_nobody() {
+async fn a_cancelled_call_affects_no_other() {
     let schema = Schema::new();
     let store = schema.narrow().await;
     let sessions = many(&store, 20).await;
@@ -208,7 +208,7 @@ async fn a_caller_that_goes_away_disturbs_nobody() {
         .map(|(number, session)| begin_edit(&store, session, number))
         .collect();
     settle().await;
-    // The one that went alone, one that is on its way with others, and some that wait.
+    // The one that went alone, one that is in flight with others, and some that wait.
     on_their_way.remove(0).abort();
     for change in &changing[5..10] {
         change.abort();
@@ -262,9 +262,9 @@ async fn a_full_queue_refuses_at_once_and_keeps_what_it_has() {
     assert_eq!(value(&store, sessions[10].0).await, None);
 }
 
-/// A row that somebody holds keeps nobody waiting but those who want it.
+/// A locked row blocks only the calls that need it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_held_row_keeps_only_its_own_callers_waiting() {
+async fn a_locked_row_blocks_only_its_own_callers() {
     let schema = Schema::new();
     let store = schema.narrow().await;
     let sessions = many(&store, 30).await;
@@ -292,9 +292,9 @@ async fn a_held_row_keeps_only_its_own_callers_waiting() {
     assert_eq!(value(&store, sessions[3].0).await.unwrap(), "3");
 }
 
-/// Batches that overlap in every order, on rows that are fought over: no deadlock, no lost change.
+/// Batches that overlap in every order, on contended rows: no deadlock, no lost change.
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_that_fight_over_a_few_sessions_are_all_kept() {
+async fn contending_changes_of_a_few_sessions_are_all_kept() {
     let schema = Schema::new();
     let store = schema.store().await;
     let sessions = many(&store, 8).await;

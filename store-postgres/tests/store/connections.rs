@@ -1,4 +1,4 @@
-//! The connections of a store on Postgres where the server or the way there is not at its best.
+//! The connections of a store on Postgres when the server or the network has trouble.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -30,7 +30,7 @@ async fn named(schema: &Schema, url: &str) -> PostgresStoreBuilder {
     schema.builder_at(options).without_feed()
 }
 
-/// Visitors keep coming while the server's synchronous standby is away, so that no commit returns.
+/// Visitors keep coming while the server's synchronous standby is down, so that no commit returns.
 /// Returns the largest number of the server's processes that waited for it.
 async fn while_commits_hang(schema: &Schema, store: &PostgresStore) -> i64 {
     let id = visitor(store).await.unwrap();
@@ -238,10 +238,10 @@ async fn sign_in(store: &dyn SessionStore, subject: &Subject) {
     assert!(matches!(outcome, SignInOutcome::Admitted { .. }));
 }
 
-/// sqlx #4393: a caller that goes away while a transaction begins leaves the connection in it, and
-/// later calls fail.
+/// sqlx #4393: a caller that is cancelled while a transaction begins leaves the connection in it,
+/// and later calls fail.
 #[tokio::test(flavor = "multi_thread")]
-async fn callers_that_go_away_leave_the_connections_as_they_were() {
+async fn cancelled_calls_leave_the_connections_usable() {
     let server = PostgresServer::start(&[]);
     let ours = Schema::on(server.url());
     let pool = third_party_store::postgres::connections(server.url().parse().unwrap());

@@ -1,4 +1,4 @@
-//! What the feed tells, also after its connection was lost.
+//! The notifications of the feed, also after its connection was lost.
 
 use session_conformance::Proxy;
 use session_core::store::feed::{Feed, FeedItem};
@@ -15,7 +15,7 @@ async fn next(feed: &mut Feed) -> FeedItem {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_feed_that_was_cut_says_so_and_goes_on() {
+async fn a_disconnected_feed_reports_a_gap_and_resumes() {
     let schema = Schema::new();
     let store = schema.store().await;
     let other = schema.builder().connect().await.unwrap();
@@ -31,10 +31,10 @@ async fn a_feed_that_was_cut_says_so_and_goes_on() {
     assert_eq!(next(&mut feed).await, FeedItem::Ended(id));
 }
 
-/// sqlx #3062 and #447: a quiet `LISTEN` connection is forgotten, and its notifications are lost
-/// without a word.
+/// sqlx #3062 and #447: an idle `LISTEN` connection is dropped, and its notifications are silently
+/// lost.
 #[tokio::test]
-async fn a_feed_whose_connection_fell_silent_says_so_and_goes_on() {
+async fn a_feed_whose_connection_hangs_reports_a_gap_and_resumes() {
     let schema = Schema::new();
     let other = schema.store().await;
     let server: PgConnectOptions = schema.url().parse().unwrap();

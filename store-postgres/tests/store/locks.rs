@@ -64,8 +64,8 @@ impl Schema {
     }
 }
 
-/// Runs `step` on a session whose row is held until the session has expired, and gives what it
-/// answered. `end` is how the holder lets go.
+/// Runs `step` on a session whose row is held until the session has expired, and returns its
+/// result. `end` is the statement that releases the lock.
 async fn past_the_expiry<T: Send + 'static>(
     schema: &Schema,
     id: SessionId,
@@ -96,7 +96,7 @@ const ENDS: [&str; 2] = [
     "UPDATE {}.session_records SET nonce = 1 WHERE id = '\\x{id}'; COMMIT",
 ];
 
-/// The trap: what the others here are about would happen to a plain statement.
+/// The control for the other tests: a plain statement does revive the session.
 #[tokio::test]
 async fn a_plain_update_that_waited_for_the_lock_revives_what_expired() {
     let schema = Schema::new();
@@ -132,11 +132,11 @@ async fn no_change_that_waited_past_the_expiry_revives_a_session() {
         };
         let copy = (kind == "edit of a copy").then_some(seen);
         let applying = store.clone();
-        let answer = past_the_expiry(&schema, id, end, async move {
+        let reply = past_the_expiry(&schema, id, end, async move {
             applying.apply(id, &change, copy.as_ref()).await
         });
-        let answer = answer.await.unwrap();
-        assert!(matches!(answer, ApplyOutcome::Absent), "{kind}, {end}");
+        let reply = reply.await.unwrap();
+        assert!(matches!(reply, ApplyOutcome::Absent), "{kind}, {end}");
         assert!(
             matches!(load(&store, id).await, LoadOutcome::Absent),
             "{kind}"
@@ -181,7 +181,7 @@ async fn a_load_waits_for_the_touch_that_keeps_the_session_alive() {
     assert!(matches!(loaded.await.unwrap(), LoadOutcome::Live(_)));
 }
 
-/// The server gives up first, after half of the time limit, and by its own clock.
+/// The server gives up first, after half of the timeout, and by its own clock.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_row_ends_in_time_with_what_is_known_and_reads_go_on() {
     let schema = Schema::new();
@@ -229,9 +229,9 @@ async fn calls_beyond_the_connections_wait_and_end_in_time() {
     assert!(store.delete(id, Remember::Id).await.unwrap());
 }
 
-/// The connection is cut while a statement is on its way.
+/// The connection is lost while a statement is in flight.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_cut_while_a_change_waits_leaves_it_unknown_and_the_store_recovers() {
+async fn a_connection_lost_while_a_change_waits_leaves_it_unknown_and_the_store_recovers() {
     let schema = Schema::new();
     let store = schema.store().await;
     let id = visitor(&store).await.unwrap();

@@ -1,4 +1,4 @@
-//! A store and its server: batches, connections, locks, plans, rights, tables and upkeep.
+//! A store and its server: batches, connections, locks, plans, privileges, tables and cleanup.
 
 #![allow(
     clippy::expect_used,
@@ -9,13 +9,13 @@
 )]
 
 mod batching;
+mod cleanup;
 mod connections;
 mod feed;
 mod locks;
 mod migration;
 mod outages;
-mod rights;
+mod privileges;
 mod scale;
 mod support;
 mod tables;
-mod upkeep;

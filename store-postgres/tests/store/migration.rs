@@ -17,7 +17,7 @@ async fn run(connection: &mut PgConnection, sql: &str) {
     connection.execute(sql).await.unwrap();
 }
 
-/// Does something of everything.
+/// Runs each kind of operation.
 async fn exercise(store: &PostgresStore) {
     let alice = Subject::new("alice").unwrap();
     let shard = Sharding::default().shard_of(&alice);
@@ -36,7 +36,7 @@ async fn exercise(store: &PostgresStore) {
 }
 
 #[tokio::test]
-async fn an_application_needs_only_the_rights_that_the_sql_names() {
+async fn an_application_needs_only_the_privileges_that_the_sql_names() {
     let url = test_servers::postgres().url();
     let mut owner = PgConnection::connect(url).await.unwrap();
     let name = format!("by_hand_{}", std::process::id());
@@ -58,12 +58,12 @@ async fn an_application_needs_only_the_rights_that_the_sql_names() {
         .time_limit(TIME_LIMIT);
     let refused = builder.clone().connect().await.unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Config);
-    let rights = sql.lines().filter_map(|line| line.strip_prefix("-- GRANT"));
-    for right in rights {
-        let right = right.replace("TO app;", &format!("TO {name}"));
-        run(&mut owner, &format!("GRANT{right}")).await;
+    let grants = sql.lines().filter_map(|line| line.strip_prefix("-- GRANT"));
+    for grant in grants {
+        let grant = grant.replace("TO app;", &format!("TO {name}"));
+        run(&mut owner, &format!("GRANT{grant}")).await;
     }
-    // There is nothing left to migrate, which takes no right.
+    // There is nothing left to migrate, which needs no privilege.
     builder.migrate().await.unwrap();
     exercise(&builder.connect().await.unwrap()).await;
 

@@ -1,4 +1,4 @@
-//! A store on Postgres after its server was killed under load, and when connections fall silent.
+//! A store on Postgres after its server was killed under load, and when connections hang.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -68,7 +68,7 @@ async fn after_a_kill_no_acknowledged_write_is_missing_and_nothing_ended_lives()
             panic!("the session lives");
         };
         let value = record.get("a").map_or(0, |value| value.parse().unwrap());
-        // The one on its way may have come through as well.
+        // The one in flight may have been committed as well.
         assert!((acknowledged..=acknowledged + 1).contains(&value));
         for id in ended {
             let loaded = store.load(id, Freshness::Source).await.unwrap();
@@ -92,9 +92,9 @@ async fn open_with_idle_connections(schema: &Schema) -> (PostgresStore, Proxy) {
     (store, proxy)
 }
 
-/// The server has answered, so nothing there keeps the connections' places.
+/// The server has answered, so nothing there holds the connections' slots.
 #[tokio::test]
-async fn connections_that_fell_silent_in_the_middle_of_calls_are_replaced() {
+async fn connections_that_hang_in_the_middle_of_calls_are_replaced() {
     let schema = Schema::new();
     let (store, proxy) = open_with_idle_connections(&schema).await;
     let alice = Subject::new("alice").unwrap();

@@ -33,15 +33,15 @@ async fn sign_in(store: &PostgresStore, name: &str, record: &NewRecord) -> Sessi
     id
 }
 
-/// The options of the schema's role, which may log in, and do what `rights` say.
-async fn role(schema: &Schema, rights: &str) -> PgConnectOptions {
+/// The options of the schema's role, which may log in, and has these `grants`.
+async fn role(schema: &Schema, grants: &str) -> PgConnectOptions {
     let made = "CREATE ROLE {role} LOGIN PASSWORD 'secret';";
-    schema.run(&format!("{made}{rights}")).await;
+    schema.run(&format!("{made}{grants}")).await;
     let options: PgConnectOptions = schema.url().parse().unwrap();
     options.username(&schema.role()).password("secret")
 }
 
-/// Does something of everything.
+/// Runs each kind of operation.
 async fn exercise(store: &PostgresStore) {
     let visitor = SessionId::generate(Shard::random());
     store.create(visitor, &new_record()).await.unwrap();
@@ -78,7 +78,7 @@ async fn ten_processes_may_migrate_at_once() {
 }
 
 #[tokio::test]
-async fn a_store_lives_in_a_schema_that_is_there_without_the_right_to_make_one() {
+async fn an_existing_schema_needs_no_privilege_to_create_one() {
     let schema = Schema::new();
     schema.run("CREATE SCHEMA {}").await;
     let options = role(&schema, "GRANT USAGE, CREATE ON SCHEMA {} TO {role};").await;
@@ -92,7 +92,7 @@ async fn a_store_lives_in_a_schema_that_is_there_without_the_right_to_make_one()
 }
 
 #[tokio::test]
-async fn a_role_that_may_make_no_schema_is_told_so() {
+async fn a_role_that_may_not_create_the_schema_is_refused() {
     let schema = Schema::new();
     let options = role(&schema, "").await;
     let builder = schema.builder_at(options);
@@ -101,28 +101,28 @@ async fn a_role_that_may_make_no_schema_is_told_so() {
 }
 
 #[tokio::test]
-async fn a_role_needs_no_more_than_the_stated_rights() {
+async fn a_role_needs_only_the_documented_privileges() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
-    let rights = "GRANT USAGE ON SCHEMA {} TO {role};
+    let grants = "GRANT USAGE ON SCHEMA {} TO {role};
         GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {} TO {role};";
-    let options = role(&schema, rights).await;
+    let options = role(&schema, grants).await;
     let builder = schema.builder_at(options);
-    // What is there already takes no right to make.
+    // What already exists needs no privilege to create it.
     builder.migrate().await.unwrap();
     exercise(&builder.connect().await.unwrap()).await;
 }
 
 #[tokio::test]
-async fn a_role_that_may_not_call_the_functions_is_told_so() {
+async fn a_role_that_may_not_call_the_functions_is_refused() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
     schema
         .run("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA {} FROM PUBLIC")
         .await;
-    let rights = "GRANT USAGE ON SCHEMA {} TO {role};
+    let grants = "GRANT USAGE ON SCHEMA {} TO {role};
         GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {} TO {role};";
-    let options = role(&schema, rights).await;
+    let options = role(&schema, grants).await;
     let builder = schema.builder_at(options);
     let error = builder.clone().connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Config);
@@ -133,7 +133,7 @@ async fn a_role_that_may_not_call_the_functions_is_told_so() {
 }
 
 #[tokio::test]
-async fn an_applications_pool_lends_its_options() {
+async fn the_options_are_taken_from_an_applications_pool() {
     let schema = Schema::new();
     let pool = PgPoolOptions::new()
         .max_connections(1)
@@ -284,7 +284,7 @@ async fn a_session_that_cannot_be_read_hides_no_other_and_can_be_ended() {
 
 /// A later release may write rows that only it can read.
 #[tokio::test]
-async fn a_session_of_a_newer_release_is_told_from_a_damaged_one() {
+async fn a_session_of_a_newer_release_is_distinguished_from_a_corrupt_one() {
     let schema = Schema::new();
     let store = schema.store().await;
     let id = sign_in(&store, "alice", &new_record()).await;

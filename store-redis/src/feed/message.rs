@@ -40,8 +40,8 @@ impl<'a> Message<'a> {
     }
 }
 
-/// The largest number of nonces under way. If there are more, the oldest are forgotten.
-const ON_THEIR_WAY: usize = 64;
+/// The largest number of pending nonces. If there are more, the oldest are dropped.
+const MAX_PENDING: usize = 64;
 
 /// Nonces that some masters have returned, but not all.
 #[derive(Debug)]
@@ -60,16 +60,16 @@ impl<'a> Echoes<'a> {
         }
     }
 
-    /// Records a nonce that was sent to the master `name` and received on the connection `line`. It
-    /// only counts on that master's own connection: on the others it may have overtaken messages.
-    /// Returns the echo once all masters have returned the nonce.
-    pub(crate) fn received(&mut self, nonce: u64, name: &str, line: usize) -> Option<FeedItem> {
-        if *self.masters.get(line)?.name != *name {
+    /// Records a nonce that was sent to the master `name` and received on the connection `index`.
+    /// It only counts on that master's own connection: on the others it may have overtaken
+    /// messages. Returns the echo once all masters have returned the nonce.
+    pub(crate) fn received(&mut self, nonce: u64, name: &str, index: usize) -> Option<FeedItem> {
+        if *self.masters.get(index)?.name != *name {
             return None;
         }
         let known = self.waiting.iter().position(|(known, _)| *known == nonce);
         let at = known.unwrap_or_else(|| {
-            if self.waiting.len() == ON_THEIR_WAY {
+            if self.waiting.len() == MAX_PENDING {
                 self.waiting.pop_front();
             }
             let all = vec![true; self.masters.len()];
@@ -77,7 +77,7 @@ impl<'a> Echoes<'a> {
             self.waiting.len() - 1
         });
         let (_, waits_for) = self.waiting.get_mut(at)?;
-        *waits_for.get_mut(line)? = false;
+        *waits_for.get_mut(index)? = false;
         if waits_for.contains(&true) {
             return None;
         }
@@ -123,14 +123,14 @@ mod tests {
     }
 
     #[test]
-    fn a_nonce_is_back_once_each_master_gave_it_back_on_its_own_line() {
+    fn a_nonce_is_echoed_once_each_master_has_returned_it_on_its_own_connection() {
         let masters = masters(&["a", "b", "c"]);
         let mut echoes = Echoes::of(&masters);
         // What comes over the bus does not count.
-        for line in 0..3 {
+        for index in 0..3 {
             for (at, name) in ["a", "b", "c"].into_iter().enumerate() {
-                if at != line {
-                    assert_eq!(echoes.received(7, name, line), None);
+                if at != index {
+                    assert_eq!(echoes.received(7, name, index), None);
                 }
             }
         }
@@ -144,13 +144,13 @@ mod tests {
     }
 
     #[test]
-    fn nonces_that_never_come_back_take_no_more_than_their_place() {
+    fn the_number_of_pending_nonces_is_bounded() {
         let masters = masters(&["a", "b"]);
         let mut echoes = Echoes::of(&masters);
         for nonce in 0..1000 {
             assert_eq!(echoes.received(nonce, "a", 0), None);
         }
-        assert_eq!(echoes.waiting.len(), ON_THEIR_WAY);
+        assert_eq!(echoes.waiting.len(), MAX_PENDING);
         assert_eq!(echoes.received(0, "b", 1), None);
         assert_eq!(echoes.received(999, "b", 1), Some(FeedItem::Echo(999)));
     }

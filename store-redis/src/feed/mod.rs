@@ -24,11 +24,11 @@ use crate::redis::routing::slot_map::{Master, SlotMap};
 /// The number of items by which a reader may lag behind before it receives a gap.
 const CAPACITY: usize = 1024;
 /// The interval at which connections, and the assignment of slots to masters, are checked.
-const PULSE: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The time to listen to some of the masters before the others are tried again.
-const PARTLY: Duration = Duration::from_secs(1);
+const PARTIAL_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// The pause after a failed attempt to connect.
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Receives messages from all masters and publishes them to readers. The task ends with this value.
 #[derive(Debug)]
@@ -55,10 +55,10 @@ impl FeedListener {
         let first = Listener::open(&client, &channel, &subscriptions).await?;
         let (sender, served) = (publisher.clone(), Arc::clone(&subscriptions));
         let task = tokio::spawn(async move {
-            let mut lines = Some(first);
+            let mut listener = Some(first);
             loop {
-                if let Some(lines) = lines.take() {
-                    lines.listen(&client, &served, &sender).await;
+                if let Some(listener) = listener.take() {
+                    listener.listen(&client, &served, &sender).await;
                     *served.slot_map.lock() = None;
                     // Makes caches drop their copies while nothing is received.
                     sender.send(FeedItem::Gap);
@@ -67,9 +67,9 @@ impl FeedListener {
                     Ok(again) => {
                         // Stands for the messages that were missed.
                         sender.send(FeedItem::Gap);
-                        lines = Some(again);
+                        listener = Some(again);
                     }
-                    Err(_) => sleep(PAUSE).await,
+                    Err(_) => sleep(RETRY_PAUSE).await,
                 }
             }
         });
@@ -98,10 +98,10 @@ impl FeedListener {
         let sending = slot_map.masters().map(|master| async {
             let connection = client.connection_to(master).await?;
             let sent = self.send(client, &connection, &slot_map, master, channel, nonce);
-            timeout(client.limit, sent).await.unwrap_or_else(|_| {
+            timeout(client.timeout, sent).await.unwrap_or_else(|_| {
                 // The connection may be lost without either end noticing.
                 connection.retire();
-                Err(unavailable().because("no answer in time"))
+                Err(unavailable().because("timed out waiting for a reply"))
             })
         });
         try_join_all(sending).await.map(drop)
@@ -136,7 +136,7 @@ impl Drop for FeedListener {
 /// The connections to the masters of a slot map. Some may be missing.
 struct Listener {
     slot_map: Arc<SlotMap>,
-    lines: Vec<Subscription>,
+    connections: Vec<Subscription>,
     is_complete: bool,
 }
 
@@ -158,30 +158,30 @@ impl Listener {
                 let master = master.clone();
                 Ok(Subscription { master, pubsub })
             });
-            let (mut lines, mut is_complete) = (Vec::new(), true);
+            let (mut connections, mut is_complete) = (Vec::new(), true);
             let mut last = unavailable().because("no server is known");
-            for line in join_all(opening).await {
-                match line {
-                    Ok(line) => lines.push(line),
+            for opened in join_all(opening).await {
+                match opened {
+                    Ok(connection) => connections.push(connection),
                     Err(error) => (last, is_complete) = (error, false),
                 }
             }
-            if lines.is_empty() {
+            if connections.is_empty() {
                 return Err(last);
             }
             Ok(Self {
                 slot_map,
-                lines,
+                connections,
                 is_complete,
             })
         };
-        let lines = timeout(client.limit, opening)
+        let listener = timeout(client.timeout, opening)
             .await
-            .unwrap_or_else(|_| Err(unavailable().because("no answer in time")))?;
-        if lines.is_complete {
-            *subscriptions.slot_map.lock() = Some(Arc::clone(&lines.slot_map));
+            .unwrap_or_else(|_| Err(unavailable().because("timed out waiting for a reply")))?;
+        if listener.is_complete {
+            *subscriptions.slot_map.lock() = Some(Arc::clone(&listener.slot_map));
         }
-        Ok(lines)
+        Ok(listener)
     }
 
     /// Publishes messages until a connection is lost or another master has taken over.
@@ -195,22 +195,22 @@ impl Listener {
         // connection. `None` is the end of one, and so of the whole.
         let (mut sinks, mut messages) = (Vec::new(), SelectAll::new());
         let mut masters = Vec::new();
-        for (line, Subscription { master, pubsub }) in self.lines.into_iter().enumerate() {
+        for (index, Subscription { master, pubsub }) in self.connections.into_iter().enumerate() {
             let (sink, stream) = pubsub.split();
             masters.push(master);
             sinks.push(sink);
-            let stream = stream.map(move |message| Some((line, message)));
+            let stream = stream.map(move |message| Some((index, message)));
             messages.push(stream.chain(once(ready(None))).boxed());
         }
         let receiving = async {
             let mut echoes = Echoes::of(&masters);
-            while let Some(Some((line, message))) = messages.next().await {
+            while let Some(Some((index, message))) = messages.next().await {
                 let item = match Message::read(message.get_payload_bytes()) {
                     // On a cluster, every connection receives the messages of all masters.
                     Some(Message::Item(id, item)) => {
-                        (line == self.slot_map.line_of(id.shard(), &masters)).then_some(item)
+                        (index == self.slot_map.connection_of(id.shard(), &masters)).then_some(item)
                     }
-                    Some(Message::Nonce(nonce, of)) => echoes.received(nonce, of, line),
+                    Some(Message::Nonce(nonce, of)) => echoes.received(nonce, of, index),
                     None => None,
                 };
                 if let Some(item) = item {
@@ -218,12 +218,12 @@ impl Listener {
                 }
             }
         };
-        // Silence says nothing: a lost connection and a quiet one look alike.
+        // A lost connection and an idle one look alike, so they are pinged.
         let checking = async {
             if self.is_complete {
                 check_servers(client, &self.slot_map, sinks).await;
             } else {
-                sleep(PARTLY).await;
+                sleep(PARTIAL_RETRY_PAUSE).await;
             }
         };
         tokio::select! {
@@ -237,15 +237,15 @@ impl Listener {
 /// Returns when a connection does not answer, or another master has taken over.
 async fn check_servers(client: &Client, slot_map: &SlotMap, mut sinks: Vec<PubSubSink>) {
     loop {
-        sleep(PULSE).await;
+        sleep(CHECK_INTERVAL).await;
         let pings = sinks.iter_mut().map(|sink| async {
-            let ping = timeout(client.limit, sink.ping::<redis::Value>()).await;
+            let ping = timeout(client.timeout, sink.ping::<redis::Value>()).await;
             matches!(ping, Ok(Ok(_)))
         });
         if join_all(pings).await.contains(&false) {
             return;
         }
-        match timeout(client.limit, client.slot_map()).await {
+        match timeout(client.timeout, client.slot_map()).await {
             Ok(Ok(now)) if now != *slot_map => return,
             _ => {}
         }

@@ -8,7 +8,7 @@ use crate::redis::address::Address;
 /// The store's name in errors, logs and metrics.
 pub(crate) const NAME: &str = "redis";
 
-/// An error, by what the caller has to do next.
+/// An error, classified by what the caller has to do next.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// The server does not know the script yet: send its text. Nothing was executed.
@@ -77,8 +77,8 @@ const DENIALS: [&str; 3] = [
     "undeclared key",
 ];
 
-/// Judges an error that was the answer to a command.
-pub(crate) fn of_answer(error: RedisError, writes: bool) -> Failure {
+/// Classifies an error that was the reply to a command.
+pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
     let elsewhere = || error.redirect_node().map(|(node, _)| Redirect(node.into()));
     match (error.kind(), elsewhere()) {
         (DriverKind::Server(ServerErrorKind::NoScript), _) => return Failure::NoScript,
@@ -123,7 +123,7 @@ fn refusal(error: &RedisError) -> Option<(&'static str, ErrorKind)> {
     REFUSALS.into_iter().find(|(refusal, _)| is(refusal))
 }
 
-/// Judges an error while connecting.
+/// Classifies an error while connecting.
 pub(crate) fn of_connecting(error: RedisError) -> StoreError {
     let kind = match error.kind() {
         DriverKind::AuthenticationFailed | DriverKind::InvalidClientConfig => ErrorKind::Config,
@@ -132,14 +132,16 @@ pub(crate) fn of_connecting(error: RedisError) -> StoreError {
     StoreError::new(NAME, kind).because(error)
 }
 
-/// Judges an error while logging in and choosing the database. A server that has too many clients
-/// says so as soon as a connection is accepted, so that it looks like the answer to `AUTH`.
+/// Classifies an error while logging in and choosing the database. A server that has too many
+/// clients says so as soon as a connection is accepted, so that it looks like the reply to `AUTH`.
 pub(crate) fn of_login(error: RedisError) -> StoreError {
     let detail = error.detail().unwrap_or_default();
     let is_lost = matches!(error.kind(), DriverKind::Io | DriverKind::Parse);
-    let is_passing = is_lost || detail.contains("max number of clients");
-    let error_kind = if is_passing { unavailable() } else { config() };
-    error_kind.because(error)
+    let is_transient = is_lost || detail.contains("max number of clients");
+    match is_transient {
+        true => unavailable().because(error),
+        false => config().because(error),
+    }
 }
 
 /// The error of a command that was sent but not answered, or not as expected.
@@ -156,9 +158,9 @@ pub(crate) const fn config() -> StoreError {
     StoreError::new(NAME, ErrorKind::Config)
 }
 
-/// The error for an answer that the script cannot have given.
+/// The error for a reply that the script cannot have given.
 pub(crate) fn unexpected(writes: bool) -> StoreError {
-    in_doubt(writes).because("unexpected answer from the server")
+    in_doubt(writes).because("unexpected reply from the server")
 }
 
 #[cfg(test)]
@@ -167,13 +169,13 @@ mod tests {
 
     use super::*;
 
-    fn answer(line: &str) -> RedisError {
+    fn reply(line: &str) -> RedisError {
         let value = redis::parse_redis_value(format!("-{line}\r\n").as_bytes()).unwrap();
         value.extract_error().unwrap_err()
     }
 
     fn last(line: &str) -> (ErrorKind, Applied) {
-        match of_answer(answer(line), true) {
+        match of_reply(reply(line), true) {
             Failure::Final(error) | Failure::Demoted(error) | Failure::Unserved(error) => {
                 (error.kind(), error.applied())
             }
@@ -202,17 +204,17 @@ mod tests {
     }
 
     #[test]
-    fn an_error_that_says_nothing_leaves_a_write_in_doubt() {
+    fn an_unknown_error_leaves_a_write_in_doubt() {
         let line = "ERR something else";
         assert_eq!(last(line), (ErrorKind::Unavailable, Applied::Unknown));
-        match of_answer(answer(line), false) {
+        match of_reply(reply(line), false) {
             Failure::Final(error) => assert_eq!(error.applied(), Applied::No),
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn a_user_who_may_not_do_it_is_a_mistake_of_whoever_set_it_up_in_every_version() {
+    fn a_missing_permission_is_a_configuration_error_in_every_version() {
         for line in [
             "ERR Error running script (call to f_1): @user_script:1: @user_script: 1: The user executing the \
              script can't run this command or subcommand",
@@ -233,14 +235,14 @@ mod tests {
             ("MOVED 3999 ::1:6381", "[::1]:6381"),
             ("MOVED 3999 :6381", "here:6381"),
         ] {
-            match of_answer(answer(line), true) {
+            match of_reply(reply(line), true) {
                 Failure::Moved(node) => {
                     assert_eq!(node.seen_from(&here).unwrap().to_string(), there);
                 }
                 other => panic!("{line}: {other:?}"),
             }
         }
-        let ask = of_answer(answer("ASK 1 a:2"), true);
+        let ask = of_reply(reply("ASK 1 a:2"), true);
         assert!(matches!(ask, Failure::Ask(_)));
     }
 }

@@ -1,5 +1,4 @@
-//! Calls that are made at the same time follow each other without a pause, and what becomes of one
-//! is nothing to the others.
+//! Concurrent calls are pipelined, and the outcome of one does not affect the others.
 
 use std::time::Duration;
 
@@ -59,7 +58,7 @@ async fn write_all(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn calls_at_the_same_time_are_sent_together() {
+async fn concurrent_calls_are_pipelined() {
     let mut server = RedisServer::start(&[]);
     let store = connect(&server.url()).await.unwrap();
     let seen = visitors(&store).await;
@@ -78,7 +77,7 @@ async fn calls_at_the_same_time_are_sent_together() {
         }
         assert_eq!(sets(&server) - set, 64);
         let reads = reads(&server) - before;
-        // The question itself is one, on a connection of its own. A large batch is read in pieces.
+        // The `INFO` itself is one, on a connection of its own. A large batch is read in pieces.
         assert!(large || reads < 32, "{reads} reads for {MANY} changes");
     }
 }
@@ -111,7 +110,7 @@ async fn no_command_has_the_keys_of_several_sessions() {
 
 /// Lua copies and hashes every byte that a script is sent.
 #[tokio::test]
-async fn of_a_small_change_in_a_large_session_only_that_is_sent() {
+async fn a_small_change_in_a_large_session_is_sent_as_a_patch() {
     let server = RedisServer::start(&[]);
     let store = connect(&server.url()).await.unwrap();
     let id = visitor(&store).await;
@@ -159,8 +158,8 @@ async fn write_from(store: &RedisStore, id: SessionId, seen: &Record) -> bool {
     matches!(applied.unwrap(), ApplyOutcome::Applied { .. })
 }
 
-/// One key holds what no session is: the server refuses that operation, and takes the others, each
-/// once.
+/// One key has a value of another type: the server refuses that operation, and takes the others,
+/// each once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_poisoned_operation_fails_alone() {
     let server = RedisServer::start(&[]);
@@ -168,9 +167,9 @@ async fn a_poisoned_operation_fails_alone() {
     for large in [false, true] {
         let seen = visitors(&store).await;
         let poisoned = 17;
-        let place = key(seen[poisoned].0);
-        assert_eq!(server.ask(&["DEL", &place]), "1");
-        assert_eq!(server.ask(&["LPUSH", &place, "poison"]), "1");
+        let poisoned_key = key(seen[poisoned].0);
+        assert_eq!(server.ask(&["DEL", &poisoned_key]), "1");
+        assert_eq!(server.ask(&["LPUSH", &poisoned_key, "poison"]), "1");
 
         let set = sets(&server);
         let applied = write_all(&store, &seen, large).await;
@@ -198,7 +197,7 @@ async fn a_poisoned_operation_fails_alone() {
             };
             assert_eq!(stored, record);
         }
-        assert_eq!(server.ask(&["LRANGE", &place, "0", "-1"]), "poison");
+        assert_eq!(server.ask(&["LRANGE", &poisoned_key, "0", "-1"]), "poison");
     }
 }
 
@@ -222,7 +221,7 @@ async fn a_change_that_comes_too_late_disturbs_no_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_refused_to_one_is_not_refused_to_others() {
+async fn a_refused_operation_does_not_fail_its_batch() {
     let server = RedisServer::start(&[]);
     let store = connect(&server.url()).await.unwrap();
     let seen = visitors(&store).await;
@@ -250,7 +249,7 @@ async fn what_is_refused_to_one_is_not_refused_to_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_caller_that_goes_away_disturbs_nobody() {
+async fn a_cancelled_call_affects_no_other() {
     let server = RedisServer::start(&[]);
     let store = connect(&server.url()).await.unwrap();
     for round in 0..20 {
@@ -259,7 +258,7 @@ async fn a_caller_that_goes_away_disturbs_nobody() {
             let call = store.apply(*id, &set("n", "1"), Some(record)).await;
             (at, call)
         });
-        // Every third goes away as soon as it was begun, or a little later.
+        // Every third is cancelled as soon as it has begun, or a little later.
         let calls = calls.enumerate().map(async |(at, call)| {
             if at % 3 == 0 {
                 let soon = Duration::from_micros(50 * round);
@@ -300,16 +299,16 @@ async fn a_full_queue_refuses_at_once() {
         .collect();
     let mut refused = 0;
     while refused < BEYOND {
-        let answer = in_time(calls.next()).await;
-        let error = answer.unwrap().unwrap_err();
+        let reply = in_time(calls.next()).await;
+        let error = reply.unwrap().unwrap_err();
         let verdict = (error.kind(), error.applied());
         assert_eq!(verdict, (ErrorKind::Unavailable, Applied::No));
         refused += 1;
     }
     server.resume();
     let mut answered = 0;
-    while let Some(answer) = calls.next().await {
-        match answer {
+    while let Some(reply) = calls.next().await {
+        match reply {
             Ok(loaded) => {
                 assert!(matches!(loaded, LoadOutcome::Live(_)));
                 answered += 1;
@@ -329,7 +328,7 @@ async fn a_large_change_meets_others_an_ended_session_and_a_full_server() {
     let (id, record) = &seen[0];
     let large = format!("\"{}\"", "x".repeat(5000));
 
-    // It meets another change, and is made again; its session has ended.
+    // It conflicts with another change, and is retried; its session has ended.
     assert!(write(&store, *id, "a", "1").await.unwrap());
     let change = set("b", &large);
     let met = store.apply(*id, &change, Some(record)).await.unwrap();

@@ -60,8 +60,8 @@ async fn a_session_is_dated_by_the_clock_of_its_own_master() {
     let url = cluster.url();
     let masters = &*cluster.masters();
     for master in masters {
-        let patient = ["CONFIG", "SET", "cluster-node-timeout", "600000"];
-        assert_eq!(master.ask(&patient), "OK");
+        let long_timeout = ["CONFIG", "SET", "cluster-node-timeout", "600000"];
+        assert_eq!(master.ask(&long_timeout), "OK");
     }
     let is_ahead = Arc::new(AtomicBool::new(true));
     let port = proxy(masters[0].port(), Arc::clone(&is_ahead)).await;

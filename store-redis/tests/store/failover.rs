@@ -1,4 +1,4 @@
-//! Servers that take each other's place: sentinels and clusters.
+//! Failover: sentinels and clusters.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -67,7 +67,7 @@ async fn the_master_that_sentinels_choose_is_found_and_has_what_was_acknowledged
 }
 
 #[tokio::test]
-async fn a_failover_is_noticed_even_if_callers_give_up_before_the_time_limit() {
+async fn a_failover_is_noticed_even_if_callers_give_up_before_the_timeout() {
     let mut servers = RedisSentinel::start();
     let builder = builder_at(&servers.url()).without_feed();
     let store = builder.connect().await.unwrap();
@@ -82,7 +82,7 @@ async fn a_failover_is_noticed_even_if_callers_give_up_before_the_time_limit() {
 
 /// Many expect that the password of the URL counts for the sentinels, too.
 #[tokio::test]
-async fn sentinels_that_want_a_login_are_a_matter_of_configuration() {
+async fn a_missing_login_to_the_sentinels_is_a_configuration_error() {
     let mut servers = RedisSentinel::start();
     for sentinel in servers.sentinels() {
         let wants = ["ACL", "SETUSER", "default", "resetpass", ">secret"];
@@ -219,9 +219,9 @@ async fn a_cluster_that_serves_some_slots_is_ready() {
     cluster.masters()[0].kill();
     let missing = format!(":{}", cluster.masters()[0].port());
     let status = sessions.store().abilities().status.unwrap();
-    let answer = status.status().await.unwrap();
-    assert_eq!(answer.obstacles, Some(Vec::new()));
-    assert!(answer.warnings.iter().any(|it| it.contains(&missing)));
+    let reply = status.status().await.unwrap();
+    assert_eq!(reply.obstacles, Some(Vec::new()));
+    assert!(reply.warnings.iter().any(|it| it.contains(&missing)));
 
     cluster
         .masters()
@@ -242,13 +242,13 @@ async fn no_nonce_comes_back_while_one_master_hangs() {
     assert_eq!(hanging.kind(), ErrorKind::Unavailable);
     cluster.masters()[1].resume();
     after_outage(async || watch.echo(2).await).await.unwrap();
-    let mut told = Vec::new();
-    while !told.contains(&FeedItem::Echo(2)) {
-        told.push(in_time(feed.next()).await.unwrap());
+    let mut received = Vec::new();
+    while !received.contains(&FeedItem::Echo(2)) {
+        received.push(in_time(feed.next()).await.unwrap());
     }
-    // The server may come to what it was sent while it hung: then it was heard of after all.
+    // The server may still execute what it was sent while it hung, and then publishes it.
     let is_known = |item: &FeedItem| matches!(item, FeedItem::Echo(1 | 2) | FeedItem::Gap);
-    assert!(told.iter().all(is_known), "{told:?}");
+    assert!(received.iter().all(is_known), "{received:?}");
 }
 
 #[tokio::test]
@@ -269,14 +269,14 @@ async fn a_nonce_is_refused_by_a_server_that_became_a_replica() {
 }
 
 #[tokio::test]
-async fn the_documented_rights_are_enough_on_a_cluster() {
-    const RIGHTS: &str = "on >secret resetkeys ~session:* resetchannels &session:feed -@all \
+async fn the_documented_permissions_are_enough_on_a_cluster() {
+    const ACL: &str = "on >secret resetkeys ~session:* resetchannels &session:feed -@all \
         +eval +evalsha +time +get +set +getrange +setrange +rename +del +pttl +pexpireat +wait \
         +zadd +zrange +zrandmember +zrem +zscore +publish +subscribe +ping +info +scan +select \
         +cluster|slots +cluster|nodes +cluster|keyslot +asking";
     let mut cluster = RedisCluster::start(true);
     let mut words = vec!["ACL", "SETUSER", "app"];
-    words.extend(RIGHTS.split_whitespace());
+    words.extend(ACL.split_whitespace());
     for master in cluster.masters() {
         assert_eq!(master.ask(&words), "OK");
     }
@@ -300,7 +300,7 @@ async fn the_documented_rights_are_enough_on_a_cluster() {
 }
 
 #[tokio::test]
-async fn a_walk_shows_the_sessions_of_all_nodes() {
+async fn a_scan_returns_the_sessions_of_all_nodes() {
     let cluster = steady_cluster();
     let store = connect(&cluster.url()).await.unwrap();
     let mut ids = Vec::new();
@@ -348,7 +348,7 @@ mod timing {
 
     use test_servers::RedisServer;
 
-    /// The masters that answer must do so within what the one that hangs leaves of the time limit.
+    /// The masters that answer must do so within what the one that hangs leaves of the timeout.
     #[tokio::test]
     #[ignore = "measures time: cargo xtask test --only timing"]
     async fn a_store_connects_while_the_master_that_knows_the_sharding_hangs() {

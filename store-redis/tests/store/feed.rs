@@ -1,4 +1,4 @@
-//! What the feed tells after its connection was lost.
+//! The feed after its connection was lost.
 
 use session_conformance::Proxy;
 use session_core::store::feed::{Feed, FeedItem};
@@ -8,8 +8,9 @@ use test_servers::RedisServer;
 use crate::support::time::{in_time, times_out};
 use crate::support::{builder, connect, visitor};
 
-/// After the gap at the loss, there is one when the feed listens again. From then on all is told.
-async fn goes_on(feed: &mut Feed, server: &RedisServer) {
+/// After the gap at the loss, there is one when the feed listens again. From then on everything is
+/// published.
+async fn resumes(feed: &mut Feed, server: &RedisServer) {
     assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
     let other = builder(server).connect().await.unwrap();
     let id = visitor(&other).await;
@@ -18,29 +19,29 @@ async fn goes_on(feed: &mut Feed, server: &RedisServer) {
 }
 
 #[tokio::test]
-async fn a_feed_that_was_cut_says_so_and_goes_on() {
+async fn a_disconnected_feed_reports_a_gap_and_resumes() {
     let server = RedisServer::start(&[]);
     let store = connect(&server.url()).await.unwrap();
     let mut feed = store.watch();
     assert_eq!(server.ask(&["CLIENT", "KILL", "TYPE", "pubsub"]), "1");
     assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
-    goes_on(&mut feed, &server).await;
+    resumes(&mut feed, &server).await;
 }
 
-/// Spring Session #1030: after a restart of Redis, no end of a session is told any more.
+/// Spring Session #1030: after a restart of Redis, no end of a session is published any more.
 #[tokio::test]
-async fn a_feed_whose_server_was_restarted_says_so_and_goes_on() {
+async fn a_feed_whose_server_was_restarted_reports_a_gap_and_resumes() {
     let mut server = RedisServer::start(&[]);
     let store = connect(&server.url()).await.unwrap();
     let mut feed = store.watch();
     server.kill();
     server.restart();
     assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
-    goes_on(&mut feed, &server).await;
+    resumes(&mut feed, &server).await;
 }
 
 #[tokio::test]
-async fn a_feed_whose_connection_fell_silent_says_so_and_goes_on() {
+async fn a_feed_whose_connection_hangs_reports_a_gap_and_resumes() {
     let server = RedisServer::start(&[]);
     let proxy = Proxy::start(server.port()).await;
     let url = format!("redis://127.0.0.1:{}/", proxy.port());
@@ -48,5 +49,5 @@ async fn a_feed_whose_connection_fell_silent_says_so_and_goes_on() {
     let mut feed = store.watch();
     proxy.forget();
     assert_eq!(times_out(feed.next()).await, Some(FeedItem::Gap));
-    goes_on(&mut feed, &server).await;
+    resumes(&mut feed, &server).await;
 }

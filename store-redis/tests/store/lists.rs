@@ -1,4 +1,4 @@
-//! Lists of sessions: those of one user, and questions about all that are answered from a part.
+//! Lists of sessions: those of one user, and estimates from a sample.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A store and its servers: batches, outages, failover, the feed, TLS, memory and rights.
+//! A store and its servers: batches, outages, failover, the feed, TLS, memory and permissions.
 
 #![allow(
     clippy::expect_used,
@@ -10,19 +10,19 @@
 
 mod batching;
 mod clocks;
+mod deployments;
+mod expiry;
 mod failover;
 mod feed;
 mod large_sessions;
 mod lists;
 mod other_versions;
 mod outages;
-mod rights;
+mod permissions;
 mod scale;
 mod server;
 mod slot_migration;
 mod support;
-mod surroundings;
 #[cfg(feature = "tls")]
 mod tls;
 mod under_load;
-mod upkeep;

@@ -1,4 +1,4 @@
-//! The bad days of a single server: every call ends in time with the right answer or a typed error,
+//! Outages of a single server: every call ends in time with the right answer or a typed error,
 //! and nothing that was acknowledged is missing afterwards.
 
 use std::sync::Arc;
@@ -19,14 +19,14 @@ use crate::support::{
     builder_at, connect, fresh_id, fresh_subject, live, new_record, set, user, visitor, write,
 };
 
-fn unavailable<T: std::fmt::Debug>(answer: Result<T, StoreError>) -> Applied {
-    let error = answer.expect_err("the server is out of reach");
+fn unavailable<T: std::fmt::Debug>(reply: Result<T, StoreError>) -> Applied {
+    let error = reply.expect_err("the server is unreachable");
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
     error.applied()
 }
 
-/// One call of each verb, all at the same time.
-async fn every_verb(store: &RedisStore) -> Vec<Applied> {
+/// One call of each operation, all at the same time.
+async fn every_operation(store: &RedisStore) -> Vec<Applied> {
     let (subject, id) = (fresh_subject(), fresh_id());
     let (record, change) = (new_record(), set("a", "1"));
     let scan = store.abilities().scan.unwrap();
@@ -44,15 +44,15 @@ async fn every_verb(store: &RedisStore) -> Vec<Applied> {
 }
 
 #[tokio::test]
-async fn every_verb_has_a_time_limit() {
+async fn every_operation_has_a_timeout() {
     let mut server = RedisServer::start(&[]);
     let store = connect(&server.url()).await.unwrap();
     server.pause();
-    times_out(every_verb(&store)).await;
+    times_out(every_operation(&store)).await;
 }
 
 #[tokio::test]
-async fn nothing_acknowledged_is_lost_when_a_server_that_keeps_a_log_is_killed() {
+async fn nothing_acknowledged_is_lost_when_a_server_with_an_append_only_file_is_killed() {
     let mut server = RedisServer::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let store = connect(&server.url()).await.unwrap();
     let subject = fresh_subject();
@@ -64,7 +64,7 @@ async fn nothing_acknowledged_is_lost_when_a_server_that_keeps_a_log_is_killed()
     server.kill();
     // With this call at the latest, the store has noticed it.
     unavailable(store.load(kept, Freshness::Source).await);
-    for applied in every_verb(&store).await {
+    for applied in every_operation(&store).await {
         assert_eq!(applied, Applied::No, "nothing was sent");
     }
     server.restart();
@@ -111,7 +111,7 @@ async fn a_visitor_is_served_at_once_after_the_server_has_closed_the_connection(
 }
 
 #[tokio::test]
-async fn a_server_that_became_a_replica_takes_nothing_and_is_asked_nothing() {
+async fn a_server_that_became_a_replica_gets_no_writes_and_no_reads() {
     let (server, other) = (RedisServer::start(&[]), RedisServer::start(&[]));
     let store = connect(&server.url()).await.unwrap();
     let id = visitor(&store).await;
@@ -119,8 +119,8 @@ async fn a_server_that_became_a_replica_takes_nothing_and_is_asked_nothing() {
     assert_eq!(server.ask(&["REPLICAOF", "127.0.0.1", &port]), "OK");
     let refused = store.apply(id, &set("a", "1"), copy.as_ref()).await;
     assert_eq!(unavailable(refused), Applied::No);
-    // From now on it is known for what it is: nothing that it says is believed.
-    for applied in every_verb(&store).await {
+    // From now on the store knows that it is a replica, and does not read from it.
+    for applied in every_operation(&store).await {
         assert_eq!(applied, Applied::No);
     }
     let replica = connect(&server.url()).await;
@@ -167,7 +167,7 @@ async fn too_few_replicas_leave_a_change_in_doubt() {
 }
 
 #[tokio::test]
-async fn nothing_acknowledged_is_lost_by_a_server_that_comes_and_goes_under_load() {
+async fn nothing_acknowledged_is_lost_by_a_server_that_restarts_under_load() {
     let mut server = RedisServer::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let store = connect(&server.url()).await.unwrap();
     let id = visitor(&store).await;

@@ -1,4 +1,4 @@
-//! The cost of the steps on Redis among many sessions: nothing walks keys, nothing takes longer.
+//! The cost of the steps on Redis among many sessions: nothing scans keys, nothing takes longer.
 //!
 //! `SESSION_TEST_SESSIONS` sets the number of sessions, 20,000 unless set.
 
@@ -67,7 +67,7 @@ async fn fill(store: &RedisStore, count: usize) {
     done.buffer_unordered(256).collect::<Vec<()>>().await;
 }
 
-/// Every verb, on subjects that have a few sessions each, but the walk over all.
+/// Every operation except the scan, on subjects that have a few sessions each.
 async fn exercise(store: &RedisStore, round: usize) {
     let mut feed = store.abilities().watch.expect("a feed").watch();
     let (visitor, first) = (SessionId::generate(Shard::random()), secret());
@@ -90,7 +90,7 @@ async fn exercise(store: &RedisStore, round: usize) {
         (&set(100), Some(&seen)),
         (&renewal, None),
         (&set(5000), None),
-        // It meets another change.
+        // It conflicts with another change.
         (&set(100), Some(&seen)),
         (&touch, None),
     ] {
@@ -98,7 +98,7 @@ async fn exercise(store: &RedisStore, round: usize) {
         assert!(matches!(applied, ApplyOutcome::Applied { .. }));
     }
     assert!(store.delete(visitor, Remember::Id).await.unwrap());
-    feed.next().await.expect("it is told of");
+    feed.next().await.expect("it is published");
 
     let subject = subject(round);
     for limit in [None, Some(3), Some(12)] {
@@ -110,16 +110,16 @@ async fn exercise(store: &RedisStore, round: usize) {
     assert_eq!(ended.len() + 1, listed.len());
 }
 
-/// A command as it stands in the log of slow ones: all stand there.
+/// An entry of the slow log, which records all commands here.
 struct Logged {
     micros: u64,
     words: Vec<String>,
 }
 
-/// Everything that the server was asked since the log was last emptied.
+/// All commands that the server has received since the log was last emptied.
 fn log(server: &RedisServer) -> Vec<Logged> {
-    let answer = server.ask(&["EVAL", LOG, "0"]);
-    let logged: Vec<_> = answer
+    let reply = server.ask(&["EVAL", LOG, "0"]);
+    let logged: Vec<_> = reply
         .lines()
         .filter_map(|line| line.strip_prefix("# "))
         .map(|line| {
@@ -185,7 +185,7 @@ const BOUNDED: [&str; 22] = [
     "CONFIG|RESETSTAT",
 ];
 
-/// The middle of the times that scripts and loads took.
+/// The median of the times that scripts and loads took.
 fn median(logged: &[Logged]) -> u64 {
     let mut times: Vec<_> = logged
         .iter()
@@ -197,7 +197,7 @@ fn median(logged: &[Logged]) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_walks_keys_however_many_sessions_there_are() {
+async fn no_operation_scans_keys_however_many_sessions_there_are() {
     const ROUNDS: usize = 50;
     let server = RedisServer::start(&["--slowlog-log-slower-than", "0"]);
     assert_eq!(
@@ -227,7 +227,7 @@ async fn nothing_walks_keys_however_many_sessions_there_are() {
         for name in calls.keys() {
             assert!(
                 BOUNDED.contains(&&**name),
-                "{name} is asked: what does it cost where there are many sessions?"
+                "{name} was sent: what does it cost where there are many sessions?"
             );
         }
     }
@@ -246,7 +246,7 @@ async fn nothing_walks_keys_however_many_sessions_there_are() {
         longest.micros,
     );
 
-    // The walk over all is the one that scans, by a thousand keys a step.
+    // Only the scan lists keys, a thousand at a time.
     begin();
     let scan = store.abilities().scan.expect("a walk");
     let page = scan.scan(None, 100).await.unwrap();

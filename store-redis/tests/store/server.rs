@@ -18,14 +18,14 @@ use crate::support::{
     set, user, user_with, visitor, write,
 };
 
-fn is_full<T: std::fmt::Debug>(answer: Result<T, StoreError>) -> bool {
-    let error = answer.expect_err("the server is full");
+fn is_full<T: std::fmt::Debug>(reply: Result<T, StoreError>) -> bool {
+    let error = reply.expect_err("the server is full");
     assert_eq!(error.applied(), Applied::No, "{error}");
     error.kind() == ErrorKind::Full
 }
 
 #[tokio::test]
-async fn a_full_server_takes_nothing_new_and_drops_nothing() {
+async fn a_full_server_refuses_new_sessions_and_evicts_none() {
     let server = RedisServer::start(&[]);
     let store = builder(&server).connect().await.unwrap();
     let (subject, secret) = (fresh_subject(), fresh_secret());
@@ -136,7 +136,7 @@ async fn a_server_that_is_set_to_evict_while_it_is_used_serves_with_a_warning() 
 }
 
 #[tokio::test]
-async fn servers_that_place_subjects_otherwise_are_refused() {
+async fn a_store_with_another_sharding_is_refused() {
     let server = RedisServer::start(&[]);
     let keyed = Sharding::keyed(&[7; 32]);
     let first = builder(&server).sharding(keyed.clone());
@@ -149,7 +149,7 @@ async fn servers_that_place_subjects_otherwise_are_refused() {
 }
 
 #[tokio::test]
-async fn what_cannot_work_is_refused_when_it_connects() {
+async fn an_invalid_configuration_is_refused_when_connecting() {
     let server = RedisServer::start(&["--requirepass", "secret"]);
     assert_eq!(kind(builder(&server)).await.unwrap_err(), ErrorKind::Config);
     let wrong = builder(&server).password("wrong");
@@ -173,7 +173,7 @@ async fn what_cannot_work_is_refused_when_it_connects() {
 }
 
 #[tokio::test]
-async fn scripts_that_a_server_has_forgotten_are_sent_again() {
+async fn flushed_scripts_are_sent_again() {
     let server = RedisServer::start(&[]);
     let store = builder(&server).connect().await.unwrap();
     let id = visitor(&store).await;
@@ -252,7 +252,7 @@ async fn a_raw_dump_of_the_server_contains_no_usable_token() {
     assert!(!contains(&bytes[16..]));
 }
 
-/// The bytes that a base64url text spells.
+/// Decodes base64url.
 fn base64_of(text: &str) -> Vec<u8> {
     const ALPHABET: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let mut bits: Vec<bool> = Vec::new();
@@ -266,7 +266,7 @@ fn base64_of(text: &str) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn an_index_that_nobody_walks_does_not_pile_up() {
+async fn an_index_that_nobody_reads_does_not_grow() {
     let server = RedisServer::start(&[]);
     let clock = ManualClock::default();
     let store = builder(&server).clock(clock.clone());
@@ -287,7 +287,7 @@ async fn an_index_that_nobody_walks_does_not_pile_up() {
 }
 
 #[tokio::test]
-async fn everything_that_is_kept_of_sessions_leaves_by_itself() {
+async fn all_keys_of_sessions_expire() {
     let server = RedisServer::start(&[]);
     let store = builder(&server).connect().await.unwrap();
     let (subject, other) = (fresh_subject(), visitor(&store).await);
@@ -332,7 +332,7 @@ async fn a_touch_in_the_last_moment_leaves_no_key_behind() {
 /// Clause 10: one session that cannot be read hides no other. Its first byte is its version, the
 /// others are in the part that says where its entries begin.
 #[tokio::test]
-async fn what_is_not_readable_is_an_error_and_hides_no_other_and_can_be_ended() {
+async fn a_corrupt_session_is_an_error_and_hides_no_other_and_can_be_ended() {
     let (newer, corrupt) = (ErrorKind::Newer, ErrorKind::Corrupt);
     for (at, damage, kind) in [
         ("0", "\u{7}", newer),
@@ -383,7 +383,7 @@ async fn an_unreadable_session_hides_no_other(at: &str, damage: &str, kind: Erro
 }
 
 #[tokio::test]
-async fn staff_count_the_sessions_of_users_and_visitors_that_are_live() {
+async fn the_count_has_the_live_sessions_of_users_and_visitors() {
     let server = RedisServer::start(&[]);
     let clock = ManualClock::default();
     for builder in [
@@ -418,7 +418,7 @@ async fn staff_count_the_sessions_of_users_and_visitors_that_are_live() {
         .await;
         user(&store, &session_core::Subject::new("session").unwrap()).await;
         assert_eq!(count().await, 9);
-        // What remains of an ended session is no session.
+        // A tombstone is not a session.
         assert!(store.delete(users[1], Remember::Secrets).await.unwrap());
         assert!(store.delete(users[2], Remember::Id).await.unwrap());
         assert_eq!(count().await, 7);

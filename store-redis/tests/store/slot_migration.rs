@@ -93,7 +93,7 @@ fn subject_of_the_first(store: &RedisStore, cluster: &mut RedisCluster) -> (Subj
 }
 
 #[tokio::test]
-async fn a_slot_on_its_way_answers_rightly_or_not_at_all() {
+async fn a_migrating_slot_replies_correctly_or_not_at_all() {
     let mut cluster = steady_cluster();
     let store = connect(&cluster.url()).await.unwrap();
     let (subject, shard, slot) = subject_of_the_first(&store, &mut cluster);
@@ -140,7 +140,7 @@ async fn a_slot_on_its_way_answers_rightly_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn sessions_and_tickets_end_while_their_slot_is_on_its_way() {
+async fn sessions_and_tickets_end_while_their_slot_migrates() {
     let mut cluster = steady_cluster();
     let store = connect(&cluster.url()).await.unwrap();
     let mut feed = store.abilities().watch.unwrap().watch();
@@ -181,7 +181,7 @@ async fn a_slot_that_has_moved_is_followed() {
 }
 
 #[tokio::test]
-async fn a_nonce_is_refused_when_a_slot_has_moved_and_comes_back_once_the_new_master_is_heard() {
+async fn a_nonce_is_refused_after_a_slot_has_moved_until_the_feed_has_reconnected() {
     let mut cluster = steady_cluster();
     let store = connect(&cluster.url()).await.unwrap();
     let watch = store.abilities().watch.unwrap();

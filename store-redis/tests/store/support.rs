@@ -27,7 +27,7 @@ pub(crate) async fn connect(url: &str) -> Result<RedisStore, StoreError> {
     builder_at(url).connect().await
 }
 
-/// Connects, or returns why not.
+/// Connects, or returns the error.
 pub(crate) async fn kind(builder: RedisStoreBuilder) -> Result<RedisStore, ErrorKind> {
     builder.connect().await.map_err(|error| {
         assert_eq!(error.applied(), Applied::No);
@@ -113,8 +113,8 @@ pub(crate) fn count(server: &RedisServer, section: &str, name: &str) -> u64 {
 pub(crate) fn steady_cluster() -> RedisCluster {
     let mut cluster = RedisCluster::start(false);
     for master in cluster.masters() {
-        let patient = ["CONFIG", "SET", "cluster-node-timeout", "600000"];
-        assert_eq!(master.ask(&patient), "OK");
+        let long_timeout = ["CONFIG", "SET", "cluster-node-timeout", "600000"];
+        assert_eq!(master.ask(&long_timeout), "OK");
     }
     cluster
 }

@@ -35,7 +35,7 @@ fn listen(server: &RedisServer, authority: &Authority, name: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_store_and_a_server_that_know_each_other_are_connected() {
+async fn a_store_connects_with_mutual_tls() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
     let url = listen(&server, &authority, "127.0.0.1");
     let (chain, key) = authority.issue("store");
@@ -46,20 +46,20 @@ async fn a_store_and_a_server_that_know_each_other_are_connected() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_known_is_not_spoken_to() {
+async fn an_untrusted_certificate_is_refused() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
     let url = listen(&server, &authority, "127.0.0.1");
     let (chain, key) = authority.issue("store");
     let builder = builder_at(&url).tls_identity(chain.as_bytes(), key.as_bytes());
     let other = Authority::new();
-    for stranger in [builder.clone(), builder.tls_roots(other.pem().as_bytes())] {
-        let error = stranger.connect().await.unwrap_err();
+    for builder in [builder.clone(), builder.tls_roots(other.pem().as_bytes())] {
+        let error = builder.connect().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable);
     }
 }
 
 #[tokio::test]
-async fn a_server_of_another_name_is_not_spoken_to() {
+async fn a_certificate_for_another_name_is_refused() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
     let url = listen(&server, &authority, "somebody.example");
     let (chain, key) = authority.issue("store");
@@ -96,15 +96,15 @@ async fn an_unknown_certificate_is_accepted_only_if_the_application_says_so() {
 }
 
 #[tokio::test]
-async fn a_server_that_asks_who_calls_refuses_a_stranger() {
+async fn a_server_with_mutual_tls_refuses_a_client_without_a_certificate() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
     let url = listen(&server, &authority, "127.0.0.1");
-    let stranger = builder_at(&url).tls_roots(authority.pem().as_bytes());
-    assert!(stranger.connect().await.is_err());
+    let builder = builder_at(&url).tls_roots(authority.pem().as_bytes());
+    assert!(builder.connect().await.is_err());
 }
 
 #[tokio::test]
-async fn what_is_no_certificate_is_refused() {
+async fn invalid_pem_is_refused() {
     let server = RedisServer::start(&[]);
     let url = server.url().replace("redis:", "rediss:");
     let builder = builder_at(&url).tls_roots(b"nothing");

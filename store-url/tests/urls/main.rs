@@ -1,5 +1,5 @@
-//! URLs as people have them: they open a store, or the error names the part that is wrong, and
-//! never shows a password.
+//! URLs as they occur in settings: they open a store, or the error names the part that is wrong,
+//! and never shows a password.
 #![cfg(all(
     feature = "cluster",
     feature = "mysql",
@@ -22,14 +22,14 @@ use session_core::{ErrorKind, Sessions, StoreError};
 use store_url::AnyStore;
 
 /// The error with its causes.
-fn told(error: &StoreError) -> String {
-    let mut told = error.to_string();
+fn error_chain(error: &StoreError) -> String {
+    let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
-        told = format!("{told}: {error}");
+        text = format!("{text}: {error}");
         cause = error.source();
     }
-    told
+    text
 }
 
 /// Connects once through a store's own builder.
@@ -45,7 +45,7 @@ async fn open(url: &str) -> Result<(), String> {
     let store = store_url::open(url).await;
     let ticket = match &store {
         Ok(store) => Sessions::new(store.clone()).begin_sign_in("alice").await,
-        Err(error) => return Err(told(error)),
+        Err(error) => return Err(error_chain(error)),
     };
     ticket.map(drop).map_err(|error| error.to_string())
 }

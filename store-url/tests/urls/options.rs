@@ -1,24 +1,25 @@
-//! Each option of a URL is obeyed or refused, unless it concerns only the application's own client.
+//! Each option of a URL is applied or refused, unless it concerns only the application's own
+//! client.
 
 use session_core::store::feed::FeedItem;
 use session_core::{ErrorKind, StoreError};
 use store_mysql::sqlx::{Connection as _, MySqlConnection, query_scalar, raw_sql};
 use test_servers::{MySqlServer, Pooler, PostgresServer, RedisServer};
 
-use crate::{by_builder, open, told};
+use crate::{by_builder, error_chain, open};
 
 /// What is wrong with an outcome, unless it is a refusal that has these words and no password.
 fn fault(url: &str, outcome: Result<(), StoreError>, words: &[&str]) -> Option<String> {
     let Err(error) = outcome else {
         return Some(format!("{url}: opens"));
     };
-    let told = told(&error);
-    let is_clear = words.iter().all(|word| told.contains(word)) && !told.contains("er2");
-    (error.kind() != ErrorKind::Config || !is_clear).then(|| format!("{url}: {told}"))
+    let text = error_chain(&error);
+    let is_clear = words.iter().all(|word| text.contains(word)) && !text.contains("er2");
+    (error.kind() != ErrorKind::Config || !is_clear).then(|| format!("{url}: {text}"))
 }
 
 #[tokio::test]
-async fn a_server_is_not_asked_if_an_option_cannot_be_obeyed() {
+async fn an_unsupported_option_is_refused_before_connecting() {
     let mysql = format!("{}?", test_servers::mysql().url());
     let postgres = test_servers::postgres().url();
     let postgres = format!(
@@ -247,7 +248,7 @@ async fn mysql_takes_the_socket_and_the_login_from_the_options() {
             store_url::open(&url).await.map(drop),
         ];
         let errors = outcomes.into_iter().filter_map(Result::err);
-        faults.extend(errors.map(|error| format!("{url}: {}", told(&error))));
+        faults.extend(errors.map(|error| format!("{url}: {}", error_chain(&error))));
     }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }

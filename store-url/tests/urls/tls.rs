@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use test_servers::{Authority, MySqlServer, PostgresServer, RedisServer};
 
 use self::Demand::{Encryption, Issuer, Name, Nothing};
-use crate::{by_builder, told};
+use crate::{by_builder, error_chain};
 
 /// What a URL demands of the server. Each includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
@@ -119,7 +119,7 @@ impl Files {
 
 /// What is wrong with an outcome, if anything is. `refusal` is a part of the expected error.
 fn fault(url: &str, outcome: Result<(), StoreError>, refusal: Option<&str>) -> Option<String> {
-    match (outcome.map_err(|error| told(&error)), refusal) {
+    match (outcome.map_err(|error| error_chain(&error)), refusal) {
         (Ok(()), None) => None,
         (Err(error), Some(refusal)) if error.contains(refusal) => None,
         (outcome, _) => Some(format!(
@@ -208,6 +208,10 @@ async fn redis_without_tls_is_not_used_by_a_builder_with_certificates() {
     ] {
         let error = builder.connect().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Config);
-        assert!(told(&error).contains("rediss"), "{}", told(&error));
+        assert!(
+            error_chain(&error).contains("rediss"),
+            "{}",
+            error_chain(&error)
+        );
     }
 }

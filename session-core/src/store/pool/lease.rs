@@ -11,20 +11,20 @@ pub struct Lease<D: Driver> {
     /// `None` only while this is dropped.
     held: Option<(Connection<D>, Slot)>,
     is_reused: bool,
-    /// What becomes of the connection if this is dropped now. A caller may go away at any `await`,
-    /// so set it before each statement, and again after the answer.
+    /// The handling of the connection if this is dropped now. A caller may go away at any `await`,
+    /// so set it before each statement, and again after the reply.
     pub release: Release,
 }
 
-/// What becomes of a connection at the end of its [`Lease`].
+/// The handling of a connection at the end of its [`Lease`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Release {
     /// The next call gets it.
     Keep,
     /// It is closed: it has failed, or is in a transaction.
     Close,
-    /// A statement is under way. The connection keeps its slot until the server is done.
-    AwaitAnswer,
+    /// A statement is in flight. The connection keeps its slot until the server is done.
+    AwaitReply,
 }
 
 impl<D: Driver> Lease<D> {
@@ -82,7 +82,7 @@ impl<D: Driver> Drop for Lease<D> {
             Release::Keep => self.pool.keep(connection),
             // Before its slot is free, or the next caller would count it as open.
             Release::Close => drop(connection),
-            Release::AwaitAnswer => self.pool.await_answer(connection, slot),
+            Release::AwaitReply => self.pool.await_reply(connection, slot),
         }
     }
 }

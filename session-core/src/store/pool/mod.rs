@@ -5,7 +5,7 @@
 //!
 //! - It follows the primary. Every connection asks twice a second whether its server still takes
 //!   writes. One to a read-only server only reads, and is replaced after half a second.
-//! - An idle connection is checked before it is used, and closed before a firewall forgets it.
+//! - An idle connection is checked before it is used, and closed before a firewall drops it.
 //! - A statement that nobody waits for any more keeps its slot until the server is done with it.
 //!   Some slots are left to reads.
 //! - If the server grants no further connection, calls wait for those that are open.
@@ -28,8 +28,8 @@ pub use self::lease::{Lease, Release};
 use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::wait::Deadline;
 
-/// The time for which an idle connection is kept. Proxies and firewalls drop connections after a
-/// silence of 50 s or more, and may tell neither end.
+/// The time for which an idle connection is kept. Proxies and firewalls drop connections that are
+/// idle for 50 s or more, often silently.
 const MAX_IDLE: Duration = Duration::from_secs(30);
 
 /// The time for which an idle connection is used without a check. The server may have closed it,
@@ -39,17 +39,17 @@ const TRUSTED_IDLE: Duration = Duration::from_millis(100);
 /// The time after which a connection is checked however busy it is, or replaced if it is read-only.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The longest wait for the answer to a check.
+/// The longest wait for the reply to a check.
 const CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The time for which a slot stays unused after the server refused a connection for it.
-const SHRUNK: Duration = Duration::from_secs(1);
+const SHRINK_TIME: Duration = Duration::from_secs(1);
 
 /// The pause before a pool without any connection tries again on a server that has too many.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const RETRIES: u32 = 20;
 
-/// What a pool needs of a database.
+/// The database-specific part of a pool.
 pub trait Driver: Send + Sync + 'static {
     /// A connection of the driver.
     type Connection: Send + 'static;
@@ -65,7 +65,7 @@ pub trait Driver: Send + Sync + 'static {
         &self,
     ) -> impl Future<Output = Result<(Self::Connection, Role), ConnectError>> + Send;
 
-    /// Waits for the end of any statement that is under way, and asks for the server's role.
+    /// Waits for the end of any statement that is in flight, and asks for the server's role.
     /// Returns `None` if the connection must not be used.
     fn role(connection: &mut Self::Connection) -> impl Future<Output = Option<Role>> + Send;
 
@@ -101,7 +101,7 @@ pub enum Purpose {
     /// It only reads.
     Read,
     /// It commits, as a change does, but nothing is lost if that fails.
-    Upkeep,
+    Maintenance,
     /// It changes sessions.
     Change,
 }
@@ -111,7 +111,7 @@ impl Purpose {
     #[must_use]
     pub const fn in_doubt(self) -> Applied {
         match self {
-            Self::Read | Self::Upkeep => Applied::No,
+            Self::Read | Self::Maintenance => Applied::No,
             Self::Change => Applied::Unknown,
         }
     }
@@ -122,7 +122,7 @@ pub struct Pool<D: Driver>(Arc<Shared<D>>);
 
 struct Shared<D: Driver> {
     driver: D,
-    time_limit: Duration,
+    timeout: Duration,
     /// The one that was used most recently is last.
     idle: Mutex<Vec<Idle<D>>>,
     /// One permit for each connection that is not idle.
@@ -134,7 +134,7 @@ struct Shared<D: Driver> {
     /// The number of connections to a primary that were ever opened.
     primaries: AtomicU64,
     /// Lets one task at a time ask the server about unanswered statements.
-    asking: Semaphore,
+    probing: Semaphore,
 }
 
 struct Connection<D: Driver> {
@@ -156,37 +156,37 @@ struct Idle<D: Driver> {
     kept_until: Deadline,
 }
 
-/// The right to have a connection.
+/// The permits to hold a connection.
 struct Slot {
     permit: OwnedSemaphorePermit,
     _write: Option<OwnedSemaphorePermit>,
 }
 
 impl<D: Driver> Pool<D> {
-    /// A pool of at most `max` connections, for a store whose calls have this time limit.
+    /// A pool of at most `max` connections, for a store whose calls have this timeout.
     #[must_use]
-    pub fn new(driver: D, max: usize, time_limit: Duration) -> Self {
+    pub fn new(driver: D, max: usize, timeout: Duration) -> Self {
         let max = max.clamp(1, Semaphore::MAX_PERMITS);
         let for_reads = if max > 2 { (max / 5).max(1) } else { 0 };
         Self(Arc::new(Shared {
             driver,
-            time_limit,
+            timeout,
             idle: Mutex::default(),
             slots: Arc::new(Semaphore::new(max)),
             write_slots: Arc::new(Semaphore::new(max - for_reads)),
             open: Arc::default(),
             primaries: AtomicU64::new(0),
-            asking: Semaphore::new(1),
+            probing: Semaphore::new(1),
         }))
     }
 
-    /// The time limit of the store's calls.
+    /// The timeout of the store's calls.
     #[must_use]
-    pub fn time_limit(&self) -> Duration {
-        self.0.time_limit
+    pub fn timeout(&self) -> Duration {
+        self.0.timeout
     }
 
-    /// Waits for a connection: one that was idle, or a new one. The caller limits the wait.
+    /// Waits for a connection: one that was idle, or a new one. The caller applies the timeout.
     ///
     /// # Errors
     ///
@@ -242,7 +242,7 @@ impl<D: Driver> Pool<D> {
         };
         let write = match purpose {
             Purpose::Read => None,
-            Purpose::Upkeep | Purpose::Change => Some(permit(&self.0.write_slots).await?),
+            Purpose::Maintenance | Purpose::Change => Some(permit(&self.0.write_slots).await?),
         };
         Ok(Slot {
             permit: permit(&self.0.slots).await?,
@@ -268,7 +268,7 @@ impl<D: Driver> Pool<D> {
             if !is_due && !idle.trusted_until.has_passed() && connection.runtime == runtime_id() {
                 return Some(connection);
             }
-            let deadline = Deadline::after(CHECK_TIMEOUT.min(self.0.time_limit / 4));
+            let deadline = Deadline::after(CHECK_TIMEOUT.min(self.0.timeout / 4));
             let check = Box::pin(D::role(&mut connection.inner));
             match deadline.within(check).await {
                 Some(Some(role)) if role == connection.role => {
@@ -278,7 +278,7 @@ impl<D: Driver> Pool<D> {
                     return Some(connection);
                 }
                 Some(_) => {}
-                // The others have probably fallen silent as well.
+                // The others are probably unresponsive as well.
                 None => self.close_idle(),
             }
         }
@@ -340,7 +340,7 @@ impl<D: Driver> Connection<D> {
 fn set_aside(slot: Slot) {
     let permit = slot.permit;
     tokio::spawn(async move {
-        sleep(SHRUNK).await;
+        sleep(SHRINK_TIME).await;
         drop(permit);
     });
 }
@@ -359,7 +359,7 @@ impl<D: Driver> fmt::Debug for Pool<D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pool")
             .field("idle", &self.0.idle.lock().len())
-            .field("time_limit", &self.0.time_limit)
+            .field("timeout", &self.0.timeout)
             .finish_non_exhaustive()
     }
 }

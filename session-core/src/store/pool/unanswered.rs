@@ -1,9 +1,9 @@
 //! Connections on which the server has not answered, although their callers are gone.
 //!
-//! The server may still be at work: a commit waits for a replica that is away, whatever the limits
-//! of the connection are, and goes on after the connection is closed. So the connection is kept,
-//! and its slot with it. Otherwise each call that hangs would add a connection to the server, until
-//! it has no room for anybody.
+//! The server may still be running the statement: a commit waits for a replica that is down,
+//! whatever the timeouts of the connection are, and goes on after the connection is closed. So the
+//! connection is kept, and its slot with it. Otherwise each call that hangs would add a connection
+//! to the server, until it reaches its connection limit.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -15,21 +15,21 @@ use tokio::time::sleep;
 use super::{Connection, Driver, Pool, Purpose, Shared, Slot};
 use crate::store::wait::Deadline;
 
-/// The pause between two questions whether the server is still at work.
-const PAUSE: Duration = Duration::from_millis(500);
+/// The interval at which the server is asked whether it is still running the statement.
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 impl<D: Driver> Pool<D> {
     /// Keeps a connection and its slot until the server has answered the last statement.
-    pub(super) fn await_answer(&self, mut connection: Connection<D>, slot: Slot) {
+    pub(super) fn await_reply(&self, mut connection: Connection<D>, slot: Slot) {
         // Without a runtime, nobody can wait: the program ends.
         let Ok(runtime) = Handle::try_current() else {
             return;
         };
         let pool = Arc::downgrade(&self.0);
         runtime.spawn(async move {
-            let is_answered = wait(&pool, &mut connection).await;
+            let has_replied = wait(&pool, &mut connection).await;
             match pool.upgrade() {
-                Some(pool) if is_answered && D::SURVIVES_CANCELLATION => {
+                Some(pool) if has_replied && D::SURVIVES_CANCELLATION => {
                     Self(pool).keep(connection);
                 }
                 _ => drop(connection),
@@ -39,18 +39,18 @@ impl<D: Driver> Pool<D> {
     }
 
     /// Returns whether the server is still running a statement that it received at least `age` ago.
-    /// Also returns `true` if there is no answer.
+    /// Also returns `true` if there is no reply.
     async fn is_running(&self, age: Duration) -> bool {
         // The caller asks again in a moment.
-        let Ok(_turn) = self.0.asking.try_acquire() else {
+        let Ok(_permit) = self.0.probing.try_acquire() else {
             return true;
         };
-        let deadline = Deadline::after(self.0.time_limit);
-        let slot = Deadline::after(self.0.time_limit / 4).within(self.slot(Purpose::Read));
-        // If even reads get no answer, they hardly wait for a commit. One more connection finds
+        let deadline = Deadline::after(self.0.timeout);
+        let slot = Deadline::after(self.0.timeout / 4).within(self.slot(Purpose::Read));
+        // If even reads get no reply, they hardly wait for a commit. One more connection finds
         // out.
         let slot = slot.await.and_then(Result::ok);
-        let asking = async {
+        let probing = async {
             let reused = match slot {
                 Some(_) => self.reuse(Purpose::Read).await,
                 None => None,
@@ -59,13 +59,13 @@ impl<D: Driver> Pool<D> {
                 Some(connection) => connection,
                 None => self.connect().await.ok()?,
             };
-            let answer = self.0.driver.is_running(&mut connection.inner, age).await?;
+            let reply = self.0.driver.is_running(&mut connection.inner, age).await?;
             if slot.is_some() {
                 self.keep(connection);
             }
-            Some(answer)
+            Some(reply)
         };
-        deadline.within(asking).await.flatten().unwrap_or(true)
+        deadline.within(probing).await.flatten().unwrap_or(true)
     }
 }
 
@@ -73,12 +73,12 @@ impl<D: Driver> Pool<D> {
 /// lost the connection, so the server is also asked on other connections.
 async fn wait<D: Driver>(pool: &Weak<Shared<D>>, connection: &mut Connection<D>) -> bool {
     let role = connection.role;
-    let mut answer = pin!(D::role(&mut connection.inner));
+    let mut reply = pin!(D::role(&mut connection.inner));
     let mut age = Duration::ZERO;
     loop {
         let is_running = async {
-            sleep(PAUSE).await;
-            age += PAUSE;
+            sleep(PROBE_INTERVAL).await;
+            age += PROBE_INTERVAL;
             // Without its pool, nobody needs the slot.
             match pool.upgrade() {
                 Some(pool) => Pool(pool).is_running(age).await,
@@ -86,7 +86,7 @@ async fn wait<D: Driver>(pool: &Weak<Shared<D>>, connection: &mut Connection<D>)
             }
         };
         tokio::select! {
-            answer = &mut answer => return answer == Some(role),
+            reply = &mut reply => return reply == Some(role),
             is_running = is_running => if !is_running {
                 return false;
             },

@@ -1,4 +1,4 @@
-//! What changes once the store is connected and in use.
+//! The handling of errors and eviction policies once the store is in use.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,9 +9,9 @@ use session_core::store::StoreError;
 use crate::redis::address::Address;
 use crate::redis::protocol::server_info::ServerInfo;
 
-/// Whoever connects a store is told about a server that cannot be used, and can correct that. Once
-/// the store has users, anything that a server refuses is an outage, and a server that was set to
-/// evict keys stays in use, with a warning.
+/// Whether the store is in use. While it connects, an unusable server is a configuration error.
+/// Once the store has users, anything that a server refuses is an outage, and a server that was set
+/// to evict keys stays in use, with a warning.
 #[derive(Debug, Default)]
 pub(crate) struct InUse {
     /// The eviction policies that are allowed.
@@ -37,19 +37,19 @@ impl InUse {
         self.has_begun.load(Ordering::Relaxed)
     }
 
-    /// The error for the caller: a changed password, or a right that was taken away, is an outage.
-    pub(crate) fn judge(&self, error: StoreError) -> StoreError {
+    /// The error for the caller: a changed password, or a revoked permission, is an outage.
+    pub(crate) fn adapt(&self, error: StoreError) -> StoreError {
         match self.has_begun() {
             true => error.in_use(),
             false => error,
         }
     }
 
-    /// Returns what to do if the server drops sessions when its memory is full, and logs when that
+    /// Returns a warning if the server evicts sessions when its memory is full, and logs when that
     /// begins and ends.
-    pub(crate) fn heed(&self, server: &Address, info: &ServerInfo<'_>) -> Option<String> {
+    pub(crate) fn check_eviction(&self, server: &Address, info: &ServerInfo<'_>) -> Option<String> {
         let warning = info.eviction(&self.evictions);
-        let is_news = {
+        let has_changed = {
             let mut evicting = self.evicting.lock();
             match &warning {
                 Some(_) => evicting.insert(server.clone()),
@@ -57,8 +57,8 @@ impl InUse {
             }
         };
         match &warning {
-            Some(warning) if is_news => tracing::error!(%server, "{warning}"),
-            None if is_news => tracing::info!(%server, "the server keeps all sessions again"),
+            Some(warning) if has_changed => tracing::error!(%server, "{warning}"),
+            None if has_changed => tracing::info!(%server, "the server keeps all sessions again"),
             _ => {}
         }
         warning
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn the_log_tells_once_that_a_server_evicts_and_once_that_it_ceased() {
+    fn the_start_and_the_end_of_eviction_are_each_logged_once() {
         let log = Log::default();
         let writer = log.clone();
         let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
@@ -97,22 +97,22 @@ mod tests {
             host: "here".into(),
             port,
         });
-        let heed = |server, policy| {
+        let check_eviction = |server, policy| {
             let info = format!("maxmemory_policy:{policy}\r\n");
-            in_use.heed(server, &ServerInfo::new(&info))
+            in_use.check_eviction(server, &ServerInfo::new(&info))
         };
         let lines = || log.0.lock().iter().filter(|byte| **byte == b'\n').count();
-        assert_eq!((heed(&one, "noeviction"), lines()), (None, 0));
+        assert_eq!((check_eviction(&one, "noeviction"), lines()), (None, 0));
         for _ in 0..3 {
             assert!(
-                heed(&one, "allkeys-lru")
+                check_eviction(&one, "allkeys-lru")
                     .unwrap()
                     .contains("use noeviction")
             );
-            assert_eq!((heed(&other, "noeviction"), lines()), (None, 1));
+            assert_eq!((check_eviction(&other, "noeviction"), lines()), (None, 1));
         }
         for _ in 0..3 {
-            assert_eq!((heed(&one, "noeviction"), lines()), (None, 2));
+            assert_eq!((check_eviction(&one, "noeviction"), lines()), (None, 2));
         }
     }
 }

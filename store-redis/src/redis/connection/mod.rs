@@ -1,4 +1,4 @@
-//! Connections to servers: those of the driver, opened and watched here.
+//! Connections to servers. Each is a pair of sockets, one for plain reads and one for the rest.
 
 pub(crate) mod in_use;
 mod pipeline;
@@ -24,13 +24,13 @@ use tokio::time::timeout;
 
 use crate::redis::address::Address;
 use crate::redis::connection::in_use::InUse;
-use crate::redis::connection::pipeline::{Batches, wait};
-use crate::redis::connection::socket::{Line, MAX_IDLE, Stream};
+use crate::redis::connection::pipeline::{PipelineSender, wait};
+use crate::redis::connection::socket::{MAX_IDLE, Socket, Stream};
 use crate::redis::error::{config, of_connecting, unavailable};
 use crate::redis::protocol::command::{Command, Form};
 use crate::redis::protocol::server_info::ServerInfo;
 
-/// Gives the password for each new connection.
+/// A provider of the password for each new connection.
 pub(crate) type Passwords =
     Arc<dyn Fn() -> BoxFuture<'static, Result<String, BoxError>> + Send + Sync>;
 
@@ -46,9 +46,9 @@ pub(crate) struct Connector {
     pub(crate) tls: Option<crate::redis::connection::tls::Tls>,
     pub(crate) is_cluster: bool,
     pub(crate) in_use: Arc<InUse>,
-    /// The time limit of connecting. It is shorter than that of a call, so that the call can try
+    /// The timeout of connecting. It is shorter than that of a call, so that the call can try
     /// another server.
-    pub(crate) limit: Duration,
+    pub(crate) timeout: Duration,
     /// The number of replicas that a write waits for, and the longest wait in milliseconds.
     pub(crate) acknowledged: Option<(u32, u64)>,
 }
@@ -59,7 +59,7 @@ impl fmt::Debug for Connector {
             .field("username", &self.login.username())
             .field("database", &self.login.db())
             .field("in_use", &self.in_use)
-            .field("limit", &self.limit)
+            .field("timeout", &self.timeout)
             .finish_non_exhaustive()
     }
 }
@@ -88,8 +88,8 @@ impl Connector {
     /// Connects to a server that will keep sessions, and checks its configuration.
     pub(crate) async fn connect(&self, address: &Address) -> Result<Connection, StoreError> {
         let connecting = async {
-            let mut connection = Connection::over(
-                self.calls_on(self.line(address).await?),
+            let mut connection = Connection::new(
+                self.batcher(self.socket(address).await?),
                 address,
                 &self.in_use,
             );
@@ -106,24 +106,24 @@ impl Connector {
             }
             *connection.ifeq.get_mut() = info.has_ifeq().then(Ifeq::from_now);
             if self.acknowledged.is_some() {
-                // Without this right, every change would be made and reported as failed.
-                connection.ask(&wait(0, 0)).await.map_err(of_connecting)?;
+                // Without this permission, every change would be made and reported as failed.
+                connection.query(&wait(0, 0)).await.map_err(of_connecting)?;
             }
             // If the server grants no second connection, the first one serves everything.
-            if let Ok(line) = self.line(address).await
-                && line.ask(&redis::cmd("PING")).await.is_ok()
+            if let Ok(socket) = self.socket(address).await
+                && socket.query(&redis::cmd("PING")).await.is_ok()
             {
-                connection.writes = Some(self.calls_on(line));
+                connection.writes = Some(self.batcher(socket));
             }
             Ok(connection)
         };
-        self.within_limit(connecting).await
+        self.with_timeout(connecting).await
     }
 
     /// Connects to a server without checking its configuration.
     pub(crate) async fn open(&self, address: &Address) -> Result<Connection, StoreError> {
-        let line = self.within_limit(self.line(address)).await?;
-        Ok(Connection::over(self.calls_on(line), address, &self.in_use))
+        let socket = self.with_timeout(self.socket(address)).await?;
+        Ok(Connection::new(self.batcher(socket), address, &self.in_use))
     }
 
     /// Connects and subscribes to a channel.
@@ -132,36 +132,36 @@ impl Connector {
         address: &Address,
         channel: &str,
     ) -> Result<PubSub, StoreError> {
-        self.within_limit(async {
+        self.with_timeout(async {
             let stream = self.stream(address).await?;
-            let made = PubSub::new(&self.current_login().await?, stream).await;
-            let mut pubsub = made.map_err(of_connecting)?;
+            let opened = PubSub::new(&self.current_login().await?, stream).await;
+            let mut pubsub = opened.map_err(of_connecting)?;
             pubsub.subscribe(channel).await.map_err(of_connecting)?;
             Ok(pubsub)
         })
         .await
     }
 
-    fn calls_on(&self, line: Line) -> Batcher<Batches> {
-        let batches = Batches {
-            line,
+    fn batcher(&self, socket: Socket) -> Batcher<PipelineSender> {
+        let sender = PipelineSender {
+            socket,
             replicas: self.acknowledged,
         };
-        // Larger batches would leave the server without work while their answers are handed out.
+        // Larger batches would leave the server without work while their replies are handed out.
         let limits = Batching {
             in_flight: 4,
             batch_operations: 32,
             ..Batching::default()
         };
-        Batcher::new(batches, limits)
+        Batcher::new(sender, limits)
     }
 
-    async fn line(&self, address: &Address) -> Result<Line, StoreError> {
+    async fn socket(&self, address: &Address) -> Result<Socket, StoreError> {
         let stream = self.stream(address).await?;
         // Connecting may take half of a call's time. A server that takes much longer hangs: the
         // next call must not wait for it.
-        let patience = self.limit * 3 / 2;
-        Line::open(&self.current_login().await?, stream, patience).await
+        let reply_timeout = self.timeout * 3 / 2;
+        Socket::open(&self.current_login().await?, stream, reply_timeout).await
     }
 
     /// The login of a connection that is opened now.
@@ -177,12 +177,12 @@ impl Connector {
     async fn stream(&self, address: &Address) -> Result<Box<dyn Stream>, StoreError> {
         #[cfg(unix)]
         if address.is_socket() {
-            let made = tokio::net::UnixStream::connect(&*address.host).await;
-            let stream = made.map_err(|error| unavailable().because(error))?;
+            let opened = tokio::net::UnixStream::connect(&*address.host).await;
+            let stream = opened.map_err(|error| unavailable().because(error))?;
             return Ok(Box::new(stream));
         }
-        let made = TcpStream::connect((&*address.host, address.port)).await;
-        let stream = made.map_err(|error| unavailable().because(error))?;
+        let opened = TcpStream::connect((&*address.host, address.port)).await;
+        let stream = opened.map_err(|error| unavailable().because(error))?;
         stream
             .set_nodelay(true)
             .map_err(|error| unavailable().because(error))?;
@@ -193,13 +193,13 @@ impl Connector {
         Ok(Box::new(stream))
     }
 
-    async fn within_limit<T>(
+    async fn with_timeout<T>(
         &self,
         connecting: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        timeout(self.limit, connecting)
+        timeout(self.timeout, connecting)
             .await
-            .unwrap_or_else(|_| Err(unavailable().because("no connection in time")))
+            .unwrap_or_else(|_| Err(unavailable().because("timed out connecting")))
     }
 }
 
@@ -208,42 +208,42 @@ pub(crate) struct Connection {
     address: Address,
     /// For plain reads, which go on while the server holds writes back, as it does before a planned
     /// fail-over.
-    reads: Batcher<Batches>,
+    reads: Batcher<PipelineSender>,
     /// For everything else; `None` if the server grants only one connection.
-    writes: Option<Batcher<Batches>>,
+    writes: Option<Batcher<PipelineSender>>,
     /// Set if the server has `SET … IFEQ`, until it gets a replica.
     ifeq: Mutex<Option<Ifeq>>,
     /// The server's clock. After a fail-over another server may answer, even at the same address.
     pub(crate) clock: ServerClock,
     is_retired: AtomicBool,
-    /// Whether the server was nearly full, and the time until which that answer is used.
+    /// Whether the server was nearly full, and the time until which that reply is used.
     memory: Mutex<(bool, Deadline)>,
-    /// The time from which both lines are pinged.
+    /// The time from which both sockets are pinged.
     ping_at: Mutex<Deadline>,
     in_use: Arc<InUse>,
 }
 
-/// The knowledge that a server has no replicas.
+/// The cached result of a check that a server has no replicas.
 #[derive(Clone, Copy)]
 struct Ifeq {
     valid_until: Deadline,
-    ask_at: Deadline,
+    refresh_at: Deadline,
 }
 
 impl Ifeq {
     fn from_now() -> Self {
         Self {
             valid_until: Deadline::after(MAX_AGE),
-            ask_at: Deadline::after(MAX_AGE / 2),
+            refresh_at: Deadline::after(MAX_AGE / 2),
         }
     }
 }
 
-/// The time for which an answer to `INFO` is used.
+/// The time for which a reply to `INFO` is used.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 impl Connection {
-    fn over(reads: Batcher<Batches>, address: &Address, in_use: &Arc<InUse>) -> Self {
+    fn new(reads: Batcher<PipelineSender>, address: &Address, in_use: &Arc<InUse>) -> Self {
         Self {
             in_use: Arc::clone(in_use),
             address: address.clone(),
@@ -261,9 +261,9 @@ impl Connection {
         &self.address
     }
 
-    fn lines(&self) -> impl Iterator<Item = &Line> {
-        let calls = [&self.reads].into_iter().chain(&self.writes);
-        calls.map(|calls| &calls.sender().line)
+    fn sockets(&self) -> impl Iterator<Item = &Socket> {
+        let batchers = [&self.reads].into_iter().chain(&self.writes);
+        batchers.map(|batcher| &batcher.sender().socket)
     }
 
     /// Returns whether further calls may use the connection.
@@ -272,18 +272,18 @@ impl Connection {
     }
 
     fn is_open_at(&self, now: Deadline) -> bool {
-        self.lines().all(|line| line.is_open(now)) && !self.is_retired.load(Ordering::Relaxed)
+        self.sockets().all(|socket| socket.is_open(now)) && !self.is_retired.load(Ordering::Relaxed)
     }
 
-    /// Returns whether the next call may use the connection. While there are calls, both lines are
-    /// pinged now and then, because a firewall would forget the one that they do not use.
+    /// Returns whether the next call may use the connection. While there are calls, both sockets
+    /// are pinged now and then, because a firewall would silently drop the idle one.
     pub(crate) fn is_ready(&self) -> bool {
         let now = Deadline::after(Duration::ZERO);
         let is_open = self.is_open_at(now);
         let mut ping_at = self.ping_at.lock();
         if is_open && *ping_at <= now {
             *ping_at = Deadline::after(MAX_IDLE / 2);
-            self.lines().for_each(Line::ping);
+            self.sockets().for_each(Socket::ping);
         }
         is_open
     }
@@ -294,9 +294,9 @@ impl Connection {
         let Some(known) = &mut *ifeq else {
             return false;
         };
-        if known.ask_at.has_passed() {
+        if known.refresh_at.has_passed() {
             let (connection, next) = (Arc::clone(&self), Ifeq::from_now());
-            known.ask_at = next.ask_at;
+            known.refresh_at = next.refresh_at;
             tokio::spawn(async move {
                 let info = next
                     .valid_until
@@ -310,53 +310,53 @@ impl Connection {
         !known.valid_until.has_passed()
     }
 
-    /// Keeps further calls from using the connection. Those under way go on.
+    /// Keeps further calls from using the connection. Those in flight go on.
     pub(crate) fn retire(&self) {
         self.is_retired.store(true, Ordering::Relaxed);
     }
 
-    /// Closes the connection. Calls that are under way fail.
+    /// Closes the connection. Calls that are in flight fail.
     pub(crate) fn close(&self) {
         self.retire();
-        self.lines().for_each(Line::close);
+        self.sockets().for_each(Socket::close);
     }
 
-    /// Sends a command and returns its answer. The outer error means that the command was not sent,
+    /// Sends a command and returns its reply. The outer error means that the command was not sent,
     /// or that its effect is not known.
     pub(crate) async fn send(
         &self,
         command: &Arc<Command>,
         form: Form,
-        by: Deadline,
+        deadline: Deadline,
     ) -> Result<RedisResult<Value>, StoreError> {
-        let calls = match command.is_plain_read() {
+        let batcher = match command.is_plain_read() {
             true => &self.reads,
             false => self.writes.as_ref().unwrap_or(&self.reads),
         };
-        let answer = calls.call((Arc::clone(command), form), by).await;
-        answer.map_err(|error| match command.writes() {
+        let reply = batcher.call((Arc::clone(command), form), deadline).await;
+        reply.map_err(|error| match command.writes() {
             true => error,
             false => error.unchanged(),
         })
     }
 
-    /// Returns whether more than four fifths of the server's memory is in use. The answer may be a
+    /// Returns whether more than four fifths of the server's memory is in use. The reply may be a
     /// second old.
     pub(crate) async fn is_nearly_full(&self) -> RedisResult<bool> {
         if let Some(known_nearly_full) = self.known_nearly_full() {
             return Ok(known_nearly_full);
         }
-        // Meanwhile, other calls go by the last answer.
+        // Meanwhile, other calls use the last reply.
         self.memory.lock().1 = Deadline::after(MAX_AGE);
         let info = self.info(Some("memory")).await?;
         let info = ServerInfo::new(&info);
-        self.in_use.heed(&self.address, &info);
+        self.in_use.check_eviction(&self.address, &info);
         let is_nearly_full = info.is_nearly_full();
         self.memory.lock().0 = is_nearly_full;
         Ok(is_nearly_full)
     }
 
-    /// The same, without asking the server; `None` if the last answer is older than a second.
+    /// The same, without asking the server; `None` if the last reply is older than a second.
     pub(crate) fn known_nearly_full(&self) -> Option<bool> {
         let (is_nearly_full, valid_until) = *self.memory.lock();
         (!valid_until.has_passed()).then_some(is_nearly_full)
@@ -365,22 +365,22 @@ impl Connection {
     pub(crate) async fn info(&self, section: Option<&str>) -> RedisResult<String> {
         let mut info = redis::cmd("INFO");
         info.arg(section);
-        Ok(redis::from_redis_value(self.ask(&info).await?)?)
+        Ok(redis::from_redis_value(self.query(&info).await?)?)
     }
 
     /// Sends a command that only reads to this server, without redirections.
-    pub(crate) async fn ask(&self, command: &Cmd) -> RedisResult<Value> {
-        self.reads.sender().line.ask(command).await
+    pub(crate) async fn query(&self, command: &Cmd) -> RedisResult<Value> {
+        self.reads.sender().socket.query(command).await
     }
 
-    /// Publishes a message to all who listen to this server.
+    /// Publishes a message to the subscribers on this server.
     pub(crate) async fn publish(&self, channel: &str, message: String) -> RedisResult<Value> {
         let mut publish = redis::cmd("PUBLISH");
-        let calls = self.writes.as_ref().unwrap_or(&self.reads);
-        calls
+        let batcher = self.writes.as_ref().unwrap_or(&self.reads);
+        batcher
             .sender()
-            .line
-            .ask(publish.arg(channel).arg(message))
+            .socket
+            .query(publish.arg(channel).arg(message))
             .await
     }
 }
@@ -408,7 +408,7 @@ mod tests {
             tls: None,
             is_cluster: false,
             in_use: Arc::default(),
-            limit: Duration::from_secs(10),
+            timeout: Duration::from_secs(10),
             acknowledged: None,
         };
         let address = Address {
@@ -418,9 +418,9 @@ mod tests {
         (connector, address)
     }
 
-    /// It has two lines, and a night without a sign-in leaves only one of them quiet.
+    /// It has two sockets, and a night without a sign-in leaves only one of them idle.
     #[tokio::test]
-    async fn a_connection_that_a_firewall_may_have_forgotten_is_not_used_again() {
+    async fn a_connection_that_a_firewall_may_have_dropped_is_not_reused() {
         let server = RedisServer::start(&[]);
         let (connector, address) = to(&server);
         let connection = connector.connect(&address).await.unwrap();
@@ -428,8 +428,8 @@ mod tests {
         for _ in 0..4 {
             tokio::time::advance(MAX_IDLE * 2 / 3).await;
             assert!(connection.is_ready());
-            connection.ask(&redis::cmd("PING")).await.unwrap();
-            // The other line is pinged meanwhile.
+            connection.query(&redis::cmd("PING")).await.unwrap();
+            // The other socket is pinged meanwhile.
             for _ in 0..200 {
                 std::thread::sleep(Duration::from_millis(1));
                 tokio::task::yield_now().await;

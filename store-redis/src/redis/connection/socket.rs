@@ -1,5 +1,4 @@
-//! A connection of the driver that knows whether anything was sent, and whether the server still
-//! answers.
+//! A socket that tracks whether anything was sent, and whether the server still responds.
 
 use std::io;
 use std::pin::Pin;
@@ -25,41 +24,42 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 /// The number of bytes that are read from a server at a time.
 const READ_AHEAD: usize = 64 << 10;
 
-/// A connection of the driver. Commands of concurrent callers follow each other on it without a
-/// pause.
+/// A multiplexed connection of the driver, on which the commands of concurrent callers are
+/// pipelined.
 ///
 /// If the connection is lost, the driver does not say whether it has sent a command; and if callers
 /// give up before the server answers, it does not notice that the server hangs. So the traffic is
-/// watched here.
-pub(crate) struct Line {
+/// monitored here.
+pub(crate) struct Socket {
     driver: MultiplexedConnection,
     traffic: Arc<Traffic>,
     /// Ends when the connection is lost, and is aborted with this value.
     task: JoinHandle<()>,
 }
 
-impl Line {
-    /// Logs in on a new stream. A server that does not answer within `limit` counts as lost.
+impl Socket {
+    /// Logs in on a new stream. A server that does not answer within `reply_timeout` counts as
+    /// lost.
     pub(crate) async fn open(
         login: &RedisConnectionInfo,
         stream: Box<dyn Stream>,
-        limit: Duration,
+        reply_timeout: Duration,
     ) -> Result<Self, StoreError> {
         let traffic = Arc::new(Traffic {
-            limit,
+            reply_timeout,
             is_lost: AtomicBool::new(false),
             written: AtomicU64::new(0),
-            usable: Mutex::new(Usable::after_answer()),
+            usable: Mutex::new(Usable::after_reply()),
         });
-        let watched = Watched {
+        let monitored = MonitoredStream {
             stream,
             traffic: Arc::clone(&traffic),
         };
-        // The driver reads a few kilobytes at a time, and the answer to a batch has many.
-        let watched = BufReader::with_capacity(READ_AHEAD, watched);
-        // The callers have their own time limits.
+        // The driver reads a few kilobytes at a time, and the reply to a batch has many.
+        let monitored = BufReader::with_capacity(READ_AHEAD, monitored);
+        // The callers have their own timeouts.
         let config = AsyncConnectionConfig::new().set_response_timeout(None);
-        let opening = MultiplexedConnection::new_with_config(login, watched, config).await;
+        let opening = MultiplexedConnection::new_with_config(login, monitored, config).await;
         let (driver, serving) = opening.map_err(of_login)?;
         Ok(Self {
             driver,
@@ -78,10 +78,10 @@ impl Line {
         self.task.abort();
     }
 
-    /// Sends a ping without waiting for the answer.
+    /// Sends a ping without waiting for the reply.
     pub(crate) fn ping(&self) {
         let mut driver = self.driver.clone();
-        // If there is no answer, the connection is soon no longer open.
+        // If there is no reply, the connection is soon no longer open.
         tokio::spawn(async move { driver.send_packed_command(&redis::cmd("PING")).await });
     }
 
@@ -90,71 +90,71 @@ impl Line {
         self.traffic.written.load(Ordering::Relaxed)
     }
 
-    /// Sends a command of Redis, and returns its answer, or the server's error.
-    pub(crate) async fn ask(&self, command: &Cmd) -> RedisResult<Value> {
-        self.ask_one(command).await?.extract_error()
+    /// Sends a command, and returns its reply, or the server's error.
+    pub(crate) async fn query(&self, command: &Cmd) -> RedisResult<Value> {
+        self.send_one(command).await?.extract_error()
     }
 
-    /// Sends a command, and returns its answer, which may be an error of the server.
-    pub(crate) async fn ask_one(&self, command: &Cmd) -> RedisResult<Value> {
-        let answer = self.driver.clone().send_packed_command(command).await;
-        answer.inspect_err(|_| self.traffic.is_lost.store(true, Ordering::Relaxed))
+    /// Sends a command, and returns its reply, which may be an error of the server.
+    pub(crate) async fn send_one(&self, command: &Cmd) -> RedisResult<Value> {
+        let reply = self.driver.clone().send_packed_command(command).await;
+        reply.inspect_err(|_| self.traffic.is_lost.store(true, Ordering::Relaxed))
     }
 
-    /// Sends commands together, and returns their answers.
-    pub(crate) async fn ask_all(&self, commands: &Pipeline) -> RedisResult<Vec<Value>> {
+    /// Sends commands together, and returns their replies.
+    pub(crate) async fn send_all(&self, commands: &Pipeline) -> RedisResult<Vec<Value>> {
         let mut driver = self.driver.clone();
-        let answers = driver
+        let replies = driver
             .send_packed_commands(commands, 0, commands.len())
             .await;
-        answers.inspect_err(|_| self.traffic.is_lost.store(true, Ordering::Relaxed))
+        replies.inspect_err(|_| self.traffic.is_lost.store(true, Ordering::Relaxed))
     }
 }
 
-impl Drop for Line {
+impl Drop for Socket {
     fn drop(&mut self) {
-        // Otherwise the driver would wait for the answers of a server that hangs.
+        // Otherwise the driver would wait for the replies of a server that hangs.
         self.close();
     }
 }
 
-/// What went over a stream.
+/// The traffic on a stream.
 struct Traffic {
-    limit: Duration,
+    reply_timeout: Duration,
     /// Set when the driver has reported it.
     is_lost: AtomicBool,
     written: AtomicU64,
     usable: Mutex<Usable>,
 }
 
-/// The time until which a connection is used if the server is not heard before.
+/// The time until which a connection is used unless the server sends something.
 struct Usable {
     until: Deadline,
-    /// Set if something was written since the server was last heard.
-    waits: bool,
+    /// Set if something was written since the last read.
+    awaits_reply: bool,
 }
 
 /// The longest time for which an idle connection is kept for further calls. Firewalls and load
-/// balancers forget quiet connections after a minute or more, and many tell neither end, so that
+/// balancers drop idle connections after a minute or more, often silently, so that
 /// the next call would wait in vain.
 pub(crate) const MAX_IDLE: Duration = Duration::from_secs(30);
 
 impl Usable {
-    fn after_answer() -> Self {
+    fn after_reply() -> Self {
         Self {
             until: Deadline::after(MAX_IDLE),
-            waits: false,
+            awaits_reply: false,
         }
     }
 }
 
-/// A stream whose traffic is watched.
-struct Watched {
+/// A stream that records its traffic.
+struct MonitoredStream {
     stream: Box<dyn Stream>,
     traffic: Arc<Traffic>,
 }
 
-impl AsyncRead for Watched {
+impl AsyncRead for MonitoredStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -162,13 +162,13 @@ impl AsyncRead for Watched {
     ) -> Poll<io::Result<()>> {
         let read = Pin::new(&mut self.stream).poll_read(context, buffer);
         if read.is_ready() {
-            *self.traffic.usable.lock() = Usable::after_answer();
+            *self.traffic.usable.lock() = Usable::after_reply();
         }
         read
     }
 }
 
-impl AsyncWrite for Watched {
+impl AsyncWrite for MonitoredStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -177,10 +177,10 @@ impl AsyncWrite for Watched {
         let traffic = &self.traffic;
         traffic.written.fetch_add(1, Ordering::Relaxed);
         let mut usable = traffic.usable.lock();
-        if !usable.waits {
+        if !usable.awaits_reply {
             *usable = Usable {
-                until: Deadline::after(traffic.limit),
-                waits: true,
+                until: Deadline::after(traffic.reply_timeout),
+                awaits_reply: true,
             };
         }
         drop(usable);

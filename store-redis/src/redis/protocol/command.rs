@@ -7,7 +7,7 @@ use session_core::store::Shard;
 
 use crate::redis::protocol::keys::slot_of_shard;
 
-/// A command, and the place where it is executed.
+/// A command, and the slot on which it is executed.
 #[derive(Debug)]
 pub(crate) struct Command {
     words: Cmd,
@@ -26,9 +26,9 @@ pub(crate) struct Form {
     pub(crate) asking: bool,
 }
 
-/// The bytes that the call of a script is given at first: enough for a small session, so that it
-/// does not grow again and again.
-const ROOM: usize = 768;
+/// The initial capacity of a script's call, in bytes: enough for a small session, so that the
+/// buffer is not reallocated.
+const SCRIPT_CAPACITY: usize = 768;
 
 impl Command {
     /// A command of Redis itself, on a key, with room for `bytes` of further arguments.
@@ -45,7 +45,7 @@ impl Command {
 
     /// Runs a script on keys of a slot.
     pub(crate) fn script(script: &'static Script, slot: u16, keys: &[String]) -> Self {
-        let mut words = Cmd::with_capacity(16, ROOM);
+        let mut words = Cmd::with_capacity(16, SCRIPT_CAPACITY);
         words.arg("EVALSHA").arg(&*script.hash);
         words.arg(keys.len()).arg(keys);
         Self {
@@ -112,7 +112,7 @@ impl Command {
             return;
         };
         pipeline.cmd("EVAL").arg(script.text);
-        // After the verb and the script's hash.
+        // After the command name and the script's hash.
         for word in self.words().skip(2) {
             pipeline.arg(word);
         }

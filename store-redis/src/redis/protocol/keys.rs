@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `{prefix}{beef}:s:{id}` | a session, as a packed record; for 60 s after its end, its remains |
+//! | `{prefix}{beef}:s:{id}` | a session, as a packed record; for 60 s after its end, its tombstone |
 //! | `{prefix}{beef}:u:{subject}` | the ids of a subject's sessions, by the time of their sign-in |
 //! | `{prefix}{beef}:f:{subject}` | a subject's fence |
 //! | `{prefix}{meta}:sharding` | the fingerprint of the sharding |
@@ -67,7 +67,7 @@ impl Keys {
         format!("{}{{{META}}}:sharding", self.prefix)
     }
 
-    pub(crate) fn rights(&self) -> String {
+    pub(crate) fn permission_probe(&self) -> String {
         format!("{}{{{META}}}:rights", self.prefix)
     }
 

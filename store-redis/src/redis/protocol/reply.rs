@@ -1,4 +1,4 @@
-//! The answers of scripts, and stored sessions.
+//! The replies of scripts, and stored sessions.
 
 use redis::Value;
 use session_core::store::commit::ServerClock;
@@ -9,29 +9,29 @@ use session_core::store::{
 
 use crate::redis::error::{NAME, unexpected};
 
-/// The answer of a script: the time at which it ran, then its results.
-pub(crate) struct Answer {
+/// The reply of a script: the time at which it ran, then its results.
+pub(crate) struct ScriptReply {
     /// `None` if the script did not need the time.
     pub(crate) now: Option<Timestamp>,
     rest: std::vec::IntoIter<Value>,
     writes: bool,
 }
 
-impl Answer {
+impl ScriptReply {
     pub(crate) fn read(value: Value, writes: bool) -> Result<Self, StoreError> {
         let Value::Array(values) = value else {
             return Err(unexpected(writes));
         };
-        let mut answer = Self {
+        let mut reply = Self {
             now: None,
             rest: values.into_iter(),
             writes,
         };
-        answer.now = match answer.number()? {
+        reply.now = match reply.number()? {
             0 => None,
             now => Some(Timestamp::from_millis(now)),
         };
-        Ok(answer)
+        Ok(reply)
     }
 
     /// The server's time, or else what it probably was.
@@ -89,7 +89,7 @@ impl Answer {
     }
 }
 
-/// The time in the answer of a script. No other command is answered with an array.
+/// The time in the reply of a script. No other command is answered with an array.
 pub(crate) fn time_in(value: &Value) -> Option<Timestamp> {
     match value.as_sequence()? {
         [Value::Int(now @ 1..), ..] => Some(Timestamp::from_millis(now.unsigned_abs())),
@@ -102,7 +102,7 @@ pub(crate) fn record(bytes: Vec<u8>) -> Result<Record, StoreError> {
     Record::from_bytes(bytes).map_err(|reason| StoreError::corrupt(NAME, reason))
 }
 
-/// The first byte of the remains of an ended session. A record begins with its version instead.
+/// The first byte of the tombstone of an ended session. A record begins with its version instead.
 const ENDED: u8 = 0;
 
 /// Reads the value of a session's key as it is at `now`. Without a time the value cannot have
@@ -122,7 +122,7 @@ pub(crate) fn loaded(value: Value, now: Option<Timestamp>) -> Result<LoadOutcome
     };
     let Some(ended) = ended(rest) else {
         return Err(StoreError::new(NAME, ErrorKind::Corrupt)
-            .because("the remains of an ended session are truncated"));
+            .because("the tombstone of an ended session is truncated"));
     };
     Ok(match now {
         Some(now) if now >= ended.at + REMEMBERED => LoadOutcome::Absent,

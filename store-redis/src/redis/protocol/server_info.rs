@@ -1,11 +1,11 @@
-//! The server's answer to `INFO`, and the requirements that a store has.
+//! The server's reply to `INFO`, and the requirements that a store has.
 
 use session_core::StoreError;
 use session_core::store::{StoreStatus, Timestamp};
 
 use crate::redis::error::{config, unavailable};
 
-/// The answer to `INFO`.
+/// The reply to `INFO`.
 #[derive(Debug)]
 pub(crate) struct ServerInfo<'a>(&'a str);
 
@@ -36,8 +36,8 @@ impl<'a> ServerInfo<'a> {
 
     /// The number of keys in a database.
     pub(crate) fn keys(&self, database: i64) -> Option<u64> {
-        let mut figures = self.get(&format!("db{database}"))?.split(',');
-        figures.next()?.strip_prefix("keys=")?.parse().ok()
+        let mut fields = self.get(&format!("db{database}"))?.split(',');
+        fields.next()?.strip_prefix("keys=")?.parse().ok()
     }
 
     /// The first two numbers of a version.
@@ -72,7 +72,7 @@ impl<'a> ServerInfo<'a> {
         !was_replica && self.number("connected_slaves") == Some(0)
     }
 
-    /// The used share of `maxmemory`, if that is a limit: a server that evicts makes room on its
+    /// The used share of `maxmemory`, if that is a limit: a server that evicts frees memory on its
     /// own.
     pub(crate) fn fullness(&self) -> Option<f64> {
         let number = |name: &str| {
@@ -84,7 +84,7 @@ impl<'a> ServerInfo<'a> {
     }
 
     /// Returns whether more than four fifths of `maxmemory` are used. A server that evicts is
-    /// always full, and makes room on its own.
+    /// always full, and frees memory on its own.
     pub(crate) fn is_nearly_full(&self) -> bool {
         if self.evicts() {
             return false;
@@ -121,7 +121,7 @@ impl<'a> ServerInfo<'a> {
         self.check_role()
     }
 
-    /// Returns what to do about the server's `maxmemory-policy`, unless that keeps all sessions or
+    /// Returns a warning about the server's `maxmemory-policy`, unless that keeps all sessions or
     /// is allowed.
     pub(crate) fn eviction(&self, allowed: &[Box<str>]) -> Option<String> {
         let policy = self.get("maxmemory_policy").unwrap_or("unknown");
@@ -162,16 +162,16 @@ mod tests {
     }
 
     #[test]
-    fn a_policy_that_drops_sessions_is_objected_to_unless_it_is_allowed_by_name() {
-        let objects = |policy: &str, allowed: &[Box<str>]| {
+    fn a_policy_that_evicts_sessions_is_refused_unless_it_is_allowed_by_name() {
+        let is_refused = |policy: &str, allowed: &[Box<str>]| {
             let info = format!("maxmemory_policy:{policy}\r\n");
             ServerInfo::new(&info).eviction(allowed).is_some()
         };
-        assert!(!objects("noeviction", &[]));
-        assert!(objects("volatile-lru", &[]));
+        assert!(!is_refused("noeviction", &[]));
+        assert!(is_refused("volatile-lru", &[]));
         let allowed = ["volatile-lru".into()];
-        assert!(!objects("volatile-lru", &allowed));
-        assert!(objects("allkeys-lru", &allowed));
+        assert!(!is_refused("volatile-lru", &allowed));
+        assert!(is_refused("allkeys-lru", &allowed));
         // Redis Software before 7.2.4 does not report its policy.
         assert!(ServerInfo::new("").eviction(&[]).is_some());
         assert_eq!(ServerInfo::new("").eviction(&["unknown".into()]), None);
@@ -216,13 +216,13 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_crowded_beyond_four_fifths_of_its_bound() {
-        let crowded = |used: u64, max: u64| {
+    fn memory_is_nearly_full_beyond_four_fifths_of_its_limit() {
+        let is_nearly_full = |used: u64, max: u64| {
             ServerInfo::new(&format!("used_memory:{used}\r\nmaxmemory:{max}\r\n")).is_nearly_full()
         };
-        assert!(!crowded(80, 100));
-        assert!(crowded(81, 100));
-        assert!(!crowded(1_000_000, 0));
+        assert!(!is_nearly_full(80, 100));
+        assert!(is_nearly_full(81, 100));
+        assert!(!is_nearly_full(1_000_000, 0));
         let cache = "used_memory:99\r\nmaxmemory:100\r\nmaxmemory_policy:volatile-lru\r\n";
         assert!(!ServerInfo::new(cache).is_nearly_full());
     }

@@ -1,4 +1,4 @@
-//! Sending commands to the right server, within the time limit of the call.
+//! Sending commands to the right server, before the deadline of the call.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use crate::redis::address::Address;
 use crate::redis::connection::{Connection, Connector};
-use crate::redis::error::{Failure, Redirect, config, of_answer, of_connecting, unavailable};
+use crate::redis::error::{Failure, Redirect, config, of_connecting, of_reply, unavailable};
 use crate::redis::protocol::command::{Command, Form};
 use crate::redis::protocol::reply::time_in;
 use crate::redis::protocol::server_info::ServerInfo;
@@ -25,8 +25,8 @@ use crate::redis::routing::slot_map::{Master, SlotMap};
 pub(crate) struct Client {
     pub(crate) connector: Connector,
     pub(crate) servers: Servers,
-    /// The time limit of a call.
-    pub(crate) limit: Duration,
+    /// The timeout of a call.
+    pub(crate) timeout: Duration,
 }
 
 #[derive(Debug)]
@@ -36,7 +36,7 @@ pub(crate) enum Servers {
 }
 
 impl Servers {
-    /// The name of the kind, for the scripts.
+    /// The name of the topology, for the scripts.
     pub(crate) const fn kind(&self) -> &'static str {
         match self {
             Self::One(_) => "one",
@@ -46,51 +46,59 @@ impl Servers {
 }
 
 /// The largest number of redirections in a row.
-const REDIRECTIONS: usize = 16;
+const MAX_REDIRECTIONS: usize = 16;
 /// The pause before a call to a moving slot is tried again.
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 impl Client {
     /// The deadline of a call that begins now.
     pub(crate) fn deadline(&self) -> Deadline {
-        Deadline::after(self.limit)
+        Deadline::after(self.timeout)
     }
 
-    /// Sends a command, follows redirections, and waits for the answer.
+    /// Sends a command, follows redirections, and waits for the reply.
     ///
     /// A write is never sent again if a server may have executed it.
-    pub(crate) async fn run(&self, command: Command, by: Deadline) -> Result<Value, StoreError> {
-        let answer = self.follow(&Arc::new(command), by).await;
-        answer.map_err(|error| self.connector.in_use.judge(error))
+    pub(crate) async fn run(
+        &self,
+        command: Command,
+        deadline: Deadline,
+    ) -> Result<Value, StoreError> {
+        let reply = self.follow(&Arc::new(command), deadline).await;
+        reply.map_err(|error| self.connector.in_use.adapt(error))
     }
 
-    async fn follow(&self, command: &Arc<Command>, by: Deadline) -> Result<Value, StoreError> {
+    async fn follow(
+        &self,
+        command: &Arc<Command>,
+        deadline: Deadline,
+    ) -> Result<Value, StoreError> {
         let mut form = Form::default();
-        let mut node = self.node_by(by, command.slot()).await?;
-        let mut asked_again = false;
+        let mut node = self.node_before(deadline, command.slot()).await?;
+        let mut has_retried = false;
         let mut redirections = 0;
-        while redirections < REDIRECTIONS {
+        while redirections < MAX_REDIRECTIONS {
             redirections += 1;
             // If the node is unreachable, another one may have taken over its slots.
-            let connection = match self.connection_by(by, &node).await {
+            let connection = match self.connection_before(deadline, &node).await {
                 Ok(connection) => connection,
                 Err(error) => {
-                    let instead = Box::pin(self.instead_of(&node, command.slot()));
-                    node = by.within(instead).await.flatten().ok_or(error)?;
+                    let successor = Box::pin(self.successor_of(&node, command.slot()));
+                    node = deadline.within(successor).await.flatten().ok_or(error)?;
                     continue;
                 }
             };
-            let sending = pin!(connection.send(command, form, by));
+            let sending = pin!(connection.send(command, form, deadline));
             let timed =
                 (connection.clock).timed(sending, |it| time_in(it.as_ref().ok()?.as_ref().ok()?));
             let error = match timed.await {
-                Ok(Ok(answer)) => return Ok(answer),
+                Ok(Ok(reply)) => return Ok(reply),
                 Ok(Err(error)) => error,
                 // The connection was closed before the command was sent.
                 Err(error)
                     if error.applied() == Applied::No
                         && !connection.is_open()
-                        && !by.has_passed() =>
+                        && !deadline.has_passed() =>
                 {
                     continue;
                 }
@@ -99,47 +107,47 @@ impl Client {
             // We go on only if the server says that it did nothing, or if the lost command changes
             // no session.
             let was_asking = std::mem::take(&mut form.asking);
-            match of_answer(error, command.writes()) {
+            match of_reply(error, command.writes()) {
                 Failure::NoScript => {
                     form.with_text = true;
                     form.asking = was_asking;
                 }
                 // The slot has moved for good, so later commands go there as well.
                 Failure::Moved(there) => {
-                    let (cluster, address) = self.elsewhere(&there, &connection)?;
+                    let (cluster, address) = self.redirect_target(&there, &connection)?;
                     node = cluster.moved(command.slot(), address);
                 }
                 // It is moving: only this command goes there, because the key has gone ahead.
                 Failure::Ask(there) => {
-                    let (cluster, address) = self.elsewhere(&there, &connection)?;
+                    let (cluster, address) = self.redirect_target(&there, &connection)?;
                     node = cluster.node_at(address);
                     form.asking = true;
                 }
-                // The last try must leave time for its answer, or nobody would know its outcome.
-                Failure::TryAgain if by <= Deadline::after(self.limit / 4) => {
+                // The last try must leave time for its reply, or nobody would know its outcome.
+                Failure::TryAgain if deadline <= Deadline::after(self.timeout / 4) => {
                     let why = "its keys are on two nodes while their slot moves";
                     return Err(unavailable().because(why).contention());
                 }
                 Failure::TryAgain => {
                     redirections = 0;
-                    sleep(PAUSE).await;
-                    node = self.node_by(by, command.slot()).await?;
+                    sleep(RETRY_PAUSE).await;
+                    node = self.node_before(deadline, command.slot()).await?;
                 }
                 Failure::Unserved(error) => {
-                    let instead = Box::pin(self.instead_of(&node, command.slot()));
-                    node = by.within(instead).await.flatten().ok_or(error)?;
+                    let successor = Box::pin(self.successor_of(&node, command.slot()));
+                    node = deadline.within(successor).await.flatten().ok_or(error)?;
                 }
                 // A new connection may lead to the master that has taken over.
                 Failure::Demoted(error) => {
                     connection.retire();
-                    if std::mem::replace(&mut asked_again, true) {
+                    if std::mem::replace(&mut has_retried, true) {
                         return Err(error);
                     }
                 }
-                // Nobody knows what became of the command.
+                // The outcome of the command is unknown.
                 Failure::Broken(error) => {
                     connection.retire();
-                    if command.writes() || std::mem::replace(&mut asked_again, true) {
+                    if command.writes() || std::mem::replace(&mut has_retried, true) {
                         return Err(error);
                     }
                 }
@@ -151,43 +159,47 @@ impl Client {
 
     /// The node that serves a slot. Futures that are rarely needed are boxed, here and below, which
     /// keeps those of ordinary calls small.
-    async fn node_by(&self, by: Deadline, slot: u16) -> Result<Arc<Node>, StoreError> {
+    async fn node_before(&self, deadline: Deadline, slot: u16) -> Result<Arc<Node>, StoreError> {
         match self.known_node_for(slot) {
             Some(node) => Ok(node),
-            None => in_time(by, Box::pin(self.node_for(slot))).await,
+            None => with_deadline(deadline, Box::pin(self.node_for(slot))).await,
         }
     }
 
-    async fn connection_by(
+    async fn connection_before(
         &self,
-        by: Deadline,
+        deadline: Deadline,
         node: &Node,
     ) -> Result<Arc<Connection>, StoreError> {
         match node.open() {
             Some(connection) => Ok(connection),
-            None => in_time(by, Box::pin(node.connection(&self.connector))).await,
+            None => with_deadline(deadline, Box::pin(node.connection(&self.connector))).await,
         }
     }
 
     /// Returns whether the server of a slot is nearly full.
-    pub(crate) async fn is_nearly_full(&self, slot: u16, by: Deadline) -> Result<bool, StoreError> {
+    pub(crate) async fn is_nearly_full(
+        &self,
+        slot: u16,
+        deadline: Deadline,
+    ) -> Result<bool, StoreError> {
         if let Some(is_nearly_full) = self
             .known_node_for(slot)
             .and_then(|node| node.open()?.known_nearly_full())
         {
             return Ok(is_nearly_full);
         }
-        let asked = async {
+        let query = async {
             let connection = self.connection_for(slot).await?;
-            let mut answer = connection.is_nearly_full().await;
+            let mut reply = connection.is_nearly_full().await;
             // The server may have closed the connection while it was idle.
-            if answer.is_err() && !connection.is_open() {
-                answer = self.connection_for(slot).await?.is_nearly_full().await;
+            if reply.is_err() && !connection.is_open() {
+                reply = self.connection_for(slot).await?.is_nearly_full().await;
             }
-            answer.map_err(of_connecting)
+            reply.map_err(of_connecting)
         };
-        let answer = in_time(by, Box::pin(asked)).await;
-        answer.map_err(|error| self.connector.in_use.judge(error))
+        let reply = with_deadline(deadline, Box::pin(query)).await;
+        reply.map_err(|error| self.connector.in_use.adapt(error))
     }
 
     /// Returns whether the server of a slot is known to have `SET … IFEQ`.
@@ -207,8 +219,8 @@ impl Client {
         slot: u16,
         error: &StoreError,
     ) -> Result<(), StoreError> {
-        let is_out_of_reach = error.kind() == ErrorKind::Unavailable;
-        if is_out_of_reach && matches!(self.servers, Servers::Cluster(_)) {
+        let is_unreachable = error.kind() == ErrorKind::Unavailable;
+        if is_unreachable && matches!(self.servers, Servers::Cluster(_)) {
             let masters = self.deadline().within(self.masters()).await;
             let masters = masters.and_then(Result::ok).unwrap_or_default();
             let opening = masters
@@ -229,20 +241,20 @@ impl Client {
         match node.connection(&self.connector).await {
             Ok(connection) => Ok(connection),
             Err(error) => {
-                let node = self.instead_of(&node, slot).await.ok_or(error)?;
+                let node = self.successor_of(&node, slot).await.ok_or(error)?;
                 node.connection(&self.connector).await
             }
         }
     }
 
-    /// Waits for the answer to a question that was sent to one server.
-    pub(crate) async fn answer<T>(
+    /// Waits for the reply to a query that was sent to one server.
+    pub(crate) async fn await_reply<T>(
         &self,
-        asked: impl Future<Output = RedisResult<T>>,
+        query: impl Future<Output = RedisResult<T>>,
     ) -> Result<T, StoreError> {
-        let answer = self.deadline().within(asked).await;
-        answer
-            .ok_or_else(overdue)?
+        let reply = self.deadline().within(query).await;
+        reply
+            .ok_or_else(timed_out)?
             .map_err(|error| unavailable().because(error))
     }
 
@@ -307,16 +319,14 @@ impl Client {
         }
     }
 
-    async fn instead_of(&self, node: &Arc<Node>, slot: u16) -> Option<Arc<Node>> {
+    async fn successor_of(&self, node: &Arc<Node>, slot: u16) -> Option<Arc<Node>> {
         match &self.servers {
             Servers::One(_) => None,
-            Servers::Cluster(cluster) => {
-                cluster.master_instead_of(node, slot, &self.connector).await
-            }
+            Servers::Cluster(cluster) => cluster.successor_of(node, slot, &self.connector).await,
         }
     }
 
-    fn elsewhere(
+    fn redirect_target(
         &self,
         there: &Redirect,
         here: &Connection,
@@ -331,14 +341,17 @@ impl Client {
     }
 }
 
-/// Limits a step that precedes the sending of a command.
-async fn in_time<T>(
-    by: Deadline,
+/// Applies the deadline to a step that precedes the sending of a command.
+async fn with_deadline<T>(
+    deadline: Deadline,
     preparing: impl Future<Output = Result<T, StoreError>>,
 ) -> Result<T, StoreError> {
-    by.within(preparing).await.unwrap_or_else(|| Err(overdue()))
+    deadline
+        .within(preparing)
+        .await
+        .unwrap_or_else(|| Err(timed_out()))
 }
 
-fn overdue() -> StoreError {
-    unavailable().because("no answer in time")
+fn timed_out() -> StoreError {
+    unavailable().because("timed out waiting for a reply")
 }

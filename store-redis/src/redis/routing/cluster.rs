@@ -19,12 +19,12 @@ use crate::redis::routing::slot_map::{Range, SlotMap};
 pub(crate) struct Cluster {
     seeds: Vec<Address>,
     map: Arc<RwLock<Map>>,
-    asking: SingleFlight<()>,
+    refreshing: SingleFlight<()>,
 }
 
 #[derive(Debug, Default)]
 struct Map {
-    /// The last answer of a node.
+    /// The last reply of a node.
     slot_map: SlotMap,
     nodes: HashMap<Address, Arc<Node>>,
     /// The masters by slot. Empty before the first update.
@@ -36,7 +36,7 @@ impl Cluster {
         Self {
             seeds,
             map: Arc::default(),
-            asking: SingleFlight::default(),
+            refreshing: SingleFlight::default(),
         }
     }
 
@@ -49,19 +49,19 @@ impl Cluster {
         if let Some(node) = self.known_master_of(slot) {
             return Ok(node);
         }
-        self.learn(connector).await?;
+        self.refresh(connector).await?;
         self.known_master_of(slot)
             .ok_or_else(|| unavailable().because("no node of the cluster serves the slot"))
     }
 
     /// The node that has taken over a slot from one that cannot be reached, if there is one.
-    pub(crate) async fn master_instead_of(
+    pub(crate) async fn successor_of(
         &self,
         node: &Arc<Node>,
         slot: u16,
         connector: &Connector,
     ) -> Option<Arc<Node>> {
-        self.learn(connector).await.ok()?;
+        self.refresh(connector).await.ok()?;
         self.known_master_of(slot)
             .filter(|master| !Arc::ptr_eq(master, node))
     }
@@ -83,7 +83,7 @@ impl Cluster {
 
     /// Asks which masters serve which slots.
     pub(crate) async fn slot_map(&self, connector: &Connector) -> Result<SlotMap, StoreError> {
-        self.learn(connector).await?;
+        self.refresh(connector).await?;
         Ok(self.map.read().slot_map.clone())
     }
 
@@ -103,14 +103,14 @@ impl Cluster {
 
     /// Updates the map, by asking one node after the other until one answers. If another call is
     /// doing so, waits for it instead.
-    async fn learn(&self, connector: &Connector) -> Result<(), StoreError> {
+    async fn refresh(&self, connector: &Connector) -> Result<(), StoreError> {
         let (map, connector) = (Arc::clone(&self.map), connector.clone());
         let mut known: Vec<_> = map.read().nodes.keys().cloned().collect();
         known.extend(self.seeds.iter().cloned());
-        let asking = async move {
+        let refreshing = async move {
             let mut last = unavailable().because("no node of the cluster is known");
             for address in known {
-                match ask(&connector, &address).await {
+                match query_slot_map(&connector, &address).await {
                     // It was removed from the cluster, or has not joined it yet.
                     Ok(slot_map) if slot_map.ranges().is_empty() => {
                         last = unavailable().because("a node knows no slots of the cluster");
@@ -124,7 +124,7 @@ impl Cluster {
             }
             Err(last)
         };
-        self.asking.join(asking).await
+        self.refreshing.join(refreshing).await
     }
 }
 
@@ -157,14 +157,14 @@ impl Map {
     }
 }
 
-async fn ask(connector: &Connector, address: &Address) -> Result<SlotMap, StoreError> {
-    let limit = connector.limit / 2;
-    let asked = async {
+async fn query_slot_map(connector: &Connector, address: &Address) -> Result<SlotMap, StoreError> {
+    let timeout = connector.timeout / 2;
+    let query = async {
         let node = connector.open(address).await?;
         SlotMap::known_to(&node).await
     };
     // A node that hangs must leave time to ask the others.
-    tokio::time::timeout(limit, asked)
+    tokio::time::timeout(timeout, query)
         .await
-        .unwrap_or_else(|_| Err(unavailable().because("a node did not answer in time")))
+        .unwrap_or_else(|_| Err(unavailable().because("timed out waiting for a node")))
 }

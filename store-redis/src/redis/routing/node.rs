@@ -12,12 +12,12 @@ use crate::redis::connection::{Connection, Connector};
 use crate::redis::routing::sentinel::Sentinels;
 use crate::redis::routing::single_flight::SingleFlight;
 
-/// The pause between two questions to the sentinels. Their event `+switch-master` comes too late:
+/// The interval at which the sentinels are polled. Their event `+switch-master` comes too late:
 /// the sentinel that leads a fail-over sends it only once the other replicas follow the new master.
 const SENTINEL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The time that a server needs to notice that a connection was closed.
-const CLOSING: Duration = Duration::from_millis(20);
+const CLOSE_DELAY: Duration = Duration::from_millis(20);
 
 /// A server. The connection is opened when it is first needed, and again after it was lost.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(crate) struct Node {
 #[derive(Debug, Default)]
 struct Current(Mutex<Option<Arc<Connection>>>);
 
-/// The way to find a server.
+/// The source of a server's address.
 #[derive(Debug)]
 pub(crate) enum Locator {
     Address(Address),
@@ -67,7 +67,7 @@ impl Node {
             let mut connection = connector.connect(&address).await;
             // The server may grant no further connection while the last one is open.
             if connection.is_err() && current.close_unused() {
-                sleep(CLOSING).await;
+                sleep(CLOSE_DELAY).await;
                 connection = connector.connect(&address).await;
             }
             let connection = Arc::new(connection?);
@@ -101,7 +101,7 @@ impl Node {
 }
 
 /// After `SENTINEL FAILOVER`, the old master accepts writes for ten more seconds, and loses them.
-/// So not even the calls that are under way may succeed.
+/// So not even the calls that are in flight may succeed.
 async fn close_when_replaced(connection: Weak<Connection>, locator: Arc<Locator>) {
     loop {
         sleep(SENTINEL_INTERVAL).await;

@@ -42,31 +42,31 @@ impl Sentinels {
         let known = known.iter().map(|it| (it.address(), Some(it)));
         let mut failure = config().because("the URL has no sentinel");
         for (address, open) in Vec::from_iter(known.chain(others)) {
-            let asked = async {
+            let querying = async {
                 let sentinel = match open {
                     Some(sentinel) => Arc::clone(sentinel),
                     None => Arc::new(self.connector.open(address).await?),
                 };
-                let master = self.ask(&sentinel).await?;
+                let master = self.query_master(&sentinel).await?;
                 *self.last.lock() = Some(sentinel);
                 Ok(master)
             };
             // A sentinel that hangs must leave time to ask the others.
-            failure = match tokio::time::timeout(self.connector.limit, asked).await {
+            failure = match tokio::time::timeout(self.connector.timeout, querying).await {
                 Ok(Ok(master)) => return Ok(master),
                 Ok(Err(error)) => error,
-                Err(_) => unavailable().because("a sentinel did not answer in time"),
+                Err(_) => unavailable().because("timed out waiting for a sentinel"),
             };
             *self.last.lock() = None;
         }
         Err(failure)
     }
 
-    async fn ask(&self, sentinel: &Connection) -> Result<Address, StoreError> {
-        let mut question = redis::cmd("SENTINEL");
-        question.arg("get-master-addr-by-name").arg(&*self.name);
-        let answer = sentinel.ask(&question).await;
-        let answer = answer.map_err(|error| {
+    async fn query_master(&self, sentinel: &Connection) -> Result<Address, StoreError> {
+        let mut command = redis::cmd("SENTINEL");
+        command.arg("get-master-addr-by-name").arg(&*self.name);
+        let reply = sentinel.query(&command).await;
+        let reply = reply.map_err(|error| {
             let why =
                 format!("the sentinels have users of their own, see `sentinel_login`: {error}");
             match of_connecting(error) {
@@ -74,10 +74,10 @@ impl Sentinels {
                 error => error,
             }
         })?;
-        if answer == Value::Nil {
+        if reply == Value::Nil {
             return Err(config().because("the sentinels know no master of this name"));
         }
-        let (host, port) = <(String, u16)>::from_redis_value(answer)
+        let (host, port) = <(String, u16)>::from_redis_value(reply)
             .map_err(|error| unavailable().because(error))?;
         Ok(Address {
             host: host.into(),

@@ -1,4 +1,4 @@
-//! Work that is done once for all callers who need it at the same time.
+//! Request coalescing: work that is done once for all callers who need it at the same time.
 
 use parking_lot::Mutex;
 use session_core::StoreError;
@@ -21,7 +21,7 @@ impl<T> Default for SingleFlight<T> {
 }
 
 impl<T: Clone + Send + Sync + 'static> SingleFlight<T> {
-    /// Waits for the work that is under way, or else does `work`, which must have a time limit.
+    /// Waits for the work that is in flight, or else does `work`, which must have a timeout.
     pub(crate) async fn join(
         &self,
         work: impl Future<Output = Result<T, StoreError>> + Send + 'static,

@@ -58,21 +58,21 @@ impl SlotMap {
 
     /// Asks a node of a cluster.
     pub(crate) async fn known_to(node: &Connection) -> Result<Self, StoreError> {
-        let mut question = redis::cmd("CLUSTER");
-        question.arg("SLOTS");
-        let answer = node.ask(&question).await;
-        let answer = answer.map_err(|error| unavailable().because(error))?;
-        Self::read(&answer, node.address())
-            .ok_or_else(|| unavailable().because("unexpected answer to CLUSTER SLOTS"))
+        let mut command = redis::cmd("CLUSTER");
+        command.arg("SLOTS");
+        let reply = node.query(&command).await;
+        let reply = reply.map_err(|error| unavailable().because(error))?;
+        Self::read(&reply, node.address())
+            .ok_or_else(|| unavailable().because("unexpected reply to CLUSTER SLOTS"))
     }
 
-    pub(crate) fn read(answer: &Value, asked: &Address) -> Option<Self> {
-        let Value::Array(ranges) = answer else {
+    pub(crate) fn read(reply: &Value, source: &Address) -> Option<Self> {
+        let Value::Array(ranges) = reply else {
             return None;
         };
         let ranges: Option<Vec<_>> = ranges
             .iter()
-            .map(|range| Range::read(range, asked))
+            .map(|range| Range::read(range, source))
             .collect();
         let mut ranges = ranges?;
         ranges.sort_unstable_by_key(|range| range.first);
@@ -96,9 +96,9 @@ impl SlotMap {
 
     /// The index of the connection whose messages count for a shard: that of the shard's master, or
     /// the first one if there is none.
-    pub(crate) fn line_of(&self, shard: Shard, lines: &[Master]) -> usize {
+    pub(crate) fn connection_of(&self, shard: Shard, masters: &[Master]) -> usize {
         let own = self.master_of(slot_of_shard(shard));
-        let at = own.and_then(|own| lines.iter().position(|master| master == own));
+        let at = own.and_then(|own| masters.iter().position(|master| master == own));
         at.unwrap_or_default()
     }
 
@@ -112,7 +112,7 @@ impl SlotMap {
 
 impl Range {
     /// Reads a range: its first and last slot, then its master with host, port and id.
-    fn read(range: &Value, asked: &Address) -> Option<Self> {
+    fn read(range: &Value, source: &Address) -> Option<Self> {
         let [
             Value::Int(first),
             Value::Int(last),
@@ -128,7 +128,7 @@ impl Range {
         let host = match host {
             Value::BulkString(host) if !host.is_empty() => str::from_utf8(host).ok()?.into(),
             // An empty host means the node that was asked.
-            _ => asked.host.clone(),
+            _ => source.host.clone(),
         };
         let address = Address {
             host,
@@ -160,11 +160,11 @@ mod tests {
     }
 
     fn slot_map(ranges: Vec<Value>) -> SlotMap {
-        let asked = Address {
+        let source = Address {
             host: "asked".into(),
             port: 1,
         };
-        SlotMap::read(&Value::Array(ranges), &asked).unwrap()
+        SlotMap::read(&Value::Array(ranges), &source).unwrap()
     }
 
     #[test]

@@ -1,5 +1,5 @@
--- Stores the fingerprint of the sharding if there is none, and returns the stored one. Also tries all commands that the
--- other scripts use, on a key of its own, to check the user's permissions.
+-- Stores the fingerprint of the sharding if there is none, and returns the stored one. Also tries
+-- all commands that the other scripts use, on a key of its own, to check the user's permissions.
 --
 -- KEYS: the fingerprint, the key for the commands. ARGV: 4 the fingerprint of this store.
 
@@ -19,7 +19,7 @@ redis.call('ZRANGE', try, 0, -1)
 redis.call('ZRANDMEMBER', try, 1)
 redis.call('PTTL', try)
 redis.call('ZREM', try, 'id')
-be_complete(try)
+check_complete(try)
 if not agreed then
     agreed = ARGV[4]
     redis.call('SET', KEYS[1], agreed)

@@ -4,23 +4,26 @@
 --
 -- KEYS: the session. ARGV:
 -- 4. the first 64 bytes of the present record, or nothing if the id must not be taken;
--- 5. the next record; or only its first 64 bytes, then another part as it is, and that part as it will be;
--- 6. nothing for a whole record whose key keeps its expiry, whatever the time is. Otherwise these words: the
---    key's next expiry, as SET takes it, or 'same'; the time that stands in the record; the milliseconds by which the clock
---    may differ from it; 'entries' if the session's entries change, or 'header' if not; and 'news' if the change is reported.
---    For a part, '@' and its first and last place follow. It is compared, because the caller's copy may have the same
+-- 5. the next record; or only its first 64 bytes, then another part as it is, and that part as it
+--    will be;
+-- 6. nothing for a whole record whose key keeps its expiry, whatever the time is. Otherwise these
+--    words: the key's next expiry, as SET takes it, or 'same'; the time that stands in the record;
+--    the milliseconds by which the clock may differ from it; 'entries' if the session's entries
+--    change, or 'header' if not; and 'publish' if the change is published. For a part, '@' and its
+--    first and last offset follow. It is compared, because the caller's copy may have the same
 --    revision and other bytes: it may be encrypted with another key.
 --
--- The answer has the time, or 0, then OK; 0 if the clock differs; or what is stored if that has changed.
+-- The reply has the time, or 0, then OK; 0 if the clock differs; or what is stored if that has
+-- changed.
 
 local call, key, before, next, terms = redis.call, KEYS[1], ARGV[4], ARGV[5], ARGV[6]
 local expire, expiry = 'PEXPIREAT', 'PXAT'
 if is_test then
     expire, expiry = 'PEXPIRE', 'PX'
 end
-local first, last, present, changed, gone, written, tolerance, part, news
+local first, last, present, changed, gone, written, tolerance, part, publish
 if terms ~= '' then
-    gone, written, tolerance, part, news = terms:match('^(%w+) (%d+) (%d+) (%l+) ?(%l*)')
+    gone, written, tolerance, part, publish = terms:match('^(%w+) (%d+) (%d+) (%l+) ?(%l*)')
     first, last = terms:match('@(%d+) (%d+)$')
 end
 if first then
@@ -67,7 +70,7 @@ elseif expires then
 else
     call('SET', key, next, 'KEEPTTL')
 end
-if news == 'news' then
+if publish == 'publish' then
     call('PUBLISH', channel, 'renewed ' .. key:sub(-32))
 end
 return { now or 0, { ok = 'OK' } }

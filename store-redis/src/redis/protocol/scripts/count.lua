@@ -1,7 +1,8 @@
--- Counts the live sessions among the next keys of this server, without those that are reserved. Returns the place of the
--- keys after them, and the count. Every key costs time, so this does no more than it must.
+-- Counts the live sessions among the next keys of this server, without those that are reserved.
+-- Returns the cursor of the keys after them, and the count. Every key costs time, so this does no
+-- more than it must.
 --
--- ARGV: 4 the place of the keys, 5 the pattern of sessions' keys, 6 the number of keys to look at.
+-- ARGV: 4 the cursor, 5 the pattern of sessions' keys, 6 the number of keys to look at.
 
 -- The last byte of a subject's first letters behind as many secrets as a session can have.
 local UP_TO_SUBJECT = '272'
@@ -12,7 +13,7 @@ local function is_counted(header)
         return true
     end
     local version, secrets, flags = header:byte(1, 3)
-    -- Redis removes expired keys, unless a test clock judges them.
+    -- Redis removes expired keys, unless a test clock decides their expiry.
     if not flags or version == ENDED or is_test and state(header) ~= 'live' then
         return false
     end

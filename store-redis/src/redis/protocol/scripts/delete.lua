@@ -1,6 +1,7 @@
 -- Ends a session.
 --
--- KEYS: the session. ARGV: 4 the beginning of the keys of indices, 5 'replaced' if its secrets are to be kept.
+-- KEYS: the session. ARGV: 4 the beginning of the keys of indices, 5 'replaced' if its secrets are
+-- to be kept.
 
 local header = read(KEYS[1])
 local is = state(header)

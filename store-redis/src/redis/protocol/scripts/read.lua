@@ -1,20 +1,22 @@
--- Reads what a step has to know, at one instant. Removes expired sessions from the index that it reads.
+-- Reads what a step has to know, at one instant. Removes expired sessions from the index that it
+-- reads.
 --
--- KEYS: any of these, in this order: a session, the fence of a subject, the index of its sessions. ARGV: 4 the beginning of
--- the keys of sessions, 5 the last byte to read of each session in the index.
+-- KEYS: any of these, in this order: a session, the fence of a subject, the index of its sessions.
+-- ARGV: 4 the beginning of the keys of sessions, 5 the last byte to read of each session in the
+-- index.
 
-local answer = { now }
+local reply = { now }
 for _, key in ipairs(KEYS) do
     if key:match('^[^}]*}:u:') then
         local found, gone = sessions(key, ARGV[4], ARGV[5])
-        answer[#answer + 1] = mark(found)
+        reply[#reply + 1] = mark(found)
         for _, session in ipairs(found) do
-            answer[#answer + 1] = session.id
-            answer[#answer + 1] = session.header
+            reply[#reply + 1] = session.id
+            reply[#reply + 1] = session.header
         end
         unlist(key, gone)
     else
-        answer[#answer + 1] = redis.call('GET', key)
+        reply[#reply + 1] = redis.call('GET', key)
     end
 end
-return answer
+return reply

@@ -1,6 +1,7 @@
 -- Functions for scripts that read or write records.
 
--- Reads a record up to the byte `last`, by default its header and a little more; or the remains of an ended session.
+-- Reads a record up to the byte `last`, by default its header and a little more; or the tombstone
+-- of an ended session.
 local function read(key, last)
     return redis.call('GETRANGE', key, '0', last or '535')
 end
@@ -28,8 +29,9 @@ local function state(value)
     return 'unreadable'
 end
 
--- Lets a key expire at an instant. Redis keeps a key during the millisecond of its expiry, hence one less. With a test
--- clock, the key is kept for another hour, and its expiry is checked when it is read.
+-- Lets a key expire at an instant. Redis keeps a key during the millisecond of its expiry, hence
+-- one less. With a test clock, the key is kept for another hour, and its expiry is checked when it
+-- is read.
 local function expire(key, gone)
     if is_test then
         redis.call('PEXPIRE', key, math.max(gone - now, 0) + HOUR)

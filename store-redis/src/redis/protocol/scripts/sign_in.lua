@@ -1,11 +1,12 @@
--- Inserts a session of a subject and ends those that make room, if nothing has changed since that was decided.
+-- Inserts a session of a subject and ends those that are evicted, if nothing has changed since that
+-- was decided.
 --
--- KEYS: the session, the subject's index, its fence. ARGV: 4 the time that stands in the new record, 5 the milliseconds by
--- which the clock may differ from it, 6 the new record, 7 the fence of the ticket, 8 the beginning of the keys of sessions,
--- 9 the mark of the sessions on which the decision is based, or 'any' if it is based on none, 10 the ids of those that make
--- room.
+-- KEYS: the session, the subject's index, its fence. ARGV: 4 the time that stands in the new
+-- record, 5 the milliseconds by which the clock may differ from it, 6 the new record, 7 the fence
+-- of the ticket, 8 the beginning of the keys of sessions, 9 the mark of the sessions on which the
+-- decision is based, or 'any' if it is based on none, 10 the ids of those that are evicted.
 --
--- The answer has the time, then OK; 0 if the clock differs; or 1 if something has changed.
+-- The reply has the time, then OK; 0 if the clock differs; or 1 if something has changed.
 
 local record, stem, seen = ARGV[6], ARGV[8], ARGV[9]
 if math.abs(now - ARGV[4]) > tonumber(ARGV[5]) then
@@ -25,7 +26,7 @@ if seen == 'any' then
         end
     end
     if gone[1] then
-        be_complete(KEYS[2])
+        check_complete(KEYS[2])
     end
 else
     local found
@@ -40,9 +41,9 @@ end
 
 local id, deadline = KEYS[1]:sub(-32), millis(record, 32)
 set(KEYS[1], record, expiry(record))
-for leaving in ARGV[10]:gmatch(('%x'):rep(32)) do
-    finish(stem .. leaving, headers[leaving])
-    gone[#gone + 1] = leaving
+for evicted in ARGV[10]:gmatch(('%x'):rep(32)) do
+    finish(stem .. evicted, headers[evicted])
+    gone[#gone + 1] = evicted
 end
 unlist(KEYS[2], gone)
 -- This comes last, because an expired session may have had the same id.

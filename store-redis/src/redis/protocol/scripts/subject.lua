@@ -2,7 +2,8 @@
 
 local SECOND, DAY = 1000, 86400000
 
--- Ends a session. The hashes of its secrets are kept if a newer cookie of the same client has replaced it.
+-- Ends a session. The hashes of its secrets are kept if a newer cookie of the same client has
+-- replaced it.
 local function finish(key, header, is_replaced)
     local ended = { '\0' .. struct.pack('>I8', now) }
     if is_replaced and state(header) == 'live' then
@@ -10,8 +11,8 @@ local function finish(key, header, is_replaced)
             ended[#ended + 1] = header:sub(57 + slot * 49, 88 + slot * 49)
         end
     end
-    -- This comes first, because it is never refused when the memory is full. The key must not be removed: if its slot is
-    -- moving to another node, it cannot be created here again.
+    -- This comes first, because it is never refused when the memory is full. The key must not be
+    -- removed: if its slot is moving to another node, it cannot be created here again.
     expire(key, now + REMEMBERED)
     set(key, table.concat(ended), now + REMEMBERED)
     redis.call('PUBLISH', channel, 'ended ' .. key:sub(-32))
@@ -26,9 +27,9 @@ local function owner(header)
     return header:sub(at + 14, at + 13 + header:byte(at + 13)), at
 end
 
--- Fails if the slot is still moving to this node, because keys may be missing that the other node has. The caller then
--- tries again.
-local function be_complete(key)
+-- Fails if the slot is still moving to this node, because keys may be missing that the other node
+-- has. The caller then tries again.
+local function check_complete(key)
     if ARGV[3] == 'cluster' then
         local slot = redis.call('CLUSTER', 'KEYSLOT', key)
         if redis.call('CLUSTER', 'NODES'):find('[' .. slot .. '-<-', 1, true) then
@@ -37,7 +38,8 @@ local function be_complete(key)
     end
 end
 
--- Reads the sessions in an index up to the byte `last`: the existing ones, oldest first, and the ids of the others.
+-- Reads the sessions in an index up to the byte `last`: the existing ones, oldest first, and the
+-- ids of the others.
 local function sessions(index, stem, last)
     local found, gone = {}, {}
     for _, id in ipairs(redis.call('ZRANGE', index, 0, -1)) do
@@ -50,13 +52,14 @@ local function sessions(index, stem, last)
         end
     end
     if gone[1] then
-        be_complete(index)
+        check_complete(index)
     end
     return found, gone
 end
 
--- The mark of the live sessions: a hash of all that a limit depends on and that can change. These are their ids, their flags,
--- which tell of a predecessor, and whether one of their secrets was presented.
+-- The mark of the live sessions: a hash of all that a limit depends on and that can change. These
+-- are their ids, their flags, which show a predecessor, and whether one of their secrets was
+-- presented.
 local function mark(found)
     local live = {}
     for _, session in ipairs(found) do

@@ -1,4 +1,4 @@
-//! Upkeep on Postgres: what is purged.
+//! Cleanup on Postgres: what is purged.
 
 use std::time::Duration;
 
@@ -79,7 +79,7 @@ async fn a_purge_removes_what_expired_in_batches_and_hands_over_each_once() {
 }
 
 #[tokio::test]
-async fn a_purge_passes_over_what_others_hold_and_waits_for_nobody() {
+async fn a_purge_skips_locked_rows_and_waits_for_nobody() {
     let schema = Schema::new();
     let (store, clock) = by_clock(&schema).await;
     let held = visitor(&store).await;

@@ -1,4 +1,4 @@
-//! Ordinary surroundings: nodes that left the cluster, few connections, a cache, a
+//! Common deployments: nodes that left the cluster, few connections, a cache, a
 //! planned failover.
 
 use std::collections::BTreeMap;
@@ -27,10 +27,10 @@ async fn create_at_once(store: &RedisStore, count: usize) {
 
 /// Such a node answers that no node serves any slot.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_outside_the_cluster_does_not_speak_for_it() {
-    let stranger = RedisServer::start(&["--cluster-enabled", "yes"]);
+async fn the_slot_map_of_a_node_outside_the_cluster_is_ignored() {
+    let outsider = RedisServer::start(&["--cluster-enabled", "yes"]);
     let mut cluster = RedisCluster::start(false);
-    let first = stranger.url().replace("redis://", "redis-cluster://");
+    let first = outsider.url().replace("redis://", "redis-cluster://");
     let others = cluster.url().replace("redis-cluster://", "");
     let url = format!("{},{others}", first.trim_end_matches('/'));
     let store = builder_at(&url).without_feed();
@@ -56,7 +56,7 @@ async fn a_node_outside_the_cluster_does_not_speak_for_it() {
 }
 
 #[tokio::test]
-async fn two_connections_are_enough_even_after_a_quiet_minute() {
+async fn two_connections_are_enough_even_after_an_idle_minute() {
     let server = RedisServer::start(&[]);
     assert_eq!(server.ask(&["CONFIG", "SET", "maxclients", "2"]), "OK");
     let store = builder(&server).connect().await.unwrap();
@@ -85,13 +85,13 @@ async fn calls_share_the_connections_that_a_server_grants() {
         create_at_once(&store, 20).await;
     }
     assert!(live(&store, id).await.is_some());
-    // A process that starts now is told that it may try again.
+    // A process that starts now gets an error that it may retry.
     let next = builder_at(&url).without_feed().connect().await;
     assert_eq!(next.unwrap_err().kind(), ErrorKind::Unavailable);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cache_that_is_always_full_has_room_for_visitors() {
+async fn a_cache_that_is_always_full_accepts_visitors() {
     let memory = ["--maxmemory", "20mb", "--maxmemory-policy", "allkeys-lru"];
     let server = RedisServer::start(&memory);
     let filled = "for i = 1, 6000 do redis.call('SET', i, string.rep('x', 4000)) end return 'OK'";
@@ -112,8 +112,8 @@ async fn a_user_without_a_password_is_not_taken_for_the_default_one() {
     let made = server.ask(&["ACL", "SETUSER", "app", "on", "nopass", "~*", "&*", "+@all"]);
     assert_eq!(made, "OK");
     connect(&url("app")).await.unwrap();
-    let stranger = connect(&url("nobody")).await;
-    assert_eq!(stranger.unwrap_err().kind(), ErrorKind::Config);
+    let outsider = connect(&url("nobody")).await;
+    assert_eq!(outsider.unwrap_err().kind(), ErrorKind::Config);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,7 +148,7 @@ async fn pages_are_read_while_a_server_holds_writes_back() {
 }
 
 #[tokio::test]
-async fn a_server_that_runs_no_scripts_is_a_matter_of_configuration() {
+async fn a_server_that_runs_no_scripts_is_a_configuration_error() {
     let server = RedisServer::start(&["--rename-command", "EVALSHA", ""]);
     let error = connect(&server.url()).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Config);
@@ -156,7 +156,7 @@ async fn a_server_that_runs_no_scripts_is_a_matter_of_configuration() {
 
 /// Otherwise every change would be made, and reported as failed.
 #[tokio::test]
-async fn a_user_who_may_not_wait_for_replicas_is_told_when_connecting() {
+async fn a_user_who_may_not_wait_for_replicas_is_refused_when_connecting() {
     let server = RedisServer::start(&[]);
     let user = [
         "ACL", "SETUSER", "app", "on", ">pw", "~*", "&*", "+@all", "-wait",
@@ -201,16 +201,16 @@ async fn a_cluster_whose_nodes_have_all_moved_is_found_by_its_name() {
     creating.await.unwrap();
 }
 
-/// lettuce #1369: each look at the nodes of a cluster leaves a connection open, until the servers
-/// grant no more.
+/// lettuce #1369: each refresh of the nodes of a cluster leaves a connection open, until the
+/// servers grant no more.
 #[tokio::test]
-async fn looking_after_a_cluster_leaves_no_connections_open() {
+async fn refreshing_the_slot_map_leaks_no_connections() {
     let mut cluster = RedisCluster::start(false);
     let _store = connect(&cluster.url()).await.unwrap();
     let masters = &*cluster.masters();
-    let ask_all = |words: &[&str]| -> Vec<String> {
-        let answers = masters.iter().map(|master| master.ask(words));
-        answers
+    let query_all = |words: &[&str]| -> Vec<String> {
+        let replies = masters.iter().map(|master| master.ask(words));
+        replies
             .collect::<Vec<_>>()
             .join("\n")
             .lines()
@@ -218,7 +218,7 @@ async fn looking_after_a_cluster_leaves_no_connections_open() {
             .collect()
     };
     let looks = || {
-        let mut calls = ask_all(&["INFO", "commandstats"]);
+        let mut calls = query_all(&["INFO", "commandstats"]);
         calls.retain(|line| line.starts_with("cmdstat_cluster"));
         calls
     };
@@ -230,7 +230,7 @@ async fn looking_after_a_cluster_leaves_no_connections_open() {
         })
         .await;
     }
-    // To each master: two for calls, one for the feed, and that of this question.
-    let are_few = async || ask_all(&["CLIENT", "LIST"]).len() <= 3 * 4;
+    // To each master: two for calls, one for the feed, and that of this query.
+    let are_few = async || query_all(&["CLIENT", "LIST"]).len() <= 3 * 4;
     eventually("only the necessary connections are open", are_few).await;
 }

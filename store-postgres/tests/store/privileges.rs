@@ -1,5 +1,5 @@
-//! Servers that refuse a login, or a right, while the application runs. For its users that is an
-//! outage, until somebody mends it.
+//! Servers that refuse a login, or a privilege, while the application runs. For its users that is
+//! an outage, until somebody fixes it.
 
 use session_core::store::{Applied, ErrorKind, Freshness, LoadOutcome, SessionId, SessionStore};
 use test_servers::PostgresServer;
@@ -17,7 +17,7 @@ async fn error(store: &dyn SessionStore, id: SessionId) -> Option<ErrorKind> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_or_a_right_that_is_refused_later_is_an_outage() {
+async fn a_login_or_a_privilege_that_is_refused_later_is_an_outage() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
     schema
@@ -41,7 +41,7 @@ async fn a_login_or_a_right_that_is_refused_later_is_an_outage() {
     schema.run("ALTER ROLE {role} NOLOGIN").await;
     schema.run(end).await;
     assert_eq!(error(&store, id).await, Some(ErrorKind::Unavailable));
-    // Whoever starts a server is told what it is.
+    // At start-up, it is a configuration error.
     let started = builder.connect().await.unwrap_err();
     assert_eq!(started.kind(), ErrorKind::Config);
     schema.run("ALTER ROLE {role} LOGIN").await;
@@ -75,7 +75,7 @@ async fn row_level_security_is_an_outage_and_signs_nobody_out() {
 /// supabase #32689: a provider lets a database that fills its disk only be read, until there is
 /// room again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_can_only_be_read_signs_nobody_out() {
+async fn a_read_only_database_signs_nobody_out() {
     let server = PostgresServer::start(&[]);
     let schema = Schema::on(server.url());
     let store = schema.store().await;

@@ -1,5 +1,5 @@
-//! Servers that refuse a login, or a right, while the application runs. For its users that is an
-//! outage, until somebody mends it.
+//! Servers that refuse a login, or a privilege, while the application runs. For its users that is
+//! an outage, until somebody fixes it.
 
 use futures_util::future::join_all;
 use session_core::store::{
@@ -19,7 +19,7 @@ async fn error(store: &dyn SessionStore, id: SessionId) -> Option<ErrorKind> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_or_a_right_that_is_refused_later_is_an_outage() {
+async fn a_login_or_a_privilege_that_is_refused_later_is_an_outage() {
     let server = MySqlServer::start(&[]);
     let run = async |text: &str| drop(run(&server, text).await);
     run("CREATE USER shop IDENTIFIED BY 'first'; GRANT ALL ON app.* TO shop").await;
@@ -55,9 +55,9 @@ async fn nothing_is_written_to_a_read_only_server() {
     }
 }
 
-/// A connection keeps the rights that it had when it was opened.
+/// A connection keeps the privileges that it had when it was opened.
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_work_as_soon_as_a_right_is_back() {
+async fn changes_work_as_soon_as_a_privilege_is_granted_again() {
     let server = MySqlServer::start(&[]);
     let id = visitor(&open(&server).await, HOUR).await;
     run(

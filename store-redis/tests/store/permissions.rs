@@ -1,4 +1,4 @@
-//! The rights of the store's login.
+//! The permissions of the store's login.
 
 use session_core::store::{ErrorKind, Freshness, Remember, SessionStore};
 use store_redis::RedisStoreBuilder;
@@ -6,14 +6,14 @@ use test_servers::RedisServer;
 
 use crate::support::{builder, fresh_subject, kind, live, user, visitor, write};
 
-/// The rights that the crate's documentation names.
-const RIGHTS: &str = "on >secret resetkeys ~app:* resetchannels &app:feed -@all \
+/// The permissions that the crate's documentation names.
+const ACL: &str = "on >secret resetkeys ~app:* resetchannels &app:feed -@all \
     +eval +evalsha +time +get +set +getrange +setrange +del +pttl +pexpireat \
     +zadd +zrange +zrandmember +zrem +publish +subscribe +ping +info +scan +select";
 
-fn with_rights(server: &RedisServer, rights: &str) -> RedisStoreBuilder {
+fn with_acl(server: &RedisServer, rules: &str) -> RedisStoreBuilder {
     let mut words = vec!["ACL", "SETUSER", "app"];
-    words.extend(rights.split_whitespace());
+    words.extend(rules.split_whitespace());
     assert_eq!(server.ask(&words), "OK");
     builder(server)
         .username("app")
@@ -23,9 +23,9 @@ fn with_rights(server: &RedisServer, rights: &str) -> RedisStoreBuilder {
 }
 
 #[tokio::test]
-async fn a_user_with_the_documented_rights_can_do_everything() {
+async fn a_user_with_the_documented_permissions_can_do_everything() {
     let server = RedisServer::start(&[]);
-    let store = with_rights(&server, RIGHTS).connect().await.unwrap();
+    let store = with_acl(&server, ACL).connect().await.unwrap();
     let (subject, visitor) = (fresh_subject(), visitor(&store).await);
     let user = user(&store, &subject).await;
     assert!(write(&store, visitor, "cart", "[1]").await.unwrap());
@@ -38,7 +38,7 @@ async fn a_user_with_the_documented_rights_can_do_everything() {
 }
 
 #[tokio::test]
-async fn a_user_who_lacks_a_right_is_refused_when_it_connects() {
+async fn a_user_who_lacks_a_permission_is_refused_when_it_connects() {
     let server = RedisServer::start(&[]);
     for lacking in [
         "-getrange",
@@ -47,19 +47,19 @@ async fn a_user_who_lacks_a_right_is_refused_when_it_connects() {
         "-subscribe",
         "resetchannels",
     ] {
-        let rights = format!("{RIGHTS} {lacking}");
-        let refused = kind(with_rights(&server, &rights)).await;
+        let rules = format!("{ACL} {lacking}");
+        let refused = kind(with_acl(&server, &rules)).await;
         assert_eq!(refused.unwrap_err(), ErrorKind::Config, "{lacking}");
     }
 }
 
 #[tokio::test]
-async fn a_login_or_a_right_that_is_refused_later_is_an_outage() {
+async fn a_login_or_a_permission_that_is_refused_later_is_an_outage() {
     let server = RedisServer::start(&[]);
-    let store = with_rights(&server, RIGHTS).connect().await.unwrap();
+    let store = with_acl(&server, ACL).connect().await.unwrap();
     let id = visitor(&store).await;
-    let outage = async |rights: &str| {
-        let _ = with_rights(&server, rights);
+    let outage = async |rules: &str| {
+        let _ = with_acl(&server, rules);
         let loaded = store.load(id, Freshness::Source).await;
         let written = write(&store, id, "a", "1").await;
         [loaded.err(), written.err()].map(|error| error.map(|error| error.kind()))

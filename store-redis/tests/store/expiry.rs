@@ -1,4 +1,4 @@
-//! The expiry of keys on Redis, by which sessions leave its memory.
+//! The expiry of keys on Redis, which frees the memory of sessions.
 
 use std::time::Duration;
 
