@@ -10,9 +10,9 @@ use actix_web::dev::{Payload, ServiceResponse};
 use actix_web::{FromRequest, HttpMessage, HttpRequest};
 use derive_more::Deref;
 use futures_util::future::LocalBoxFuture;
-use session_core::SessionHandle;
+use session_core::{SessionError, SessionHandle};
 use session_http::tokens::Credential;
-use session_http::{Member, Transport};
+use session_http::{Member, RequestHead, Transport};
 use tokio::sync::oneshot;
 
 use crate::{SessionRejection, head};
@@ -32,6 +32,11 @@ pub(crate) struct Opened {
 
 pub(crate) fn opened(request: &HttpRequest) -> Option<Ref<'_, Opened>> {
     Ref::filter_map(request.extensions(), |extensions| extensions.get()).ok()
+}
+
+/// The settings of the middleware around a request, or the defaults if there is none.
+pub(crate) fn transport_of(request: &HttpRequest) -> Arc<Transport> {
+    opened(request).map_or_else(Arc::default, |opened| Arc::clone(&opened.transport))
 }
 
 /// The session of the request, with all methods of a [`SessionHandle`]. Extracting it loads
@@ -74,20 +79,58 @@ impl FromRequest for SignedIn {
         let session = Session::from_request(request, payload);
         let request = request.clone();
         Box::pin(async move {
-            let rejection = match Member::of(session.await?).await {
-                Ok(member) => return Ok(Self(member)),
-                Err(rejection) => SessionRejection::from(rejection),
-            };
-            let interrupt = opened(&request).and_then(|opened| opened.interrupt.take());
-            if let Some(interrupt) = interrupt.filter(|_| !rejection.is_not_signed_in())
-                && interrupt
-                    .send(ServiceResponse::from_err(rejection.clone(), request))
-                    .is_ok()
-            {
-                // The middleware drops this future.
-                return pending().await;
+            match Member::of(session.await?).await {
+                Ok(member) => Ok(Self(member)),
+                Err(rejection) => Err(refuse(request, rejection.into()).await),
             }
-            Err(rejection)
+        })
+    }
+}
+
+/// Returns a rejection that an `Option` may take for "nobody is signed in". With any other, it
+/// answers the request directly.
+async fn refuse(request: HttpRequest, rejection: SessionRejection) -> SessionRejection {
+    if rejection.is_not_signed_in() {
+        return rejection;
+    }
+    let interrupt = opened(&request).and_then(|opened| opened.interrupt.take());
+    let response = ServiceResponse::from_err(rejection.clone(), request);
+    if interrupt.is_some_and(|interrupt| interrupt.send(response).is_ok()) {
+        // The middleware drops this future.
+        return pending().await;
+    }
+    rejection
+}
+
+/// The signed-in user, as your [`Users`](crate::Users) load them. Rejected with 401 if nobody is
+/// signed in, and with 503 if the store or your database fails. A handler that is also for visitors
+/// takes an `Option<Current<User>>`.
+///
+/// ```
+/// use session_actix::Current;
+/// # #[derive(Clone)]
+/// # struct User { name: String }
+///
+/// async fn home(Current(user): Current<User>) -> String {
+///     format!("Hello, {}!", user.name)
+/// }
+/// ```
+#[doc(alias = "CurrentUser", alias = "AuthSession")]
+#[derive(Clone, Debug, Deref)]
+pub struct Current<U>(pub U);
+
+impl<U: Clone + 'static> FromRequest for Current<U> {
+    type Error = SessionRejection;
+    type Future = LocalBoxFuture<'static, Result<Self, Self::Error>>;
+
+    fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
+        let session = Session::from_request(request, payload);
+        let request = request.clone();
+        Box::pin(async move {
+            match session.await?.user().await {
+                Ok(user) => Ok(Self(user.ok_or(SessionError::NotSignedIn)?)),
+                Err(error) => Err(refuse(request, error.into()).await),
+            }
         })
     }
 }
@@ -134,5 +177,29 @@ impl FromRequest for InPerson {
             user.in_person()?;
             Ok(Self(user))
         })
+    }
+}
+
+/// The query of the sign-in page: the page to return to, and what the user has to confirm. A form
+/// without an `action` posts to the address of its page, so both handlers can take this.
+///
+/// ```
+/// use session_actix::SignInQuery;
+///
+/// async fn form(query: SignInQuery) -> String {
+///     format!("Sign in to continue to {}.", query.return_to)
+/// }
+/// ```
+#[derive(Clone, Debug, Deref)]
+pub struct SignInQuery(pub session_http::SignInQuery);
+
+impl FromRequest for SignInQuery {
+    type Error = SessionRejection;
+    type Future = Ready<Result<Self, Self::Error>>;
+
+    fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
+        let (transport, query) = (transport_of(request), request.query_string());
+        let read = |head: RequestHead<'_>| session_http::SignInQuery::read(&transport, head, query);
+        ready(Ok(Self(head::read(request, read))))
     }
 }

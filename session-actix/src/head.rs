@@ -21,12 +21,21 @@ pub(crate) fn read<T>(request: &HttpRequest, read: impl FnOnce(RequestHead<'_>) 
     })
 }
 
-/// Lets `edit` change the headers of a response.
-pub(crate) fn edit(headers: &mut old::HeaderMap, edit: impl FnOnce(&mut HeaderMap)) {
-    let mut edited = new_headers(headers);
-    edit(&mut edited);
-    headers.clear();
-    append(headers, &edited);
+/// Copies the head of a response, with the problem that it reports.
+pub(crate) fn of_response(response: &HttpResponse) -> http::response::Parts {
+    let (mut head, ()) = Response::new(()).into_parts();
+    let status = StatusCode::from_u16(response.status().as_u16());
+    head.status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    head.headers = headers(response);
+    if let Some(problem) = problem(response) {
+        head.extensions.insert(problem);
+    }
+    head
+}
+
+pub(crate) fn replace_headers(response: &mut HttpResponse, headers: &HeaderMap) {
+    response.headers_mut().clear();
+    append(response.headers_mut(), headers);
 }
 
 /// Makes a response for actix-web. A problem in its extensions is kept.
@@ -53,12 +62,6 @@ pub(crate) fn without_middleware() -> Problem {
 /// Returns the problem that a response reports, if any.
 pub(crate) fn problem<B>(response: &HttpResponse<B>) -> Option<Problem> {
     response.extensions().get().copied()
-}
-
-/// Returns the status of a response.
-pub(crate) fn status<B>(response: &HttpResponse<B>) -> StatusCode {
-    let status = StatusCode::from_u16(response.status().as_u16());
-    status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 pub(crate) fn headers<B>(response: &HttpResponse<B>) -> HeaderMap {

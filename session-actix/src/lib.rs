@@ -2,12 +2,12 @@
 //!
 //! ```no_run
 //! use actix_web::{App, HttpServer, web};
-//! use session_actix::{Key, Session, SessionMiddleware, SessionRejection, Sessions};
+//! use session_actix::{Error, Key, Session, SessionMiddleware, Sessions};
 //! use store_memory::MemoryStore;
 //!
 //! const VISITS: Key<u32> = Key::new("visits");
 //!
-//! async fn visit(session: Session) -> Result<String, SessionRejection> {
+//! async fn visit(session: Session) -> Result<String, Error> {
 //!     let visits = session.update(VISITS, |visits| visits.unwrap_or(0) + 1).await?;
 //!     Ok(format!("This is visit {visits}."))
 //! }
@@ -43,10 +43,10 @@ pub mod tokens;
 
 pub use answered::AnsweredError;
 pub use answers::{Answer, web_view_page};
-pub use extract::{InPerson, RecentlySignedIn, Session, SignedIn};
+pub use extract::{Current, InPerson, RecentlySignedIn, Session, SignInQuery, SignedIn};
 pub use health::{healthz, livez};
 pub use middleware::{SessionMiddleware, SessionService};
-pub use rejection::SessionRejection;
+pub use rejection::{Error, SessionRejection};
 pub use require_sign_in::require_sign_in;
 #[doc(inline)]
 pub use session_http::application::*;

@@ -184,21 +184,21 @@ async fn complete(
     exchange: &Exchange<'_>,
     session: &SessionHandle,
 ) -> HttpResponse {
-    let mut commit = exchange.commit(session, head::status(&response)).await;
-    commit.may_be_used_later |= is_still_to_be_made(&response);
-    if let Some(problem) = exchange.problem(&commit) {
-        response = head::response(problem.response());
-    }
-    let (status, problem) = (head::status(&response), head::problem(&response));
-    let mut page = None;
-    head::edit(response.headers_mut(), |headers| {
-        exchange.write(session.sessions(), &commit, headers);
-        exchange.challenge(&commit, status, headers);
-        page = exchange.page(problem, headers);
-    });
-    match page {
-        Some(page) => response.set_body(BoxBody::new(page)),
-        None => response,
+    let mut head = head::of_response(&response);
+    let own = (head.status, head::problem(&response));
+    let body = exchange.finish(session, &mut head, is_still_to_be_made(&response));
+    let body = body.await;
+    // A response that only gets headers or a page keeps its extensions, and its error.
+    let is_same = own == (head.status, head.extensions.get().copied());
+    match body {
+        Some(body) if !is_same => head::response(http::Response::from_parts(head, body)),
+        body => {
+            head::replace_headers(&mut response, &head.headers);
+            match body {
+                Some(page) => response.set_body(BoxBody::new(page)),
+                None => response,
+            }
+        }
     }
 }
 

@@ -3,12 +3,48 @@
 use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, ResponseError};
 use derive_more::{Deref, Display};
-use session_http::Rejection;
+use session_core::BoxError;
+use session_http::{HandlerError, Problem, Rejection};
 
 use crate::head;
 
-/// The error type of handlers and extractors: `?` turns the errors of a session into a response
-/// with a problem document (RFC 9457).
+/// The error type for handlers. `?` converts any error into it.
+///
+/// An error of a session or of its tokens becomes its own response: a problem document (RFC 9457),
+/// an error page, or the redirect of [`require_sign_in`](crate::require_sign_in). That also holds
+/// inside an `anyhow::Error`, and for the source of another error. Anything else is logged, and the
+/// client gets 500.
+///
+/// ```
+/// use session_actix::{Error, Session};
+///
+/// async fn visit(session: Session) -> Result<String, Error> {
+///     let step: u32 = std::env::var("STEP")?.parse()?;
+///     let visits: u32 = session.update("visits", |visits| visits.unwrap_or(0) + step).await?;
+///     Ok(format!("visit {visits}"))
+/// }
+/// ```
+#[derive(Debug, Deref, Display)]
+pub struct Error(HandlerError);
+
+impl<E: Into<BoxError> + 'static> From<E> for Error {
+    fn from(error: E) -> Self {
+        Self(HandlerError::new(error))
+    }
+}
+
+impl ResponseError for Error {
+    fn status_code(&self) -> StatusCode {
+        status_of(self.problem())
+    }
+
+    fn error_response(&self) -> HttpResponse {
+        head::response(self.response())
+    }
+}
+
+/// The rejection of this crate's extractors. A handler can return it, too, but [`Error`] also takes
+/// the application's errors.
 #[derive(Clone, Debug, Deref, Display)]
 pub struct SessionRejection(Rejection);
 
@@ -20,11 +56,21 @@ impl<E: Into<Rejection>> From<E> for SessionRejection {
 
 impl ResponseError for SessionRejection {
     fn status_code(&self) -> StatusCode {
-        let status = StatusCode::from_u16(self.problem().status().as_u16());
-        status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
+        status_of(self.problem())
     }
 
     fn error_response(&self) -> HttpResponse {
         head::response(self.response())
     }
+}
+
+impl std::error::Error for SessionRejection {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        self.0.source()
+    }
+}
+
+fn status_of(problem: Problem) -> StatusCode {
+    let status = StatusCode::from_u16(problem.status().as_u16());
+    status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }

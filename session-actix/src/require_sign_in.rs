@@ -1,7 +1,6 @@
 //! Routes that only signed-in users may use.
 
 use std::rc::Rc;
-use std::sync::Arc;
 
 use actix_web::body::MessageBody;
 use actix_web::dev::{Service, ServiceRequest, ServiceResponse, Transform};
@@ -9,16 +8,17 @@ use actix_web::middleware::{Next, from_fn};
 use actix_web::{Error, FromRequest, HttpRequest};
 use session_http::{Problem, Rejection, SignInPage, WayToSignIn};
 
-use crate::extract::opened;
+use crate::extract::transport_of;
 use crate::{AnsweredError, Session, SessionRejection, head};
 
-/// Admits only signed-in users. All others are sent to the sign-in page at `path`, with the way
-/// back in the parameter `return_to` (see [`return_path`](crate::return_path)). Scripts find that
-/// address as `sign_in` in their answer, and other programs get 401.
+/// Admits only signed-in users. All others are sent to the sign-in page at `path`, which reads the
+/// page to return to with [`SignInQuery`](crate::SignInQuery). Scripts find that address as
+/// `sign_in` in the body of a 401, and API clients get only the 401.
 ///
-/// The same happens to users who have to sign in again, because a handler takes
-/// [`RecentlySignedIn`](crate::RecentlySignedIn) or calls [`within`](session_http::Member::within).
-/// The address then ends with `again=true`: show the form, although somebody is signed in.
+/// The same happens to users who have to confirm who they are, because a handler takes
+/// [`RecentlySignedIn`](crate::RecentlySignedIn), or calls [`within`](session_http::Member::within)
+/// or [`require_factor`](session_http::Member::require_factor). The query then has `again=true`:
+/// show a form, although somebody is signed in.
 ///
 /// It goes inside the [`SessionMiddleware`](crate::SessionMiddleware):
 ///
@@ -32,6 +32,7 @@ use crate::{AnsweredError, Session, SessionRejection, head};
 ///     .service(web::resource("/orders").wrap(require_sign_in("/sign-in")).to(orders))
 ///     .wrap(SessionMiddleware::new(sessions));
 /// ```
+#[doc(alias = "login_required")]
 pub fn require_sign_in<S, B>(
     path: impl Into<String>,
 ) -> impl Transform<S, ServiceRequest, Response = ServiceResponse, Error = Error, InitError = ()>
@@ -55,7 +56,7 @@ async fn admit<B: MessageBody + 'static>(
     let refused = match session.subject().await {
         Ok(Some(_)) => {
             let way = way(&page, request.request());
-            return lead_back(way, next.call(request).await);
+            return redirect(way, next.call(request).await, &session);
         }
         Ok(None) => way(&page, request.request()).refuse(Problem::NOT_SIGNED_IN),
         Err(error) => Rejection::from(error).response(),
@@ -63,33 +64,35 @@ async fn admit<B: MessageBody + 'static>(
     Ok(request.into_response(head::response(refused)))
 }
 
-/// Sends a user to the sign-in page if a handler, or another middleware, asks for a new sign-in.
-fn lead_back<B: MessageBody + 'static>(
+/// Sends a user to the sign-in page if a handler, or another middleware, asks for that.
+fn redirect<B: MessageBody + 'static>(
     way: WayToSignIn,
     answer: Result<ServiceResponse<B>, Error>,
+    session: &Session,
 ) -> Result<ServiceResponse, Error> {
-    let refused = || head::response(way.refuse(Problem::SIGN_IN_AGAIN));
-    match answer {
-        Ok(answer) if head::problem(answer.response()) == Some(Problem::SIGN_IN_AGAIN) => {
-            Ok(answer.into_response(refused()))
-        }
-        Ok(answer) => Ok(answer.map_into_boxed_body()),
+    let problem = match &answer {
+        Ok(answer) => head::problem(answer.response()),
         Err(error) => {
+            let of_handler = || error.as_error::<crate::Error>().map(|it| it.problem());
             let rejection = error.as_error::<SessionRejection>();
-            match rejection.map(|rejection| rejection.problem()) {
-                Some(Problem::SIGN_IN_AGAIN) => Err(AnsweredError::wrap(error, refused())),
-                _ => Err(error),
-            }
+            rejection.map(|it| it.problem()).or_else(of_handler)
         }
+    };
+    let refusal = match problem {
+        Some(problem) if WayToSignIn::remedies(problem, session) => way.refuse(problem),
+        _ => return answer.map(ServiceResponse::map_into_boxed_body),
+    };
+    match answer {
+        Ok(answer) => Ok(answer.into_response(head::response(refusal))),
+        Err(error) => Err(AnsweredError::wrap(error, head::response(refusal))),
     }
 }
 
 /// The way from a request to the sign-in page and back.
 fn way(page: &SignInPage, request: &HttpRequest) -> WayToSignIn {
-    let transport = opened(request).map(|opened| Arc::clone(&opened.transport));
     let target = request.uri().path_and_query();
     let target = target.map_or("/", |target| target.as_str());
     head::read(request, |head| {
-        page.way(&transport.unwrap_or_default(), head, target)
+        page.way(&transport_of(request), head, target)
     })
 }

@@ -9,11 +9,11 @@ use actix_web::web::{self, Bytes, Data};
 use actix_web::{App, FromRequest, HttpRequest, HttpResponse, HttpServer};
 use session_actix::tokens::{self, Bearer, Grant, Stateless, Tokens};
 use session_actix::{
-    Answer, InPerson, RecentlySignedIn, Session, SessionMiddleware, SessionRejection, Sessions,
-    SignedIn, require_sign_in, web_view_page,
+    Answer, Current, Error, InPerson, RecentlySignedIn, Session, SessionError, SessionMiddleware,
+    SessionRejection, Sessions, SignInQuery, SignedIn, require_sign_in, web_view_page,
 };
 use session_http::Transport;
-use test_http::{Claims, Site};
+use test_http::{Claims, Site, User};
 
 fn main() -> ExitCode {
     test_http::main(async |listener, site| {
@@ -33,6 +33,8 @@ fn configure(app: &mut web::ServiceConfig, site: &Site) {
     let middleware = middleware.with_transport(site.transport.clone());
     let members = web::scope("/members")
         .wrap(require_sign_in("/sign-in"))
+        .route("/otp", web::get().to(otp))
+        .route("/leave", web::get().to(leave))
         .route("/orders", web::to(me))
         .route("/recent", web::to(recent));
     let nested = |sessions: &Sessions, transport: &Transport| {
@@ -47,6 +49,10 @@ fn configure(app: &mut web::ServiceConfig, site: &Site) {
     let inside = web::scope("")
         .route("/plain", web::get().to(async || "no session"))
         .route("/me", web::get().to(me))
+        .route("/current", web::get().to(current))
+        .route("/maybe", web::get().to(maybe))
+        .route("/query", web::get().to(query))
+        .route("/failing", web::get().to(failing))
         .route("/greet", web::get().to(greet))
         .route("/later", web::get().to(later))
         .route("/recent", web::get().to(recent))
@@ -57,6 +63,11 @@ fn configure(app: &mut web::ServiceConfig, site: &Site) {
         .route("/stateless", web::get().to(stateless))
         .service(web::resource("/twice").wrap(middleware.clone()).to(play))
         .service(web::resource("/guarded").wrap(guarded).to(play))
+        .service(
+            web::resource("/circle")
+                .wrap(require_sign_in("/circle"))
+                .to(async || "a form"),
+        )
         .service(admin)
         .service(members)
         .default_service(web::to(play))
@@ -90,6 +101,32 @@ async fn later(request: HttpRequest) -> HttpResponse {
         let user = Option::<SignedIn>::extract(&request).await?;
         Ok::<_, Infallible>(Bytes::from(greet(user).await))
     }))
+}
+
+async fn current(Current(user): Current<User>) -> String {
+    format!("{} is {}", user.name, user.role)
+}
+
+async fn maybe(user: Option<Current<User>>) -> String {
+    user.map_or("stranger".into(), |Current(user)| user.name)
+}
+
+async fn otp(user: SignedIn) -> Result<String, Error> {
+    user.require_factor("otp", Duration::from_secs(60))?;
+    Ok(user.subject().to_string())
+}
+
+async fn leave(session: Session) -> Result<String, Error> {
+    session.sign_out().await?;
+    Err(SessionError::NotSignedIn.into())
+}
+
+async fn query(query: SignInQuery) -> String {
+    format!("{:?}", (&query.return_to, query.again, &query.factor))
+}
+
+async fn failing() -> Result<String, Error> {
+    Err(std::io::Error::other("a secret path").into())
 }
 
 async fn recent(user: RecentlySignedIn<300>) -> String {

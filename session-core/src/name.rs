@@ -142,6 +142,22 @@ name! {
 /// steps of a sign-in, labels, counters.
 pub const RESERVED_PREFIX: &str = "session:";
 
+impl Subject {
+    /// Parses the subject as the type of your ids.
+    ///
+    /// ```
+    /// assert_eq!(session_core::Subject::new("17")?.parse(), Ok(17_i64));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If it is not a `T`.
+    pub fn parse<T: std::str::FromStr>(&self) -> Result<T, T::Err> {
+        self.as_str().parse()
+    }
+}
+
 impl EntryName {
     /// Returns whether the name begins with [`RESERVED_PREFIX`].
     #[must_use]

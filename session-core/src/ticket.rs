@@ -15,6 +15,9 @@ pub const TICKET_LIFE: Duration = Duration::from_secs(10 * 60);
 /// The entry that holds a ticket between the steps of a sign-in.
 pub(crate) const TICKET_ENTRY: &str = "session:ticket";
 
+/// The entry that holds a sign-in that waits for a second factor.
+pub(crate) const PENDING_ENTRY: &str = "session:pending";
+
 /// A mark of a subject that changes with every revoke. Each store has its own format.
 ///
 /// A store keeps it for at least as long as a ticket issued before the revoke is valid.

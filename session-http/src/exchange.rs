@@ -6,6 +6,7 @@ use std::time::Duration;
 use http::header::{
     AUTHORIZATION, CONTENT_TYPE, COOKIE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE,
 };
+use http::response::Parts;
 use http::{Method, StatusCode};
 use session_core::adapter::{Commit, CommitOutcome, CookieAction, HandlerOutcome, Presented};
 use session_core::{SessionError, SessionHandle, Sessions, Verdict};
@@ -38,9 +39,7 @@ pub(crate) enum Carrier<'t> {
 /// One request, as far as its session is concerned, and the session's part in the response.
 ///
 /// An adapter handles a request in this order: [`Transport::read`]; [`Exchange::guard`], whose
-/// problem, if there is one, is the response; the handler; [`Exchange::commit`];
-/// [`Exchange::problem`], which replaces the handler's response if there is one;
-/// [`Exchange::write`] and [`Exchange::challenge`].
+/// problem, if there is one, is the response; the handler; [`Exchange::finish`].
 #[derive(Clone, Debug)]
 pub struct Exchange<'t> {
     transport: &'t Transport,
@@ -82,8 +81,7 @@ impl<'t> Exchange<'t> {
             .filter(|_| matches!(carrier, Carrier::Cookie))
             .and_then(|token| std::str::from_utf8(token).ok());
         // A browser that sends a cookie has not dropped it.
-        let drops_cookie = presented
-            .is_empty()
+        let drops_cookie = (presented.is_empty() && matches!(carrier, Carrier::Cookie))
             .then(|| transport.cookie.drop_reason(head))
             .flatten();
         let withholds_cookie = presented.is_empty() && transport.withholds_cookie(head);
@@ -180,6 +178,31 @@ impl<'t> Exchange<'t> {
         Ok(())
     }
 
+    /// Commits the session, and completes the head of the handler's response. Returns a body if the
+    /// handler's has to be replaced: the document of a failed commit, or the page for a
+    /// [`Problem`] in the head's extensions.
+    ///
+    /// Set `body_may_use_session` if the body can reach the session without holding a clone of it.
+    /// The adapter itself must hold no second clone, which would keep the response from caches.
+    pub async fn finish(
+        &self,
+        session: &SessionHandle,
+        head: &mut Parts,
+        body_may_use_session: bool,
+    ) -> Option<String> {
+        let mut commit = self.commit(session, head.status).await;
+        commit.may_be_used_later |= body_may_use_session;
+        let document = self.problem(&commit).map(|problem| {
+            let document;
+            (*head, document) = problem.response().into_parts();
+            document
+        });
+        self.write(session.sessions(), &commit, &mut head.headers);
+        self.challenge(&commit, head.status, &mut head.headers);
+        let problem = head.extensions.get().copied();
+        self.page(problem, &mut head.headers).or(document)
+    }
+
     /// Commits the session once the handler has answered with `status`. A failure is logged.
     ///
     /// The adapter must hold no second clone of `session` by then: it would count as one that the
@@ -227,13 +250,18 @@ impl<'t> Exchange<'t> {
     }
 
     /// Returns the problem of a sign-in that the browser forgets at once, because the developer
-    /// opened the application from another machine.
+    /// opened the application from another machine, or from a page of another site.
     fn dropped_sign_in(&self, commit: &Commit) -> Option<Problem> {
         // A request that presented no cookie, and gets one with a user in it, has signed in.
         let is_sign_in = commit.is_signed_in && matches!(commit.cookie, CookieAction::Set { .. });
-        let is_dropped = is_sign_in && self.drops_cookie == Some(DropReason::PlainHttp);
-        let problem = Problem::COOKIE_DROPPED.with_detail(warning::FROM_ANOTHER_MACHINE);
-        (cfg!(debug_assertions) && is_dropped).then_some(problem)
+        let detail = match self.drops_cookie? {
+            DropReason::PlainHttp => warning::FROM_ANOTHER_MACHINE,
+            // A page that gets tokens needs no cookie.
+            DropReason::ThirdParty if !commit.has_token => warning::FROM_ANOTHER_SITE,
+            _ => return None,
+        };
+        let is_refused = cfg!(debug_assertions) && is_sign_in;
+        is_refused.then_some(Problem::COOKIE_DROPPED.with_detail(detail))
     }
 
     /// Returns the page that a person gets in the place of a problem document, and describes it in

@@ -3,9 +3,8 @@
 //! this crate covers everything that HTTP carries.
 //!
 //! ```
-//! use http::{HeaderMap, Request};
+//! use http::{Request, Response};
 //! use session_core::Sessions;
-//! use session_core::adapter::HandlerOutcome;
 //! use session_http::{RequestHead, Transport};
 //! use store_memory::MemoryStore;
 //!
@@ -17,11 +16,10 @@
 //! let (exchange, session) = transport.read(&sessions, RequestHead::from(&request));
 //! session.insert("visits", &1).await?;
 //!
-//! let commit = session.commit(HandlerOutcome::Answered).await;
-//! let mut headers = HeaderMap::new();
-//! exchange.write(&sessions, &commit, &mut headers);
-//! assert!(headers["set-cookie"].to_str()?.starts_with("__Host-id="));
-//! assert_eq!(headers["cache-control"], "no-store");
+//! let (mut head, body) = Response::new("Hello".to_owned()).into_parts();
+//! let body = exchange.finish(&session, &mut head, false).await.unwrap_or(body);
+//! assert!(head.headers["set-cookie"].to_str()?.starts_with("__Host-id="));
+//! assert_eq!(head.headers["cache-control"], "no-store");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! # })?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -91,8 +89,10 @@ pub use request::origin::{CrossOrigin, InvalidOrigin, OriginVerdict, SameOrigin}
 pub use response::error_page::ErrorPage;
 pub use response::health::health_response;
 pub use response::problem::Problem;
-pub use response::rejection::Rejection;
-pub use response::sign_in_page::{SignInPage, WayToSignIn, return_path, return_path_or};
+pub use response::rejection::{HandlerError, Rejection};
+pub use response::sign_in_page::{
+    SignInPage, SignInQuery, WayToSignIn, return_path, return_path_or,
+};
 pub use response::web_view::web_view_page;
 pub use signed_in::Member;
 pub use sticky::Sticky;

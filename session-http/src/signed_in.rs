@@ -38,7 +38,7 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         self.identity.actor.as_ref()
     }
 
-    /// The instant of the sign-in.
+    /// The time of the sign-in, or of the last [confirmation](SessionHandle::confirm).
     pub const fn authenticated_at(&self) -> Timestamp {
         self.identity.authenticated_at
     }
@@ -61,12 +61,13 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         }
     }
 
-    /// Requires that the sign-in was at most `age` ago, before something that matters (ASVS 5.0,
-    /// 7.5.1 and 7.5.3).
+    /// Requires that the sign-in or a confirmation was at most `age` ago, before something that
+    /// matters (ASVS 5.0, 7.5.1 and 7.5.3).
     ///
     /// # Errors
     ///
     /// A rejection of 401 that asks to sign in again, or of 403 if somebody acts as the user.
+    #[doc(alias = "max_age")]
     pub fn within(&self, age: Duration) -> Result<(), Rejection> {
         self.in_person()?;
         let now = self.session.sessions().now();
@@ -74,6 +75,22 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
             Ok(())
         } else {
             Err(Problem::SIGN_IN_AGAIN.into())
+        }
+    }
+
+    /// Requires that the user gave a [factor](session_core::SignIn::factor) at most `age` ago
+    /// (step-up authentication). `Duration::MAX` accepts any time in this session.
+    ///
+    /// # Errors
+    ///
+    /// A rejection of 401 that names the factor, or of 403 during an impersonation.
+    #[doc(alias = "step_up", alias = "mfa")]
+    pub fn require_factor(&self, factor: &'static str, age: Duration) -> Result<(), Rejection> {
+        self.in_person()?;
+        let now = self.session.sessions().now();
+        match self.identity.factors.get(factor) {
+            Some(given_at) if now.since(*given_at) <= age => Ok(()),
+            _ => Err(Problem::factor_required(factor).into()),
         }
     }
 }

@@ -299,7 +299,8 @@ impl Transport {
             Carrier::Cookie => self.same_origin.verdict(head),
         };
         let (origin, detail) = verdict.origin(head);
-        let is_prefetch = head.is_prefetch();
+        // Frameworks answer `HEAD` with the handler of `GET`, and nobody sees that page either.
+        let is_prefetch = head.is_prefetch() || head.method == Method::HEAD;
         let presented = presented
             .of_cookie(self.cookie.names())
             .as_prefetch(is_prefetch)

@@ -13,16 +13,27 @@ pub(crate) const FROM_ANOTHER_MACHINE: &str = "it is `Secure`, and the page came
      you develop, make the session layer with `for_plain_http(sessions)` instead of `new(sessions)`, or open the page as \
      `localhost`. In production, serve HTTPS";
 
+/// The hint for a developer whose page is on another site than the application.
+pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site asked for it. \
+    Serve both from one site, such as `app.example.com` and `api.example.com`, or give the cookie \
+    `with_same_site(SameSite::None)` and `with_partitioned(true)`";
+
 /// Logs why nobody stays signed in: each reason once per process.
 pub(crate) fn of_dropped_cookie(reason: DropReason) {
     static PLAIN_HTTP: Once = Once::new();
     static SAFARI: Once = Once::new();
     static DOMAIN: Once = Once::new();
+    static THIRD_PARTY: Once = Once::new();
     const SECURE: &str = "a browser will drop the session's cookie, because it is `Secure`: serve HTTPS, or use \
                           `for_plain_http` while you develop";
     let (once, reason, message) = match reason {
         DropReason::PlainHttp => (&PLAIN_HTTP, "the page came over plain HTTP", SECURE),
         DropReason::Safari => (&SAFARI, "Safari wants HTTPS even on this machine", SECURE),
+        DropReason::ThirdParty => (
+            &THIRD_PARTY,
+            FROM_ANOTHER_SITE,
+            "a browser will drop the session's cookie, because it is a third-party cookie",
+        ),
         DropReason::Domain => (
             &DOMAIN,
             "its domain does not cover the requested host, unless a proxy replaced that, or is a public suffix such as `co.uk`",

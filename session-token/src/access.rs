@@ -1,6 +1,7 @@
 //! The claims of an access token (RFC 9068), for writing and for reading.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -26,8 +27,10 @@ pub(crate) struct NewClaims<'a> {
     pub(crate) issued_at: u64,
     pub(crate) expires_at: u64,
     pub(crate) id: &'a str,
-    /// The chosen entries of the session, as the record holds them.
-    pub(crate) entries: Vec<(&'a str, Box<RawValue>)>,
+    pub(crate) authenticated_at: u64,
+    pub(crate) factors: Vec<&'a str>,
+    /// The claims of the application: chosen entries of the session, and those of the user.
+    pub(crate) entries: BTreeMap<String, Box<RawValue>>,
 }
 
 impl Serialize for NewClaims<'_> {
@@ -41,6 +44,10 @@ impl Serialize for NewClaims<'_> {
         claims.serialize_entry("iat", &self.issued_at)?;
         claims.serialize_entry("exp", &self.expires_at)?;
         claims.serialize_entry("jti", self.id)?;
+        claims.serialize_entry("auth_time", &self.authenticated_at)?;
+        if !self.factors.is_empty() {
+            claims.serialize_entry("amr", &self.factors)?;
+        }
         for (name, value) in &self.entries {
             claims.serialize_entry(name, value)?;
         }

@@ -134,4 +134,7 @@ pub enum InvalidTokens {
     /// Two public keys have the same `kid`.
     #[error("the same key was given twice")]
     Duplicate,
+    /// Claims are to be taken from a type that is not that of the sessions' users.
+    #[error("`claims_from` needs sessions whose `Users` load the type that it takes")]
+    Users,
 }

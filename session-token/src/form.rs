@@ -60,7 +60,9 @@ impl From<&TokenError> for FormAnswer {
                 error.kind(),
                 ErrorKind::Unavailable | ErrorKind::Uncertain | ErrorKind::Newer | ErrorKind::Full
             ),
-            TokenError::Session(error) => matches!(error, SessionError::Conflict),
+            TokenError::Session(error) => {
+                matches!(error, SessionError::Conflict | SessionError::Users(_))
+            }
             TokenError::Signing => false,
         };
         if is_passing {

@@ -52,6 +52,7 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod access;
+mod claims;
 mod error;
 mod form;
 mod introspection;

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::Serialize;
 use session_core::Sessions;
 use session_core::adapter::Repeats;
 
+use crate::claims::Claims;
 use crate::error::InvalidTokens;
 use crate::key::{Secret, Signer, VerifyingKey};
 use crate::tokens::{Shared, Tokens};
@@ -14,26 +16,6 @@ use crate::verifier::Verifier;
 /// The longest window that is set by default.
 const WINDOW: Duration = Duration::from_secs(30);
 
-/// The claims that this crate sets, or that mean something to those who check tokens (RFC 7519,
-/// 7800, 8693, 9068).
-const TAKEN: [&str; 15] = [
-    "act",
-    "acr",
-    "amr",
-    "aud",
-    "auth_time",
-    "client_id",
-    "cnf",
-    "exp",
-    "iat",
-    "iss",
-    "jti",
-    "may_act",
-    "nbf",
-    "sid",
-    "sub",
-];
-
 /// A builder for [`Tokens`].
 #[derive(Debug)]
 pub struct TokensBuilder {
@@ -41,7 +23,7 @@ pub struct TokensBuilder {
     issuer: String,
     audience: Option<String>,
     client: String,
-    claims: Vec<String>,
+    claims: Claims,
     life: Duration,
     window: Option<Duration>,
     forgive: bool,
@@ -58,7 +40,7 @@ impl TokensBuilder {
             issuer,
             audience: None,
             client: "app".to_owned(),
-            claims: Vec::new(),
+            claims: Claims::default(),
             life: Duration::from_secs(600),
             window: None,
             forgive: false,
@@ -69,10 +51,25 @@ impl TokensBuilder {
     }
 
     /// Copies this entry of the session into its access tokens, with the value that it has when
-    /// they are issued. Whoever holds the token can read it.
+    /// they are issued. Whoever holds the token can read it. Nothing updates an entry when your
+    /// database changes: take roles and permissions with [`claims_from`](Self::claims_from).
     #[must_use]
     pub fn claim(mut self, name: impl Into<String>) -> Self {
-        self.claims.push(name.into());
+        self.claims.entries.push(name.into());
+        self
+    }
+
+    /// Takes claims from the [user](session_core::Users), as loaded for each issue and refresh. So
+    /// a role that is removed in your database is gone from the next access token.
+    ///
+    /// `claims` returns a struct or a JSON object. Its members replace [entries](Self::claim) of
+    /// the same name. Whoever holds the token can read them.
+    #[must_use]
+    pub fn claims_from<U: Clone + 'static, C: Serialize>(
+        mut self,
+        claims: impl Fn(&U) -> C + Send + Sync + 'static,
+    ) -> Self {
+        self.claims.take_from_user(claims);
         self
     }
 
@@ -158,17 +155,7 @@ impl TokensBuilder {
         {
             return Err(InvalidTokens::Empty);
         }
-        // Reserved entries hold secrets, such as the CSRF token.
-        let is_taken = |name: &&String| {
-            TAKEN.contains(&name.as_str())
-                || name.starts_with(session_core::store::record::RESERVED_PREFIX)
-        };
-        if let Some(name) = self.claims.iter().find(is_taken) {
-            return Err(InvalidTokens::Claim(name.clone()));
-        }
-        let mut claims = self.claims;
-        claims.sort_unstable();
-        claims.dedup();
+        self.claims.check(&self.sessions)?;
         if self.life < Duration::from_secs(1) {
             return Err(InvalidTokens::Life);
         }
@@ -206,7 +193,7 @@ impl TokensBuilder {
                 issuer: self.issuer,
                 audience,
                 client: self.client,
-                claims,
+                claims: self.claims,
                 life: self.life,
                 repeats: Repeats {
                     window,

@@ -6,12 +6,12 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Serialize;
-use serde_json::value::{RawValue, Value};
 use session_core::adapter::{HandlerOutcome, Presented, Repeats};
 use session_core::store::Shard;
 use session_core::{Client, SessionError, SessionHandle, SessionId, Sessions, Timestamp};
 
 use crate::access::{AccessToken, NewClaims};
+use crate::claims::Claims;
 use crate::error::{InvalidToken, TokenError};
 use crate::introspection::Introspection;
 use crate::jws::MAX_BYTES;
@@ -43,7 +43,7 @@ pub(crate) struct Shared {
     pub(crate) issuer: String,
     pub(crate) audience: String,
     pub(crate) client: String,
-    pub(crate) claims: Vec<String>,
+    pub(crate) claims: Claims,
     pub(crate) life: Duration,
     pub(crate) repeats: Repeats,
     pub(crate) secrets: Vec<Secret>,
@@ -299,12 +299,7 @@ impl Tokens {
         }
         let session_end = session.expires_at().await?;
         let session_end = session_end.ok_or(SessionError::NotSignedIn)?;
-        let mut entries = Vec::with_capacity(shared.claims.len());
-        for name in &shared.claims {
-            if let Some(text) = session.text(name).await? {
-                entries.push((name.as_str(), claim(name, &text)?));
-            }
-        }
+        let entries = shared.claims.of(session).await?;
         // Tokens of one moment do not expire at one moment, and none outlives its session.
         let (token_id, cut) = self.random();
         let now = self.sessions.now();
@@ -318,6 +313,8 @@ impl Tokens {
             issued_at: seconds(now),
             expires_at: seconds(expires_at),
             id: &token_id,
+            authenticated_at: seconds(identity.authenticated_at),
+            factors: identity.factors.keys().map(String::as_str).collect(),
             entries,
         };
         // Without a number, the caller wants an access token alone.
@@ -380,21 +377,6 @@ async fn refuse_access_token(session: &SessionHandle) -> Result<(), TokenError> 
         return Err(TokenError::ByAccessToken);
     }
     Ok(())
-}
-
-/// Returns the text of an entry as a claim, if those who get the token can decode it. An entry may
-/// hold a number, or half of a surrogate pair, that is JSON and that decoders refuse; and a claim
-/// is one level deeper than its entry.
-fn claim(name: &str, text: &str) -> Result<Box<RawValue>, TokenError> {
-    let refused = |_| {
-        tracing::error!(
-            claim = name,
-            "no token is issued: decoders refuse this entry"
-        );
-        TokenError::Claim(name.to_owned())
-    };
-    serde_json::from_str::<[Value; 1]>(&format!("[{text}]")).map_err(refused)?;
-    serde_json::from_str(text).map_err(refused)
 }
 
 const fn seconds(at: Timestamp) -> u64 {

@@ -5,12 +5,12 @@
 //! ```
 //! # #[cfg(feature = "axum")] {
 //! use axum::{Router, routing::get};
-//! use session_tower::{Key, Session, SessionLayer, SessionRejection, Sessions};
+//! use session_tower::{Error, Key, Session, SessionLayer, Sessions};
 //! use store_memory::MemoryStore;
 //!
 //! const VISITS: Key<u32> = Key::new("visits");
 //!
-//! async fn visit(session: Session) -> Result<String, SessionRejection> {
+//! async fn visit(session: Session) -> Result<String, Error> {
 //!     let visits = session.update(VISITS, |visits| visits.unwrap_or(0) + 1).await?;
 //!     Ok(format!("This is visit {visits}."))
 //! }
@@ -72,7 +72,9 @@ pub mod tokens;
 #[cfg(feature = "axum")]
 pub use answers::{Answer, web_view_page};
 #[cfg(feature = "axum")]
-pub use extract::{InPerson, RecentlySignedIn, Session, SessionRejection, SignedIn};
+pub use extract::{
+    Current, Error, InPerson, RecentlySignedIn, Session, SessionRejection, SignInQuery, SignedIn,
+};
 #[cfg(feature = "axum")]
 pub use health::{healthz, livez};
 pub use layer::SessionLayer;

@@ -13,13 +13,14 @@ use tower_service::Service;
 
 use crate::{head, response};
 
-/// Admits only signed-in users. All others are sent to the sign-in page at `path`, with the way
-/// back in the parameter `return_to` (see [`return_path`](crate::return_path)). Scripts find that
-/// address as `sign_in` in their answer, and other programs get 401.
+/// Admits only signed-in users. All others are sent to the sign-in page at `path`, which reads the
+/// page to return to with [`SignInQuery`](crate::SignInQuery). Scripts find that address as
+/// `sign_in` in the body of a 401, and API clients get only the 401.
 ///
-/// The same happens to users who have to sign in again, because a handler takes
-/// [`RecentlySignedIn`](crate::RecentlySignedIn) or calls [`within`](session_http::Member::within).
-/// The address then ends with `again=true`: show the form, although somebody is signed in.
+/// The same happens to users who have to confirm who they are, because a handler takes
+/// [`RecentlySignedIn`](crate::RecentlySignedIn), or calls [`within`](session_http::Member::within)
+/// or [`require_factor`](session_http::Member::require_factor). The query then has `again=true`:
+/// show a form, although somebody is signed in.
 ///
 /// It goes inside the [`SessionLayer`](crate::SessionLayer):
 ///
@@ -40,6 +41,7 @@ use crate::{head, response};
 ///     .layer(SessionLayer::new(sessions));
 /// # }
 /// ```
+#[doc(alias = "login_required")]
 #[must_use]
 pub fn require_sign_in(path: impl Into<String>) -> RequireSignIn {
     RequireSignIn(SignInPage::new(path))
@@ -95,8 +97,10 @@ where
                 Ok(Some(_)) => {
                     let way = way(&page, &request);
                     let answer = inner.call(request).await?;
-                    match answer.extensions().get::<Problem>() {
-                        Some(&Problem::SIGN_IN_AGAIN) => way.refuse(Problem::SIGN_IN_AGAIN),
+                    match answer.extensions().get().copied() {
+                        Some(problem) if WayToSignIn::remedies(problem, &session) => {
+                            way.refuse(problem)
+                        }
                         _ => return Ok(answer),
                     }
                 }

@@ -86,8 +86,8 @@ where
                 };
             }
             #[cfg(feature = "testing")]
-            if let Some(subject) = crate::testing::subject(&request) {
-                let answer = crate::testing::sign_in(subject, &session).await;
+            if let Some(setup) = request.extensions().get::<crate::testing::Setup>().cloned() {
+                let answer = setup.run(&session).await;
                 return Ok(commit(answer, &exchange, &session).await);
             }
             let answer = match exchange.guard(&session).await {
@@ -150,25 +150,15 @@ fn open(
     }
 }
 
-/// Commits the session and gives the response what it owes to the client.
+/// Commits the session, and completes the response.
 async fn commit<ResBody: Default + 'static>(
-    mut answer: Response<ResBody>,
+    answer: Response<ResBody>,
     exchange: &Exchange<'_>,
     session: &SessionHandle,
 ) -> Response<ResBody> {
-    let commit = exchange.commit(session, answer.status()).await;
-    if let Some(problem) = exchange.problem(&commit) {
-        answer = response::of(problem.response());
-    }
-    let status = answer.status();
-    exchange.write(session.sessions(), &commit, answer.headers_mut());
-    exchange.challenge(&commit, status, answer.headers_mut());
-    let problem = answer.extensions().get().copied();
-    match exchange.page(problem, answer.headers_mut()) {
-        Some(page) => {
-            let (head, _) = answer.into_parts();
-            response::of(Response::from_parts(head, page))
-        }
-        None => answer,
+    let (mut head, body) = answer.into_parts();
+    match exchange.finish(session, &mut head, false).await {
+        Some(text) => response::of(Response::from_parts(head, text)),
+        None => Response::from_parts(head, body),
     }
 }

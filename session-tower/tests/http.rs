@@ -13,10 +13,10 @@ use http::{HeaderMap, StatusCode};
 use session_http::Transport;
 use session_tower::tokens::{self, Bearer, Grant, Stateless, Tokens};
 use session_tower::{
-    Answer, InPerson, RecentlySignedIn, Session, SessionLayer, SessionRejection, Sessions,
-    SignedIn, require_sign_in, web_view_page,
+    Answer, Current, Error, InPerson, RecentlySignedIn, Session, SessionError, SessionLayer,
+    SessionRejection, Sessions, SignInQuery, SignedIn, require_sign_in, web_view_page,
 };
-use test_http::{Claims, Site};
+use test_http::{Claims, Site, User};
 
 fn main() -> ExitCode {
     test_http::main(async |listener, site| {
@@ -28,6 +28,8 @@ fn main() -> ExitCode {
 fn app(site: Site) -> Router {
     let layer = SessionLayer::new(site.sessions.clone()).with_transport(site.transport.clone());
     let members = Router::new()
+        .route("/otp", get(otp))
+        .route("/leave", get(leave))
         .route("/orders", any(me))
         .route("/recent", any(recent))
         .route_layer(require_sign_in("/sign-in"));
@@ -43,6 +45,10 @@ fn app(site: Site) -> Router {
     let inside = Router::new()
         .route("/plain", get(async || "no session"))
         .route("/me", get(me))
+        .route("/current", get(current))
+        .route("/maybe", get(maybe))
+        .route("/query", get(query))
+        .route("/failing", get(failing))
         .route("/greet", get(greet))
         .route("/later", get(later))
         .route("/recent", get(recent))
@@ -51,6 +57,10 @@ fn app(site: Site) -> Router {
         .route("/grant", post(grant))
         .route("/bearer", get(bearer))
         .route("/stateless", get(stateless))
+        .route(
+            "/circle",
+            get("a form").route_layer(require_sign_in("/circle")),
+        )
         .route("/twice", any(play).layer(layer.clone()))
         .route("/guarded", any(play).layer(guarded))
         .nest("/admin", admin)
@@ -83,6 +93,32 @@ async fn later(mut request: Parts) -> Body {
     Body::from_stream(futures_util::stream::once(async move {
         Ok::<_, SessionRejection>(greet(request.extract().await?).await)
     }))
+}
+
+async fn current(Current(user): Current<User>) -> String {
+    format!("{} is {}", user.name, user.role)
+}
+
+async fn maybe(user: Option<Current<User>>) -> String {
+    user.map_or("stranger".into(), |Current(user)| user.name)
+}
+
+async fn otp(user: SignedIn) -> Result<String, Error> {
+    user.require_factor("otp", Duration::from_secs(60))?;
+    Ok(user.subject().to_string())
+}
+
+async fn leave(session: Session) -> Result<String, Error> {
+    session.sign_out().await?;
+    Err(SessionError::NotSignedIn.into())
+}
+
+async fn query(query: SignInQuery) -> String {
+    format!("{:?}", (&query.return_to, query.again, &query.factor))
+}
+
+async fn failing() -> Result<String, Error> {
+    Err(std::io::Error::other("a secret path").into())
 }
 
 async fn recent(user: RecentlySignedIn<300>) -> String {

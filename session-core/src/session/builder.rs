@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::auth::users::Users;
 use super::clock::StoreClock;
 use super::observe::event::Observer;
 use super::observe::instrumented::Instrumented;
@@ -19,6 +20,21 @@ pub struct SessionsBuilder {
 }
 
 impl SessionsBuilder {
+    /// Sets the application's [`Users`]. From then on, every way in checks that its user still
+    /// exists and has the same stamp: cookies, tokens and their refresh, web views, and
+    /// impersonation.
+    ///
+    /// ```
+    /// # use session_core::Sessions;
+    /// # let db = test_example::Db::default();
+    /// let sessions = Sessions::builder(store_memory::MemoryStore::new()).users(db).build();
+    /// ```
+    #[must_use]
+    pub fn users(mut self, users: impl Users) -> Self {
+        self.shared.users = Some(Box::new(users));
+        self
+    }
+
     /// Sets the timeouts of sessions that begin with a sign-in, unless the sign-in sets its own.
     /// The default is 30 minutes without use and 12 hours in total.
     ///

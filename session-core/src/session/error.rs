@@ -76,12 +76,35 @@ pub enum SessionError {
     /// The form was made for another user, who was signed in before the current one.
     #[error("somebody else has signed in since the page was made")]
     AnotherUser,
-    /// The ticket is too old, or its subject has been signed out everywhere since.
+    /// The ticket is too old, or the user has been signed out everywhere since, is banned, or has
+    /// another password by now.
     #[error("the sign-in was revoked")]
     Revoked,
     /// The subject has reached its limit of concurrent sessions.
     #[error("the subject has reached its limit of sessions")]
     LimitReached,
+    /// No sign-in is pending: it took too long, or was cancelled.
+    #[error("the sign-in has expired")]
+    SignInExpired,
+    /// The pending sign-in has no attempt left.
+    #[error("the sign-in has no attempt left")]
+    TooManyAttempts,
+    /// The application's [`Users`](crate::Users) failed, or the session is changing its password at
+    /// this moment. Nobody was signed out, and a retry may succeed.
+    #[error("the user could not be loaded or saved")]
+    Users(#[source] Arc<dyn std::error::Error + Send + Sync>),
+    /// The user to be impersonated is banned or deleted.
+    #[error("the impersonated user is banned or deleted")]
+    UnknownUser,
+    /// The call renews the cookie, and the request has an access token instead.
+    #[error("a request with an access token has no cookie to renew")]
+    NoCookie,
+    /// The application has a bug.
+    #[error("{detail}")]
+    Usage {
+        /// The mistake, and its remedy.
+        detail: &'static str,
+    },
 }
 
 impl From<StoreError> for SessionError {

@@ -24,6 +24,8 @@ pub(crate) const ACTING: &str = "session:acting";
 pub(crate) const CSRF: &str = "session:csrf";
 /// Marks a session that took the default timeouts, and so follows them when they are shortened.
 pub(crate) const DEFAULTS: &str = "session:defaults";
+/// The factors that the user has given, each with its last time.
+pub(crate) const FACTORS: &str = "session:factors";
 const LABELS: &str = "session:labels";
 pub(crate) const LINEAGE: &str = "session:lineage";
 const OUTLIVED: &str = "session:outlived";
@@ -34,6 +36,8 @@ pub(crate) const CODE: &str = "session:code";
 /// The names that the identity provider has for the session.
 pub(crate) const PROVIDER: &str = "session:provider";
 const REMEMBERED: &str = "session:remembered";
+/// The digest of the stamp that the owner had at the sign-in.
+pub(crate) const STAMP: &str = "session:stamp";
 /// The web views that were opened from this session, the newest last.
 pub(crate) const VIEWS: &str = "session:views";
 /// The session within which this one exists, and who is signed in to this one.
@@ -157,7 +161,11 @@ pub(crate) fn of_sign_in(
 /// sign-in that asked to be remembered.
 pub(crate) fn outlives_browser(record: &Record) -> bool {
     let is_visitors = record.subject().is_none() && record.get(WITHIN).is_none();
-    is_visitors || record.get(REMEMBERED).is_some()
+    is_visitors || is_remembered(record)
+}
+
+pub(crate) fn is_remembered(record: &Record) -> bool {
+    record.get(REMEMBERED).is_some()
 }
 
 /// The labels that the session got at its sign-in.

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use super::auth::users::AnyUsers;
 use super::builder::SessionsBuilder;
 use super::clock::StoreClock;
 use super::error::SessionError;
@@ -30,7 +31,8 @@ use crate::token::{SessionToken, TokenFormat};
 /// The sessions of one application. Clones are cheap and share everything.
 ///
 /// `Sessions` opens a [`SessionHandle`] for the tokens that a request presents. Framework crates do
-/// that for you; a program without HTTP can use it directly.
+/// that for you; a program without HTTP can use it directly. That page also says which of the ways
+/// to sign out to use.
 #[derive(Clone, Debug)]
 pub struct Sessions {
     pub(crate) shared: Arc<Shared>,
@@ -50,6 +52,7 @@ pub(crate) struct Shared {
     pub(crate) timeouts: Option<Timeouts>,
     /// The name of the tokens that are issued for these sessions.
     pub(crate) tokens: OnceLock<String>,
+    pub(crate) users: Option<Box<dyn AnyUsers>>,
     pub(crate) visitor_timeouts: Timeouts,
     pub(crate) touch_interval: Duration,
     pub(crate) limit: Option<SignInLimit>,
@@ -152,6 +155,7 @@ impl Sessions {
                 lacks_key: AtomicBool::new(false),
                 timeouts: None,
                 tokens: OnceLock::new(),
+                users: None,
                 visitor_timeouts: Timeouts::new(Timeouts::MAX_ABSOLUTE)
                     .with_idle(Duration::from_secs(14 * 24 * 60 * 60))
                     .without_renewal(),
@@ -250,6 +254,7 @@ impl Sessions {
     /// # Ok(()) });
     /// ```
     #[must_use]
+    #[doc(hidden)]
     pub fn read_former<'a>(
         &self,
         presented: Presented,
@@ -258,8 +263,9 @@ impl Sessions {
         presented.with_former(&self.shared.format, texts)
     }
 
-    /// Begins a sign-in. Call this **before the password hash is read**: if the password is
-    /// changed and the user is signed out in the meantime, the sign-in is refused.
+    /// Begins a sign-in, in an application without [`Users`](crate::Users). Call this **before the
+    /// password hash is read**: if the password is changed and the user is signed out in the
+    /// meantime, the sign-in is refused.
     ///
     /// `subject` is the user's id in your database, anything that prints as 1 to 255 bytes. Never
     /// pass the name as it was typed: subjects are compared byte for byte, so signing out `alice`

@@ -10,6 +10,7 @@ use super::request::presented::Presented;
 use super::reserved::{self, DEFAULTS};
 use super::sessions::Sessions;
 use crate::id::SessionId;
+use crate::limits::Timeouts;
 use crate::store::{Freshness, LoadOutcome, Record, Remember, StoreError};
 use crate::time::Timestamp;
 
@@ -19,6 +20,23 @@ pub(crate) struct Lifetime {
     pub(crate) deadline: Timestamp,
     pub(crate) idle: Option<Duration>,
     pub(crate) renewal: Option<Duration>,
+}
+
+impl Lifetime {
+    /// The timeouts of a session that begins at `start`, and ends as this one does.
+    pub(crate) fn timeouts_from(self, start: Timestamp) -> Timeouts {
+        timeouts(self.deadline.since(start), self.idle, self.renewal)
+    }
+}
+
+pub(crate) fn timeouts(
+    life: Duration,
+    idle: Option<Duration>,
+    renewal: Option<Duration>,
+) -> Timeouts {
+    let timeouts = Timeouts::new(life);
+    let timeouts = idle.map_or(timeouts.without_idle(), |it| timeouts.with_idle(it));
+    renewal.map_or(timeouts.without_renewal(), |it| timeouts.with_renewal(it))
 }
 
 /// The mark of a session that took the defaults. An application may have one `Sessions` for

@@ -311,3 +311,15 @@ async fn a_commit_tells_how_long_the_session_can_last_while_there_is_one() {
     session.destroy().await.unwrap();
     assert_eq!(world.answer(&session, &mut jar).await.lasts, None);
 }
+
+#[tokio::test]
+async fn a_number_comes_back_as_it_was_or_is_refused() {
+    let session = World::new().request(&Jar::default());
+    for number in [f64::INFINITY, f64::NEG_INFINITY, f64::NAN] {
+        let search = std::collections::BTreeMap::from([("max_price", vec![(1, Some(number))])]);
+        crate::support::assert_fails!(session.insert("search", &search).await, Encode { .. });
+    }
+    let value = (55.393_536_131_272_924_f64, None::<f32>, "null".to_owned());
+    session.insert("place", &value).await.unwrap();
+    assert_eq!(session.get("place").await.unwrap(), Some(value));
+}

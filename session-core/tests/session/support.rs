@@ -10,6 +10,7 @@ use session_core::{
     Timeouts, TokenFormat,
 };
 use store_memory::MemoryStore;
+use test_example::Db;
 use test_intercept::{Intercept, Script};
 
 /// The store of these tests: in memory, behind a script.
@@ -32,6 +33,24 @@ impl World {
         let memory = MemoryStore::builder().clock(clock.clone()).build();
         let store = Arc::new(Intercept::new(memory, Script::default()));
         Self::on(store, clock, set_up)
+    }
+
+    /// Sessions with a table of users.
+    pub(crate) fn with_users() -> (Self, Db) {
+        let db = Db::default();
+        (Self::with(|builder| builder.users(db.clone())), db)
+    }
+
+    /// Runs a handler for a request with this jar's cookie, and answers it.
+    pub(crate) async fn handle<T>(
+        &self,
+        jar: &mut Jar,
+        handler: impl AsyncFnOnce(&SessionHandle) -> T,
+    ) -> T {
+        let session = self.request(jar);
+        let result = handler(&session).await;
+        self.answer(&session, jar).await;
+        result
     }
 
     /// Another server of this store, or this one after a restart.
@@ -167,6 +186,15 @@ impl World {
         subject
     }
 }
+
+/// Asserts that a result is an error of this variant.
+macro_rules! assert_fails {
+    ($result:expr, $($variant:tt)*) => {{
+        let result = $result;
+        assert!(matches!(result, Err(session_core::SessionError::$($variant)*)), "{result:?}");
+    }};
+}
+pub(crate) use assert_fails;
 
 pub(crate) fn subject_of(name: &str) -> Subject {
     Subject::new(name).unwrap()

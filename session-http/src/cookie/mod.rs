@@ -133,6 +133,10 @@ impl SessionCookie {
         {
             return Some(DropReason::Domain);
         }
+        let is_allowed = || self.options.partitioned || !head.lacks_storage_access();
+        if head.is_third_party() && !(self.is_for_all_sites() && is_allowed()) {
+            return Some(DropReason::ThirdParty);
+        }
         head.drops_secure_cookies().filter(|_| self.options.secure)
     }
 

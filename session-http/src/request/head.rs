@@ -66,6 +66,7 @@ pub(crate) static USER_AGENT: KnownHeader = KnownHeader::new("user-agent");
 pub(crate) static SEC_FETCH_SITE: KnownHeader = KnownHeader::new("sec-fetch-site");
 static SEC_FETCH_DEST: KnownHeader = KnownHeader::new("sec-fetch-dest");
 static SEC_FETCH_MODE: KnownHeader = KnownHeader::new("sec-fetch-mode");
+static SEC_FETCH_STORAGE_ACCESS: KnownHeader = KnownHeader::new("sec-fetch-storage-access");
 static HX_REQUEST: KnownHeader = KnownHeader::new("hx-request");
 pub(crate) static HX_BOOSTED: KnownHeader = KnownHeader::new("hx-boosted");
 static NEXT_ROUTER_PREFETCH: KnownHeader = KnownHeader::new("next-router-prefetch");
@@ -110,6 +111,8 @@ pub(crate) enum DropReason {
     Safari,
     /// The cookie's domain does not cover the host, or is a public suffix.
     Domain,
+    /// A page of another site has made the request, from a script or a frame.
+    ThirdParty,
 }
 
 /// The head of a request, with a note of the headers that it has. A session looks for some twenty
@@ -181,16 +184,14 @@ impl<'a> Head<'a> {
     /// Returns `true` if a browser navigates to a page, so that it can be redirected to another
     /// one.
     pub(crate) fn is_navigation(&self) -> bool {
+        let accepted = self.all(&ACCEPT).map(HeaderValue::as_bytes);
+        let accepted = accepted.flat_map(|list| list.split(|byte| matches!(byte, b',' | b';')));
+        let mut is_html = accepted.map(|kind| kind.trim_ascii() == b"text/html");
         match self.only(&SEC_FETCH_MODE) {
-            Some(mode) => mode == b"navigate",
-            None => self.all(&ACCEPT).any(|accepted| {
-                let accepted = accepted
-                    .as_bytes()
-                    .split(|byte| matches!(byte, b',' | b';'));
-                accepted
-                    .map(<[u8]>::trim_ascii)
-                    .any(|kind| kind == b"text/html")
-            }),
+            Some(b"navigate") => true,
+            // A service worker that makes its own request for a page keeps only `Accept`.
+            Some(_) => self.method == Method::GET && is_html.next() == Some(true),
+            None => is_html.any(|is_html| is_html),
         }
     }
 
@@ -210,9 +211,22 @@ impl<'a> Head<'a> {
     /// navigation.
     pub(crate) fn may_be_top_level(&self) -> bool {
         match self.only(&SEC_FETCH_DEST) {
+            // A service worker that passes a navigation on loses its destination.
+            Some(b"empty") => self.only(&SEC_FETCH_MODE) == Some(b"navigate"),
             Some(destination) => destination == b"document",
             None => !self.method.is_safe() || !self.has(&ORIGIN),
         }
+    }
+
+    /// Returns `true` if the site in the browser's address bar is another one.
+    pub(crate) fn is_third_party(&self) -> bool {
+        let is_cross_site = self.only(&SEC_FETCH_SITE) == Some(b"cross-site");
+        (is_cross_site || self.has(&SEC_FETCH_STORAGE_ACCESS)) && !self.may_be_top_level()
+    }
+
+    /// Returns `true` if the browser says that it blocks third-party cookies for this request.
+    pub(crate) fn lacks_storage_access(&self) -> bool {
+        (self.only(&SEC_FETCH_STORAGE_ACCESS)).is_some_and(|access| access != b"active")
     }
 
     /// Returns a header as text, if there is only one with its name.

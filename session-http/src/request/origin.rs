@@ -112,6 +112,7 @@ impl SameOrigin {
     /// [`SameSite::None`](crate::SameSite::None), because browsers send that with the forms of
     /// every site.
     #[must_use]
+    #[doc(alias = "csrf_protection")]
     pub const fn with_unsafe_methods(mut self, unsafe_methods: bool) -> Self {
         self.unsafe_methods = Some(unsafe_methods);
         self
@@ -257,13 +258,20 @@ impl SameOrigin {
     }
 
     fn is_listed(&self, head: Head<'_>) -> bool {
-        head.only(&ORIGIN).and_then(normal).is_some_and(|origin| {
+        head.only(&ORIGIN).is_some_and(|origin| self.lists(origin))
+    }
+
+    /// Returns `true` for an origin that the application has named as its own.
+    pub(crate) fn lists(&self, origin: &[u8]) -> bool {
+        normal(origin).is_some_and(|origin| {
             self.origins.iter().any(|listed| covers(listed, &origin))
-                || self
-                    .predicate
-                    .as_ref()
-                    .is_some_and(|is_own| is_own.0(&origin))
+                || (self.predicate.as_ref()).is_some_and(|is_own| is_own.0(&origin))
         })
+    }
+
+    /// Returns the requested host, if it can stand in a URL.
+    pub(crate) fn requested_host(&self, head: Head<'_>) -> Option<String> {
+        normal_authority("", self.host(head)?)
     }
 
     fn is_own(&self, head: Head<'_>) -> bool {

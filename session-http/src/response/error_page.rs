@@ -57,13 +57,33 @@ impl ErrorPage<'_> {
                 "Please sign in",
                 "You need to be signed in to see this page. Sign in, then open it again.",
             ),
+            "sign-in-again" if self.problem.factor().is_some() => (
+                "Please confirm that it is you",
+                "To protect your account, this page needs one more proof before you continue.",
+            ),
+            "sign-in-expired" => (
+                "That took too long",
+                "Your sign-in has expired. Please begin again.",
+            ),
+            "too-many-attempts" => (
+                "Too many attempts",
+                "The code was wrong too often. Please sign in again.",
+            ),
+            "forbidden" => (
+                "You cannot open this page",
+                "Your account does not have the permission for it.",
+            ),
+            "unknown-user" => (
+                "This account is not available",
+                "It is banned or deleted, so nothing was changed. You can continue as yourself.",
+            ),
             "sign-in-again" => (
                 "Please sign in again",
                 "You signed in a while ago. To protect your account, sign in again before you continue.",
             ),
             "revoked" => (
-                "You were signed out",
-                "You were signed out on all devices while you were signing in. Please sign in once more.",
+                "Please sign in once more",
+                "Your sign-in took too long, or your account changed or was signed out in the meantime.",
             ),
             "another-user" => (
                 "Somebody else has signed in",

@@ -9,7 +9,7 @@ use http::header::{
 };
 use http::{Response, StatusCode};
 use session_core::store::InvalidName;
-use session_core::{ErrorKind, SessionError, StoreError};
+use session_core::{ErrorKind, JsonText, SessionError, StoreError};
 
 use crate::tokens;
 
@@ -35,9 +35,18 @@ pub struct Problem {
     /// Seconds; 0 if another attempt would fail, too.
     retry_after: u16,
     detail: Option<&'static str>,
-    /// The challenge of a 401, without which the response would break RFC 9110, 15.5.2. Browsers do
-    /// not act on the default, `Cookie`.
-    challenge: &'static str,
+    challenge: Challenge,
+    /// The factor that the user has to give.
+    factor: Option<&'static str>,
+}
+
+/// The challenge of a 401, without which the response would break RFC 9110, 15.5.2.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Challenge {
+    /// Browsers do not act on this one.
+    Cookie,
+    MissingToken,
+    InvalidToken,
 }
 
 /// The content type of a problem document.
@@ -50,7 +59,8 @@ const fn problem(status: StatusCode, kind: &'static str, title: &'static str) ->
         title,
         retry_after: 0,
         detail: None,
-        challenge: "Cookie",
+        challenge: Challenge::Cookie,
+        factor: None,
     }
 }
 
@@ -63,13 +73,13 @@ impl Problem {
     );
     /// The request has no access token, and needs one.
     pub const TOKEN_MISSING: Self = Self {
-        challenge: tokens::MISSING,
+        challenge: Challenge::MissingToken,
         ..Self::NOT_SIGNED_IN
     };
     /// The access token of the request is refused, or its session has ended. The client refreshes
     /// it and tries again.
     pub const TOKEN_INVALID: Self = Self {
-        challenge: tokens::INVALID,
+        challenge: Challenge::InvalidToken,
         ..Self::NOT_SIGNED_IN
     };
     /// The request signed in, but gets no cookie, because it presents an access token.
@@ -83,6 +93,30 @@ impl Problem {
         StatusCode::UNAUTHORIZED,
         "sign-in-again",
         "The last sign-in is too long ago",
+    );
+    /// The pending sign-in took too long, or was cancelled.
+    pub const SIGN_IN_EXPIRED: Self = problem(
+        StatusCode::UNAUTHORIZED,
+        "sign-in-expired",
+        "The sign-in has expired",
+    );
+    /// The pending sign-in has no attempt left.
+    pub const TOO_MANY_ATTEMPTS: Self = problem(
+        StatusCode::TOO_MANY_REQUESTS,
+        "too-many-attempts",
+        "The sign-in has no attempt left",
+    );
+    /// The user lacks a role or a permission. Only applications answer with it.
+    pub const FORBIDDEN: Self = problem(
+        StatusCode::FORBIDDEN,
+        "forbidden",
+        "The user may not do this",
+    );
+    /// The impersonated user is banned or deleted.
+    pub const UNKNOWN_USER: Self = problem(
+        StatusCode::FORBIDDEN,
+        "unknown-user",
+        "The impersonated user is banned or deleted",
     );
     /// Somebody acts as the user, and may not do this.
     pub const ACTING: Self = problem(
@@ -187,6 +221,27 @@ impl Problem {
         }
     }
 
+    /// Returns the problem of a user who has not given this factor, or not recently enough.
+    pub(crate) const fn factor_required(factor: &'static str) -> Self {
+        Self {
+            title: "The user has not given the required factor recently",
+            factor: Some(factor),
+            ..Self::SIGN_IN_AGAIN
+        }
+    }
+
+    /// Returns `true` if a signed-in user has to sign in again, or to give a factor.
+    #[must_use]
+    pub fn is_sign_in_again(&self) -> bool {
+        self.kind == Self::SIGN_IN_AGAIN.kind
+    }
+
+    /// Returns the factor that the user has to give. The document has it as `factor`.
+    #[must_use]
+    pub const fn factor(&self) -> Option<&'static str> {
+        self.factor
+    }
+
     /// Logs the panic of a handler, and returns the problem for the client.
     #[must_use]
     pub fn of_panic(panic: &(dyn Any + Send)) -> Self {
@@ -242,20 +297,25 @@ impl Problem {
     /// Returns the document.
     #[must_use]
     pub fn to_json(&self) -> String {
-        let (kind, title, status) = (self.kind(), self.title, self.status.as_u16());
-        let detail = self.hint();
-        let detail = detail.map_or(String::new(), |detail| format!(r#","detail":"{detail}""#));
-        format!(r#"{{"type":"{kind}","title":"{title}","status":{status}{detail}}}"#)
+        self.json_with(None)
     }
 
-    /// Returns the document with one more member, whose value is an address.
-    pub(crate) fn json_with(&self, name: &str, address: &str) -> String {
-        let mut json = self.to_json();
-        json.pop();
-        let address = address.replace('\\', r"\\").replace('"', "\\\"");
-        // Writing to a `String` cannot fail.
-        let _ = write!(json, r#","{name}":"{address}"}}"#);
-        json
+    /// Returns the document, with the address of the sign-in page if there is one.
+    pub(crate) fn json_with(&self, sign_in: Option<&str>) -> String {
+        let (kind, title, status) = (self.kind(), self.title, self.status.as_u16());
+        let mut json = format!(r#"{{"type":"{kind}","title":"{title}","status":{status}"#);
+        let optional = [
+            ("detail", self.hint()),
+            ("factor", self.factor),
+            ("sign_in", sign_in),
+        ];
+        for (name, text) in optional {
+            if let Some(Ok(text)) = text.map(JsonText::encode) {
+                // Writing to a `String` cannot fail.
+                let _ = write!(json, r#","{name}":{}"#, text.as_str());
+            }
+        }
+        json + "}"
     }
 
     /// Returns the headers that go with the document.
@@ -269,7 +329,12 @@ impl Problem {
             headers.insert(RETRY_AFTER, HeaderValue::from(after.as_secs()));
         }
         if self.status == StatusCode::UNAUTHORIZED {
-            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(self.challenge));
+            let challenge = match self.challenge {
+                Challenge::Cookie => "Cookie",
+                Challenge::MissingToken => tokens::MISSING,
+                Challenge::InvalidToken => tokens::INVALID,
+            };
+            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
         }
         headers
     }
@@ -285,6 +350,15 @@ impl Problem {
         response
     }
 }
+
+/// Shows the `type`.
+impl std::fmt::Display for Problem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.kind())
+    }
+}
+
+impl std::error::Error for Problem {}
 
 impl From<&StoreError> for Problem {
     fn from(error: &StoreError) -> Self {
@@ -317,6 +391,12 @@ impl From<&SessionError> for Problem {
             SessionError::AnotherUser => Self::ANOTHER_USER,
             SessionError::Revoked => Self::REVOKED,
             SessionError::LimitReached => Self::LIMIT_REACHED,
+            SessionError::SignInExpired => Self::SIGN_IN_EXPIRED,
+            SessionError::TooManyAttempts => Self::TOO_MANY_ATTEMPTS,
+            SessionError::Users(_) => Self::UNAVAILABLE,
+            SessionError::UnknownUser => Self::UNKNOWN_USER,
+            SessionError::NoCookie => Self::NO_COOKIE,
+            SessionError::Usage { detail } => Self::INTERNAL.with_detail(detail),
             _ => Self::INTERNAL,
         }
     }

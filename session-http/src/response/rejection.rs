@@ -1,22 +1,62 @@
 //! The errors of handlers and extractors.
 
+use std::any::Any;
+use std::error::Error;
+use std::fmt;
+
 use http::Response;
-use session_core::{SessionError, StoreError};
+use session_core::{BoxError, SessionError, StoreError};
 use session_token::TokenError;
 
 use crate::response::problem::Problem;
 
 /// The reason why a request is refused: the problem that the client gets, and the error behind it,
 /// if there is one. Each adapter has an error type of its framework that contains this one.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{}", .problem.title())]
+#[derive(Clone, Debug)]
 pub struct Rejection {
     problem: Problem,
-    #[source]
     error: Option<SessionError>,
 }
 
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.problem.title())
+    }
+}
+
+/// There is always a source, from which [`Rejection::find`] recovers a rejection that an
+/// application has wrapped.
+impl Error for Rejection {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        match &self.error {
+            Some(error) => Some(error),
+            None => Some(&self.problem),
+        }
+    }
+}
+
 impl Rejection {
+    /// Looks for an error of a session or of its tokens in `error` and its sources.
+    #[must_use]
+    pub fn find(error: &(dyn Error + 'static)) -> Option<Self> {
+        fn of<E: Error + Clone + Into<Rejection> + 'static>(
+            error: &(dyn Error + 'static),
+        ) -> Option<Rejection> {
+            error.downcast_ref::<E>().cloned().map(E::into)
+        }
+        let kinds = [
+            of::<Self>,
+            of::<Problem>,
+            of::<SessionError>,
+            of::<TokenError>,
+        ];
+        std::iter::successors(Some(error), |error| (*error).source()).find_map(|error| {
+            let of_store = || error.downcast_ref::<StoreError>().map(Problem::from);
+            let found = kinds.iter().find_map(|of| of(error));
+            found.or_else(|| of_store().map(Self::from))
+        })
+    }
+
     /// The problem that the client gets.
     #[must_use]
     pub const fn problem(&self) -> Problem {
@@ -55,8 +95,10 @@ impl Rejection {
             match error {
                 // The decoder's error can quote the value of the entry.
                 SessionError::Decode { .. } => tracing::error!(%error, "a session failed"),
+                // These were logged where they happened.
                 SessionError::Store(error) if error.kind().is_outage() => {}
-                _ => tracing::error!(error = error as &dyn std::error::Error, "a session failed"),
+                SessionError::Users(_) => {}
+                _ => tracing::error!(error = error as &dyn Error, "a session failed"),
             }
         }
         self.problem.response()
@@ -94,10 +136,59 @@ impl From<TokenError> for Rejection {
             TokenError::InvalidGrant => Problem::NOT_SIGNED_IN.into(),
             TokenError::ByAccessToken => Problem::TOKEN_INVALID.into(),
             error => {
-                let error = &error as &dyn std::error::Error;
+                let error = &error as &dyn Error;
                 tracing::error!(error, "a token was not issued");
                 Problem::INTERNAL.into()
             }
         }
+    }
+}
+
+/// Any error of a handler. Each adapter's `Error` contains one.
+#[derive(Debug)]
+pub struct HandlerError {
+    rejection: Option<Rejection>,
+    source: BoxError,
+}
+
+impl HandlerError {
+    /// Takes an error, and finds the rejection in it.
+    pub fn new(error: impl Into<BoxError> + 'static) -> Self {
+        // Once it is boxed, an `anyhow::Error` shows the sources of its error, but not that error.
+        let of_anyhow = (&error as &dyn Any).downcast_ref::<anyhow::Error>();
+        let rejection = of_anyhow.and_then(|error| Rejection::find(error.as_ref()));
+        let source = error.into();
+        Self {
+            rejection: rejection.or_else(|| Rejection::find(&*source)),
+            source,
+        }
+    }
+
+    /// The problem that the client gets: 500, unless the error comes from a session.
+    #[must_use]
+    pub fn problem(&self) -> Problem {
+        (self.rejection.as_ref()).map_or(Problem::INTERNAL, Rejection::problem)
+    }
+
+    /// The error as the handler returned it.
+    #[must_use]
+    pub fn source(&self) -> &(dyn Error + Send + Sync + 'static) {
+        &*self.source
+    }
+
+    /// Returns the response. An error of the application is logged, and not shown to the client.
+    #[must_use]
+    pub fn response(&self) -> Response<String> {
+        if let Some(rejection) = &self.rejection {
+            return rejection.response();
+        }
+        tracing::error!(error = self.source() as &dyn Error, "a handler failed");
+        Problem::INTERNAL.response()
+    }
+}
+
+impl fmt::Display for HandlerError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.source.fmt(f)
     }
 }

@@ -5,12 +5,15 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use http::header::{HeaderName, HeaderValue, LOCATION, SET_COOKIE};
 use http::{Response, StatusCode};
+use session_core::SessionHandle;
 
 use crate::cookie::Mark;
 use crate::request::base_path;
-use crate::request::head::{HX_BOOSTED, Head, KnownHeader, RequestHead};
+use crate::request::head::{HX_BOOSTED, Head, KnownHeader, ORIGIN, RequestHead};
+use crate::request::origin::SameOrigin;
 use crate::response::error_page;
 use crate::response::problem::Problem;
 use crate::transport::Transport;
@@ -22,6 +25,10 @@ const HX_REDIRECT: HeaderName = HeaderName::from_static("hx-redirect");
 /// Somebody who comes back this soon, still without a new sign-in, was sent back by the sign-in
 /// page.
 const CIRCLE: Duration = Duration::from_secs(15);
+
+/// The longest address of the sign-in page with `return_to`. Proxies refuse long headers: nginx
+/// has 4 KiB for all of a response's.
+const MAX_ADDRESS: usize = 2000;
 
 /// The page on which people sign in. A browser that requests a page for members is redirected there
 /// if nobody is signed in.
@@ -82,13 +89,23 @@ impl SignInPage {
         } else {
             Client::Program
         };
-        let mut address = base_path::of_page(&base_path, &self.0).into_owned();
-        if let Some(back) = back {
-            add(&mut address, "return_to", &back);
-        }
+        let page = base_path::of_page(&base_path, &self.0);
+        let is_own_page =
+            head.method.is_safe() && base_path::in_browser(&base_path, head.path) == page;
+        // A script of another origin would look for a path on its own host.
+        let is_elsewhere = back.as_ref().is_some_and(|back| !is_local(back));
+        let page = match transport.same_origin.requested_host(head) {
+            Some(host) if is_elsewhere && is_local(&page) => format!("//{host}{page}"),
+            _ => page.into_owned(),
+        };
+        let backs = back.as_deref().into_iter();
+        let backs = backs.flat_map(|back| [back, back.split('?').next().unwrap_or(back)]);
+        let mut addresses = backs.map(|back| with_parameter(page.clone(), "return_to", back));
+        let address = addresses.find(|address| address.len() <= MAX_ADDRESS);
         WayToSignIn {
             client,
-            address,
+            is_own_page,
+            address: address.unwrap_or(page),
             was_sent: transport.cookie.is_marked(Mark::SentToSignIn, head.headers),
             base_path: base_path.into_owned(),
             transport: Arc::clone(transport),
@@ -97,7 +114,7 @@ impl SignInPage {
 }
 
 /// Adds a parameter to an address.
-fn add(address: &mut String, name: &str, value: &str) {
+fn with_parameter(mut address: String, name: &str, value: &str) -> String {
     address.push(if address.contains('?') { '&' } else { '?' });
     address.push_str(name);
     address.push('=');
@@ -109,6 +126,7 @@ fn add(address: &mut String, name: &str, value: &str) {
             let _ = write!(address, "%{byte:02X}");
         }
     }
+    address
 }
 
 /// Returns the page to come back to: the requested one, or the one that the user was on, if the
@@ -123,20 +141,73 @@ fn way_back<'a>(
     if is_for_page && head.method.is_safe() {
         return Some(base_path::in_browser(base_path, target));
     }
-    let page = head.text(&HX_CURRENT_URL).or_else(|| head.text(&REFERER))?;
-    let (scheme, rest) = page.split_once("://")?;
+    let page = head.text(&HX_CURRENT_URL).or_else(|| head.text(&REFERER));
+    let page = page.or_else(|| head.text(&ORIGIN))?.split('#').next()?;
+    let (scheme, authority, path) = split_url(page)?;
+    let origins = &transport.same_origin;
+    if origins.is_of_requested_host(head, scheme, authority) {
+        return Some(Cow::Borrowed(if path.is_empty() { "/" } else { path }));
+    }
+    is_listed_page(origins, page).then_some(Cow::Borrowed(page))
+}
+
+/// Splits a URL into its scheme, its authority, and the rest.
+fn split_url(url: &str) -> Option<(&str, &str, &str)> {
+    let (scheme, rest) = url.split_once("://")?;
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let path = path.split('#').next().filter(|path| !path.is_empty());
-    transport
-        .same_origin
-        .is_of_requested_host(head, scheme, authority)
-        .then(|| Cow::Borrowed(path.unwrap_or("/")))
+    Some((scheme, authority, path))
+}
+
+/// Returns `true` for the URL of a page on one of the application's other origins.
+fn is_listed_page(origins: &SameOrigin, url: &str) -> bool {
+    let is_in_host = |byte: u8| byte.is_ascii_alphanumeric() || b".-:[]".contains(&byte);
+    split_url(url).is_some_and(|(scheme, authority, path)| {
+        matches!(scheme, "http" | "https")
+            && authority.bytes().all(is_in_host)
+            && (path.is_empty() || is_local(path))
+            && origins.lists(format!("{scheme}://{authority}").as_bytes())
+    })
+}
+
+/// The query with which `require_sign_in` sends a user to the sign-in page.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SignInQuery {
+    /// The page to redirect to afterwards. It is always one of this application, on this origin or
+    /// a [listed](SameOrigin::with_origins) one: otherwise it is the start page.
+    #[doc(alias = "next")]
+    pub return_to: String,
+    /// `true` if the user is signed in, and has to confirm their password or `factor`.
+    pub again: bool,
+    /// The factor that a route [requires](crate::Member::require_factor). Anybody can write this
+    /// into a link: use it only to choose the form.
+    pub factor: Option<String>,
+}
+
+impl SignInQuery {
+    /// Reads the query of a request.
+    #[must_use]
+    pub fn read(transport: &Transport, head: RequestHead<'_>, query: &str) -> Self {
+        let find = |name: &str| {
+            let mut pairs = form_urlencoded::parse(query.as_bytes());
+            pairs.find_map(|(key, value)| (key == name).then(|| value.into_owned()))
+        };
+        let is_own = |page: &String| is_local(page) || is_listed_page(&transport.same_origin, page);
+        let home = || format!("{}/", transport.base_path(head.into()));
+        Self {
+            return_to: find("return_to").filter(is_own).unwrap_or_else(home),
+            again: find("again").is_some_and(|again| again == "true"),
+            factor: find("factor"),
+        }
+    }
 }
 
 /// The way from one request to the sign-in page and back.
 #[derive(Clone, Debug)]
 pub struct WayToSignIn {
     client: Client,
+    /// `true` if the request is for the sign-in page itself.
+    is_own_page: bool,
     /// The address of the sign-in page, with the way back.
     address: String,
     /// `true` if the client was sent to sign in again a moment ago.
@@ -160,6 +231,15 @@ enum Client {
 }
 
 impl WayToSignIn {
+    /// Returns `true` if the sign-in page is the remedy for a problem with which a handler has
+    /// answered a signed-in user: they have to confirm who they are, or it has signed them out.
+    #[must_use]
+    pub fn remedies(problem: Problem, session: &SessionHandle) -> bool {
+        // The session is loaded by now, so there is nothing to wait for if it has no user.
+        let is_signed_out = || matches!(session.subject().now_or_never(), Some(Ok(None)));
+        problem.is_sign_in_again() || (problem == Problem::NOT_SIGNED_IN && is_signed_out())
+    }
+
     /// Returns the response to a request that is refused with `problem`, and shows the way.
     ///
     /// Somebody who is signed in, but has to [sign in again](Problem::SIGN_IN_AGAIN), comes to the
@@ -168,9 +248,18 @@ impl WayToSignIn {
     /// instead.
     #[must_use]
     pub fn refuse(mut self, problem: Problem) -> Response<String> {
-        let is_again = problem == Problem::SIGN_IN_AGAIN;
+        let is_again = problem.is_sign_in_again();
+        if self.is_own_page && !is_again && self.client == Client::Browser {
+            const REASON: &str = "the sign-in page is behind `require_sign_in` itself: add its \
+                                  route after that layer";
+            tracing::error!("nobody can sign in: {REASON}");
+            return Problem::INTERNAL.with_detail(REASON).response();
+        }
         if is_again {
-            add(&mut self.address, "again", "true");
+            self.address = with_parameter(self.address, "again", "true");
+        }
+        if let Some(factor) = problem.factor() {
+            self.address = with_parameter(self.address, "factor", factor);
         }
         let mut response = problem.response();
         let Ok(address) = HeaderValue::try_from(&self.address) else {
@@ -189,7 +278,7 @@ impl WayToSignIn {
                 response.headers_mut().insert(HX_REDIRECT, address);
             }
             Client::Script => {
-                *response.body_mut() = problem.json_with("sign_in", &self.address);
+                *response.body_mut() = problem.json_with(Some(&self.address));
                 return response;
             }
             Client::Program => return response,

@@ -24,4 +24,5 @@ mod programs;
 #[cfg(feature = "public-keys")]
 mod public_keys;
 mod support;
+mod users;
 mod within;

@@ -3,22 +3,58 @@
 use std::ops::Deref;
 
 use axum::response::{IntoResponse, Response};
-use session_http::Rejection;
+use session_core::BoxError;
+use session_http::{HandlerError, Rejection};
 
 use crate::response;
 
-/// The error type of handlers and extractors: `?` turns the errors of a session into a response
-/// with a problem document (RFC 9457).
+/// The error type for handlers. `?` converts any error into it.
+///
+/// An error of a session or of its tokens becomes its own response: a problem document (RFC 9457),
+/// an error page, or the redirect of [`require_sign_in`](crate::require_sign_in). That also holds
+/// inside an `anyhow::Error`, and for the source of another error. Anything else is logged, and the
+/// client gets 500.
 ///
 /// ```
-/// use session_tower::{Session, SessionRejection};
+/// use session_tower::{Error, Session};
 ///
-/// async fn visit(session: Session) -> Result<String, SessionRejection> {
-///     let visits: u32 = session.get("visits").await?.unwrap_or(0);
-///     session.insert("visits", &(visits + 1)).await?;
+/// async fn visit(session: Session) -> Result<String, Error> {
+///     let step: u32 = std::env::var("STEP")?.parse()?;
+///     let visits: u32 = session.update("visits", |visits| visits.unwrap_or(0) + step).await?;
 ///     Ok(format!("visit {visits}"))
 /// }
 /// ```
+#[derive(Debug)]
+pub struct Error(HandlerError);
+
+impl Deref for Error {
+    type Target = HandlerError;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl<E: Into<BoxError> + 'static> From<E> for Error {
+    fn from(error: E) -> Self {
+        Self(HandlerError::new(error))
+    }
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl IntoResponse for Error {
+    fn into_response(self) -> Response {
+        response::of(self.response())
+    }
+}
+
+/// The rejection of this crate's extractors. A handler can return it, too, but [`Error`] also takes
+/// the application's errors.
 #[derive(Clone, Debug)]
 pub struct SessionRejection(Rejection);
 

@@ -6,14 +6,17 @@ use std::sync::{Mutex, PoisonError};
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::response::Response;
-use http::header::{ACCEPT, CONTENT_TYPE, COOKIE, HOST, HeaderMap, HeaderValue, LOCATION};
+use http::header::{
+    ACCEPT, CONTENT_TYPE, COOKIE, HOST, HeaderMap, HeaderValue, LOCATION, ORIGIN, REFERER,
+};
 use http::{Method, Request, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use session_core::{Sessions, Subject};
+use session_core::adapter::Named;
+use session_core::{JsonText, Sessions};
 use tower_service::Service;
 
-use super::SignInAs;
+use super::Setup;
 use super::jar::Jar;
 
 /// The host that the clients ask, over HTTPS.
@@ -28,6 +31,8 @@ pub struct TestClient {
     app: Router,
     sessions: Sessions,
     jar: Mutex<Jar>,
+    /// The path of the page that is open.
+    page: Mutex<String>,
 }
 
 impl TestClient {
@@ -36,38 +41,57 @@ impl TestClient {
             app,
             sessions,
             jar: Mutex::default(),
+            page: Mutex::new("/".to_owned()),
         }
+    }
+
+    /// Sets an entry in this browser's session: `app.signed_in(1).await.with(TEAM, &7).await`.
+    ///
+    /// # Panics
+    ///
+    /// If the session does not take it.
+    pub async fn with<T: Serialize>(self, key: impl Named<T>, value: &T) -> Self {
+        let name = key.name().to_owned();
+        let value = JsonText::encode(value).expect("a value with a JSON form");
+        let setup = Setup::new(move |session| {
+            let (name, value) = (name.clone(), value.clone());
+            async move { session.insert_text(&name, value).await }
+        });
+        self.set_up(setup).await;
+        self
     }
 
     /// Requests `path` as a script of the application does: behind
     /// [`require_sign_in`](crate::require_sign_in), the answer is 401 if nobody is signed in.
     pub async fn get(&self, path: &str) -> Reply {
-        self.send(Method::GET, path, None, Body::empty()).await
+        let request = self.made_by_page(Method::GET, path, Body::empty());
+        self.request(request).await
     }
 
     /// Opens a page as somebody who follows a link does: if nobody is signed in, the answer leads
     /// to the sign-in page, which [`Reply::location`] names.
     pub async fn visit(&self, path: &str) -> Reply {
-        let mut request = request(Method::GET, path, Body::empty());
-        let headers = request.headers_mut();
-        headers.insert("sec-fetch-mode", HeaderValue::from_static("navigate"));
-        headers.insert("sec-fetch-dest", HeaderValue::from_static("document"));
-        headers.insert(ACCEPT, HeaderValue::from_static("text/html,*/*;q=0.8"));
-        self.request(request).await
+        let request = self.made_by_page(Method::GET, path, Body::empty());
+        self.navigate(request).await
     }
 
-    /// Sends a form, as a page of the application does.
+    /// Submits a form of the page that was [visited](Self::visit) last, as a browser does: a
+    /// refusal is a redirect or a page.
     pub async fn post<T: Serialize>(&self, path: &str, form: &T) -> Reply {
         let form = serde_urlencoded::to_string(form).expect("a form");
-        let kind = "application/x-www-form-urlencoded";
-        self.send(Method::POST, path, Some(kind), form.into()).await
+        let mut request = self.made_by_page(Method::POST, path, form.into());
+        let kind = HeaderValue::from_static("application/x-www-form-urlencoded");
+        request.headers_mut().insert(CONTENT_TYPE, kind);
+        self.navigate(request).await
     }
 
     /// Sends JSON, as a script of the application does.
     pub async fn json<T: Serialize>(&self, method: Method, path: &str, value: &T) -> Reply {
         let value = serde_json::to_vec(value).expect("a value with a JSON form");
-        self.send(method, path, Some("application/json"), value.into())
-            .await
+        let mut request = self.made_by_page(method, path, value.into());
+        let kind = HeaderValue::from_static("application/json");
+        request.headers_mut().insert(CONTENT_TYPE, kind);
+        self.request(request).await
     }
 
     /// Sends any other request, with this browser's cookies.
@@ -98,46 +122,55 @@ impl TestClient {
         self.jar().close_browser();
     }
 
-    pub(super) async fn sign_in(&self, subject: Subject) {
+    pub(super) async fn set_up(&self, setup: Setup) {
         let mut request = Request::new(Body::empty());
-        request.extensions_mut().insert(SignInAs(subject));
+        request.extensions_mut().insert(setup);
         let reply = self.request(request).await;
         assert!(
             reply.status == StatusCode::NO_CONTENT,
-            "nobody was signed in: is there a `SessionLayer` around the whole application? ({})",
+            "the session was not set up: is there a `SessionLayer` around the whole application? ({})",
             reply.status
         );
     }
 
-    async fn send(
-        &self,
-        method: Method,
-        path: &str,
-        kind: Option<&'static str>,
-        body: Body,
-    ) -> Reply {
-        let mut request = request(method, path, body);
-        if let Some(kind) = kind {
-            let kind = HeaderValue::from_static(kind);
-            request.headers_mut().insert(CONTENT_TYPE, kind);
+    /// Sends a request whose response the browser shows, unless it is a redirect.
+    async fn navigate(&self, mut request: Request<Body>) -> Reply {
+        let headers = request.headers_mut();
+        headers.insert("sec-fetch-mode", HeaderValue::from_static("navigate"));
+        headers.insert("sec-fetch-dest", HeaderValue::from_static("document"));
+        headers.insert(ACCEPT, HeaderValue::from_static("text/html,*/*;q=0.8"));
+        let path = request.uri().to_string();
+        let reply = self.request(request).await;
+        if !reply.status.is_redirection() {
+            *self.page() = path;
         }
-        self.request(request).await
+        reply
+    }
+
+    /// A request as a script of the open page makes it.
+    fn made_by_page(&self, method: Method, path: &str, body: Body) -> Request<Body> {
+        let origin = format!("https://{AUTHORITY}");
+        let mut request = Request::builder()
+            .uri(path)
+            .header(HOST, AUTHORITY)
+            .header(ACCEPT, "*/*")
+            .header(REFERER, format!("{origin}{}", self.page()))
+            .header("sec-fetch-site", "same-origin")
+            .header("sec-fetch-mode", "cors")
+            .header("sec-fetch-dest", "empty");
+        if !method.is_safe() {
+            request = request.header(ORIGIN, origin);
+        }
+        request.method(method).body(body).expect("a path")
+    }
+
+    fn page(&self) -> std::sync::MutexGuard<'_, String> {
+        self.page.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn jar(&self) -> std::sync::MutexGuard<'_, Jar> {
         self.jar.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// A request of one of the application's own pages.
-fn request(method: Method, path: &str, body: Body) -> Request<Body> {
-    let mut request = Request::new(body);
-    *request.method_mut() = method;
-    *request.uri_mut() = path.parse().expect("a path");
-    let headers = request.headers_mut();
-    headers.insert(HOST, HeaderValue::from_static(AUTHORITY));
-    headers.insert("sec-fetch-site", HeaderValue::from_static("same-origin"));
-    request
 }
 
 /// The application's answer.

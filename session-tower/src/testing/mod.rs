@@ -37,10 +37,13 @@
 mod client;
 mod jar;
 
+use std::sync::Arc;
+
 use axum::Router;
-use http::{Request, Response, StatusCode};
+use futures_util::future::BoxFuture;
+use http::{Response, StatusCode};
 use session_core::store::SessionStore;
-use session_core::{SessionHandle, Sessions, SignIn, Subject};
+use session_core::{SessionError, SessionHandle, Sessions, SignIn};
 
 pub use client::{Reply, TestClient};
 
@@ -51,10 +54,29 @@ pub struct TestApp {
     sessions: Sessions,
 }
 
-/// A request of a [`TestClient`] to sign this subject in without a password. It travels as an
-/// extension, which no network can bring.
-#[derive(Clone, Debug)]
-pub(crate) struct SignInAs(pub(crate) Subject);
+/// Work on a [`TestClient`]'s session, which the layer does instead of calling a handler. It
+/// travels as an extension, which no network can bring.
+#[derive(Clone)]
+pub(crate) struct Setup(Arc<Work>);
+
+type Work = dyn Fn(SessionHandle) -> BoxFuture<'static, Result<(), SessionError>> + Send + Sync;
+
+impl Setup {
+    fn new<F>(work: impl Fn(SessionHandle) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<(), SessionError>> + Send + 'static,
+    {
+        Self(Arc::new(move |session| Box::pin(work(session))))
+    }
+
+    pub(crate) async fn run<B: Default>(&self, session: &SessionHandle) -> Response<B> {
+        let done = self.0(session.clone()).await;
+        done.expect("a store that works, and a user whom `Users::load` finds");
+        let mut response = Response::default();
+        *response.status_mut() = StatusCode::NO_CONTENT;
+        response
+    }
+}
 
 impl TestApp {
     /// The application that `app` makes, with its sessions in `store`.
@@ -89,26 +111,28 @@ impl TestApp {
     ///
     /// If the application has no [`SessionLayer`](crate::SessionLayer), or the store refuses.
     pub async fn signed_in(&self, subject: impl std::fmt::Display) -> TestClient {
-        let subject = Subject::new(subject.to_string()).expect("a subject's name");
+        self.signed_in_with(subject, |sign_in| sign_in).await
+    }
+
+    /// As [`signed_in`](Self::signed_in), with settings: `|sign_in| sign_in.factor("otp")`.
+    ///
+    /// # Panics
+    ///
+    /// As [`signed_in`](Self::signed_in).
+    pub async fn signed_in_with(
+        &self,
+        subject: impl std::fmt::Display,
+        settings: impl FnOnce(SignIn) -> SignIn,
+    ) -> TestClient {
+        let ticket = self.sessions.begin_sign_in(subject.to_string()).await;
+        let ticket = ticket.expect("a valid subject, and a store that works");
+        let sign_in = settings(SignIn::new(ticket)).from_any_origin();
         let client = self.client();
-        client.sign_in(subject).await;
+        let setup = Setup::new(move |session| {
+            let sign_in = sign_in.clone();
+            async move { session.sign_in(sign_in).await }
+        });
+        client.set_up(setup).await;
         client
     }
-}
-
-/// The subject that a [`TestClient`] asks to be signed in as.
-pub(crate) fn subject<B>(request: &Request<B>) -> Option<Subject> {
-    let SignInAs(subject) = request.extensions().get()?;
-    Some(subject.clone())
-}
-
-/// Signs a subject in, instead of the application's own sign-in.
-pub(crate) async fn sign_in<B: Default>(subject: Subject, session: &SessionHandle) -> Response<B> {
-    let ticket = session.sessions().begin_sign_in(subject).await;
-    let sign_in = SignIn::new(ticket.expect("a store that answers")).from_any_origin();
-    let signed_in = session.sign_in(sign_in).await;
-    signed_in.expect("a store that signs in");
-    let mut response = Response::default();
-    *response.status_mut() = StatusCode::NO_CONTENT;
-    response
 }

@@ -6,7 +6,11 @@
     reason = "a test stops where something is not as it must be"
 )]
 
+#[cfg(feature = "testing")]
+mod errors;
 mod layering;
+#[cfg(feature = "aide")]
+mod openapi;
 mod service;
 #[cfg(feature = "testing")]
 mod testing;

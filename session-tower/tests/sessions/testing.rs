@@ -61,3 +61,25 @@ async fn a_client_forgets_cookies_in_time_and_when_it_closes() {
     alice.close();
     assert_eq!(alice.get("/orders").await.status(), 401);
 }
+
+#[tokio::test]
+async fn a_form_and_a_script_are_refused_as_in_a_browser() {
+    let client = TestApp::new(MemoryStore::new(), app).client();
+    client.visit("/cart?step=2").await;
+    let way = "/sign-in?return_to=%2Fcart%3Fstep%3D2";
+    assert_eq!(client.post("/orders", &()).await.location(), way);
+    let problem: serde_json::Value = client.get("/orders").await.json();
+    assert_eq!(problem.get("sign_in").unwrap(), way);
+}
+
+#[tokio::test]
+async fn a_client_is_signed_in_with_entries() {
+    let team = async |session: SignedIn| format!("{:?}", session.get::<u32>("team").await);
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        Router::new()
+            .route("/", get(team))
+            .layer(SessionLayer::new(sessions))
+    });
+    let alice = app.signed_in(1).await.with("team", &7).await;
+    assert_eq!(alice.get("/").await.text(), "Ok(Some(7))");
+}

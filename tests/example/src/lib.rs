@@ -1,10 +1,15 @@
-//! The set-up of the examples in the documentation of `session-core`, in one line each.
+//! The set-up of the examples in the documentation of `session-core`, in one line each, and a
+//! table of users for examples and tests.
+
+mod users;
 
 use std::error::Error;
 
 use session_core::adapter::Presented;
 use session_core::{SessionError, SessionHandle, Sessions, SignIn};
 use store_memory::MemoryStore;
+
+pub use users::{Db, User};
 
 /// The result of an example, so that it can use `?`.
 pub type Outcome = Result<(), Box<dyn Error>>;
@@ -19,7 +24,12 @@ pub fn sessions(example: impl AsyncFnOnce(Sessions) -> Outcome) {
         .enable_time()
         .build();
     let outcome = runtime.map_err(Into::into).and_then(|runtime| {
-        runtime.block_on(async { example(Sessions::new(MemoryStore::new())).await })
+        let sessions = || {
+            Sessions::builder(MemoryStore::new())
+                .users(Db::default())
+                .build()
+        };
+        runtime.block_on(async { example(sessions()).await })
     });
     assert!(outcome.is_ok(), "{outcome:?}");
 }
@@ -32,6 +42,15 @@ pub fn visitor(example: impl AsyncFnOnce(SessionHandle) -> Outcome) {
 /// Runs an example with the session of a user called alice.
 pub fn alice(example: impl AsyncFnOnce(SessionHandle) -> Outcome) {
     sessions(async |sessions| example(sign_in(&sessions, "alice").await?).await);
+}
+
+/// Runs an example with a session in which alice has given her password, but no code yet.
+pub fn pending(example: impl AsyncFnOnce(SessionHandle) -> Outcome) {
+    visitor(async |session| {
+        let sign_in = session.sign_in_as(&User::new("alice"));
+        sign_in.require_second_factor("/orders").await?;
+        example(session).await
+    });
 }
 
 /// Signs a user in on one more device.

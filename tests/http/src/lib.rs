@@ -28,6 +28,13 @@
 //! | `GET /within` | takes `SignedIn`, requires `within` 60 s; its subject |
 //! | any method, `/members/orders` | behind `require_sign_in("/sign-in")`, nested under `/members`; the subject |
 //! | any method, `/members/recent` | the same, and takes `RecentlySignedIn<300>` |
+//! | `GET /members/leave` | the same; takes `Session`, signs out, and fails with `NotSignedIn` |
+//! | `GET /members/otp` | the same; takes `SignedIn`, requires the factor `otp` within 60 s, and returns `Error`; its subject |
+//! | `GET /current` | takes `Current<User>`; name and role: `alice is editor` |
+//! | `GET /maybe` | takes `Option<Current<User>>`; the name, or `stranger` |
+//! | `GET /query` | takes `SignInQuery`; the `Debug` form of its three fields, as a tuple |
+//! | `GET /failing` | returns `Error`; fails with an `io::Error` |
+//! | `GET /circle` | behind `require_sign_in("/circle")`; any text |
 //! | `POST /grant` | takes `Tokens`; the `Grant` of [`Site::grant`] |
 //! | `GET /bearer` | takes `Bearer<Claims>`; subject and role: `alice is editor` |
 //! | `GET /stateless` | takes `Stateless<Claims>`; the same |
@@ -68,3 +75,4 @@ mod world;
 
 pub use site::{Answer, Claims, Site};
 pub use suite::main;
+pub use test_example::User;

@@ -61,7 +61,13 @@ where
     let places = [("memory", Place::Memory), ("redis_encrypted", Place::Redis)];
     let trials = places.into_iter().flat_map(|(name, place)| {
         let serve = Arc::clone(&serve);
-        let given = Given { serve, place };
+        // Every case runs once with the hook, and once without unless it needs it.
+        let has_users = matches!(place, Place::Redis);
+        let given = Given {
+            serve,
+            place,
+            has_users,
+        };
         let runtime = Arc::clone(&runtime);
         cases::all().into_iter().map(move |case| {
             let (given, runtime) = (given.clone(), Arc::clone(&runtime));

@@ -12,6 +12,7 @@ use session_token::{Secret, SigningKey, Tokens, Verifier};
 use store_layers::{Encrypted, EncryptionKey};
 use store_memory::MemoryStore;
 use store_redis::RedisStore;
+use test_example::Db;
 use test_intercept::{Intercept, Script};
 
 use crate::client::{cookie, get, post, send};
@@ -30,10 +31,13 @@ MC4CAQAwBQYDK2VwBCIEIJ1hsZ3v/VpguoRK9JLsLMREScVpeyJpGXA7rAMcrn9g
 pub(crate) struct Given {
     pub(crate) serve: Serve,
     pub(crate) place: Place,
+    /// `true` if the sessions know the table of users.
+    pub(crate) has_users: bool,
 }
 
 pub(crate) struct World {
     pub(crate) clock: ManualClock,
+    pub(crate) db: Db,
     pub(crate) store: Intercept<SharedStore, Script>,
     pub(crate) sessions: Sessions,
     pub(crate) tokens: Tokens,
@@ -49,6 +53,13 @@ impl Drop for World {
 }
 
 impl Given {
+    pub(crate) fn with_users(self) -> Self {
+        Self {
+            has_users: true,
+            ..self
+        }
+    }
+
     /// Starts the application with the default settings.
     pub(crate) async fn world(&self) -> World {
         self.with(|transport, _| transport).await
@@ -58,9 +69,12 @@ impl Given {
     pub(crate) async fn with(&self, choose: impl FnOnce(Transport, &Tokens) -> Transport) -> World {
         let clock = ManualClock::default();
         let store = Intercept::new(self.place.open(clock.clone()).await, Script::default());
-        let sessions = Sessions::builder(store.clone())
-            .clock(clock.clone())
-            .build();
+        let (db, sessions) = (Db::default(), Sessions::builder(store.clone()));
+        let sessions = match self.has_users {
+            true => sessions.users(db.clone()),
+            false => sessions,
+        };
+        let sessions = sessions.clock(clock.clone()).build();
         let secret = Secret::parse(SECRET).unwrap();
         let tokens = Tokens::builder(sessions.clone(), ISSUER, secret)
             .claim("role")
@@ -92,6 +106,7 @@ impl Given {
         let server = tokio::spawn(async { serving.await.expect("a server that runs") });
         World {
             clock,
+            db,
             store,
             sessions,
             tokens,

@@ -42,7 +42,9 @@ impl Sessions {
     pub async fn devices_of(&self, user: impl fmt::Display) -> Result<Vec<Device>, SessionError> {
         let subject = Subject::new(user.to_string())?;
         self.require_visible(Hidden::Users).await?;
-        Ok(self.devices(&subject, None, &Presented::nothing()).await?)
+        Ok(self
+            .devices(&subject, None, &Presented::nothing(), None)
+            .await?)
     }
 
     /// Returns the ids of all live sessions of a user, the newest sign-in first. Unlike the

@@ -63,7 +63,7 @@ impl SessionHandle {
         if let Some(text) = self.text(CSRF).await? {
             return decode(CSRF, &text);
         }
-        let token = new_token(self.subject().await?.as_deref());
+        let token = new_token(self.stored_subject().await?.as_deref());
         let (name, text) = (EntryName::new(CSRF)?, encode(CSRF, &token)?);
         self.edit(|pending| pending.set(name, text)).await?;
         Ok(token)
@@ -162,14 +162,26 @@ impl SessionHandle {
         Err(SessionError::CrossOrigin { detail })
     }
 
+    /// Refuses to take credentials from a prefetch, or from another site.
+    pub(crate) async fn require_own_page(&self) -> Result<(), SessionError> {
+        self.refuse_prefetch()?;
+        self.require_same_origin(None).await
+    }
+
+    /// The subject as the session has it. A CSRF token grants nothing, so the user is not loaded.
+    async fn stored_subject(&self) -> Result<Option<String>, SessionError> {
+        self.load().await?;
+        Ok(self.state(|state| Some(state.live()?.subject()?.to_owned())))
+    }
+
     /// Refuses to sign in or out in answer to a prefetch: nobody has followed the link yet, and any
     /// page can ask for one.
     pub(crate) fn refuse_prefetch(&self) -> Result<(), SessionError> {
         if !self.inner.presented.prefetch {
             return Ok(());
         }
-        let detail = "the browser sent it in advance, and sends it again if somebody follows the link. Signing out is \
-                      better done by a form with `POST`";
+        let detail = "it is a prefetch or a `HEAD`, which nobody has asked for yet. Sign in and \
+                      out by a form with `POST`";
         tracing::warn!(
             target: TARGET,
             detail,
@@ -198,7 +210,7 @@ impl SessionHandle {
         let Some((random, of_page)) = parts(csrf_token) else {
             return Ok(false);
         };
-        let subject = self.subject().await?;
+        let subject = self.stored_subject().await?;
         Ok(subject.is_some_and(|subject| mark(random, &subject) != of_page))
     }
 }

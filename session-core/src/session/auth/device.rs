@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::current_user::Stamp;
+use super::users::Digest;
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
@@ -40,18 +42,22 @@ pub struct Device {
 
 impl Sessions {
     /// Returns the sessions of a subject for a list, seen from the session `current` of a request
-    /// that `presented` its cookie.
+    /// that `presented` its cookie. `digest` is the user's, if the request has loaded them.
     pub(crate) async fn devices(
         &self,
         subject: &Subject,
         current: Option<SessionId>,
         presented: &Presented,
+        digest: Option<&Digest>,
     ) -> Result<Vec<Device>, StoreError> {
         let mut listed = self.store().sessions_of(subject).await?;
         // The sessions of another cookie have timeouts of their own.
         let is_ours = |record: &Record| self.governs(record, presented);
         listed.retain(|(_, record)| !(self.is_overdue(record) && is_ours(record)));
         let now = self.now();
+        listed.retain(|(id, record)| {
+            Some(*id) == current || !digest.is_some_and(|it| Stamp::is_outdated(record, it, now))
+        });
         listed.retain(|(id, record)| {
             Some(*id) == current
                 || record.was_presented()
@@ -107,17 +113,17 @@ impl SessionHandle {
     ///
     /// [`SessionError::NotSignedIn`]; the store's failure.
     pub async fn devices(&self) -> Result<Vec<Device>, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         let (subject, live) = self.signed_in()?;
-        Ok(self
-            .sessions()
-            .devices(&subject, Some(live.listed()), &self.inner.presented)
-            .await?)
+        let digest = self.current().await?.map(|user| user.digest);
+        let (current, presented) = (Some(live.listed()), &self.inner.presented);
+        let devices = (self.sessions()).devices(&subject, current, presented, digest.as_ref());
+        Ok(devices.await?)
     }
 
     /// Ends one session of the signed-in subject. Returns `false` if there is no such session, or
     /// if it belongs to another subject. To end the current session, use
-    /// [`SessionHandle::destroy`].
+    /// [`SessionHandle::sign_out`].
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -133,7 +139,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         self.immediately(move |session| async move {
             let (subject, _) = session.in_person()?;
             let loaded = session

@@ -1,11 +1,13 @@
 //! The identity of a session: its user, and the impersonator if there is one.
 
+use std::collections::BTreeMap;
+
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::linked::child::ChildLink;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Live;
-use crate::session::reserved::{self, WITHIN};
+use crate::session::reserved::{self, FACTORS, WITHIN};
 use crate::store::record::Record;
 use crate::time::Timestamp;
 
@@ -18,8 +20,16 @@ pub struct Identity {
     /// The member of staff who [acts as](SessionHandle::act_as) that user; `None` if it is the
     /// user.
     pub actor: Option<Subject>,
-    /// The time of the sign-in. For a web view, that of the phone's.
+    /// The time of the sign-in, or of the last [confirmation](SessionHandle::confirm). A web view
+    /// begins with that of the phone.
+    #[doc(alias = "auth_time")]
     pub authenticated_at: Timestamp,
+    /// The [factors](crate::SignIn::factor) that the user has given, each with its last time.
+    pub factors: BTreeMap<String, Timestamp>,
+}
+
+pub(crate) fn factors_of(record: &Record) -> BTreeMap<String, Timestamp> {
+    reserved::read(record, FACTORS).unwrap_or_default()
 }
 
 impl Identity {
@@ -35,17 +45,19 @@ impl Identity {
     /// ```
     #[must_use]
     pub fn of(record: &Record) -> Option<Self> {
-        if let Some(link) = reserved::read::<ChildLink>(record, WITHIN) {
-            return Some(Self {
-                subject: link.subject,
-                actor: link.actor,
-                authenticated_at: link.authenticated_at,
-            });
-        }
+        let (subject, actor, signed_in_at) = match reserved::read::<ChildLink>(record, WITHIN) {
+            Some(link) => (link.subject, link.actor, link.authenticated_at),
+            None => {
+                let subject = Subject::new(record.subject()?).ok()?;
+                (subject, None, record.authenticated_at()?)
+            }
+        };
+        let factors = factors_of(record);
         Some(Self {
-            subject: Subject::new(record.subject()?).ok()?,
-            actor: None,
-            authenticated_at: record.authenticated_at()?,
+            subject,
+            actor,
+            authenticated_at: factors.values().copied().fold(signed_in_at, Ord::max),
+            factors,
         })
     }
 }
@@ -64,9 +76,10 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// The store's failure to load.
+    /// The store's failure to load; [`SessionError::Users`] if the application's database fails;
+    /// [`SessionError::UnknownUser`] if the impersonated user is gone.
     pub async fn identity(&self) -> Result<Option<Identity>, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         Ok(self.state(|state| Identity::of(&state.live()?.record)))
     }
 
@@ -84,9 +97,9 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// The store's failure to load.
+    /// As [`SessionHandle::identity`].
     pub async fn subject(&self) -> Result<Option<String>, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         Ok(self.state(|state| Some(state.live()?.subject()?.to_owned())))
     }
 

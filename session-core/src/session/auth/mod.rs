@@ -1,11 +1,15 @@
-//! Authentication: signing in and out, CSRF protection, and a user's devices.
+//! Authentication: signing in and out, the current user, factors, CSRF protection, and devices.
 
 pub(super) mod admin;
+pub(super) mod confirm;
 pub(super) mod csrf;
+pub(super) mod current_user;
 pub(super) mod device;
 pub(super) mod identity;
 pub(super) mod keep;
 pub(super) mod notices;
 pub(super) mod second_factor;
 pub(super) mod sign_in;
+pub(super) mod sign_in_options;
 pub(super) mod sign_out;
+pub(super) mod users;

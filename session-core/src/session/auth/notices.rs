@@ -55,6 +55,7 @@ impl Sessions {
     /// # Errors
     ///
     /// The store's failure.
+    #[doc(hidden)]
     pub async fn leave_notice(
         &self,
         by: &str,

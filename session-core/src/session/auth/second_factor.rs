@@ -1,15 +1,205 @@
 //! A sign-in in two steps, such as a password and then a one-time code (MFA).
 
-use crate::name::EntryName;
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::keep::Keep;
+use super::sign_in::Verified;
+use super::sign_in_options::{SignIn, Terms};
+use super::users::Digest;
+use crate::limits::{LimitPolicy, SignInLimit, Size, Timeouts, check_limit};
+use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
-use crate::session::request::handle::{SessionHandle, decode, encode};
+use crate::session::linked::provider::ProviderSession;
+use crate::session::request::handle::{SessionHandle, decode};
 use crate::session::request::state::Base;
+use crate::session::reserved;
+use crate::session::timeouts::timeouts;
 use crate::store::Change;
-use crate::ticket::{TICKET_ENTRY as TICKET, Ticket};
+use crate::ticket::{PENDING_ENTRY as PENDING, TICKET_ENTRY as TICKET, Ticket};
+use crate::time::Timestamp;
+use crate::value::JsonText;
+
+/// The number of codes that can be tried for one sign-in.
+const ATTEMPTS: u32 = 5;
+
+/// The longest address to return to, in bytes.
+const MAX_RETURN_TO: usize = 8 << 10;
+
+/// A sign-in that waits for a second factor. Nobody is signed in by it yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PendingSignIn {
+    /// The user who has given the first factor.
+    pub subject: Subject,
+    /// The number of codes that they can still try.
+    pub attempts_left: u32,
+    /// The time at which they have to begin again.
+    pub expires_at: Timestamp,
+}
+
+/// One attempt at the second factor: see [`SessionHandle::try_second_factor`]. Drop it if the code
+/// is wrong.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct SecondFactor<U> {
+    /// The user against whom to verify the code.
+    pub user: U,
+    /// The number of attempts after this one.
+    pub attempts_left: u32,
+    session: SessionHandle,
+    pending: Pending,
+}
+
+impl<U> SecondFactor<U> {
+    /// Signs the user in, who has given this [factor](SignIn::factor), with the settings of the
+    /// first step. Returns the `return_to` of that step.
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::sign_in`].
+    pub async fn finish(self, factor: &'static str) -> Result<String, SessionError> {
+        let sign_in = self.pending.sign_in().factor(factor);
+        self.session.sign_in(sign_in).await?;
+        Ok(self.pending.return_to)
+    }
+}
+
+impl SignIn<Verified> {
+    /// Holds the sign-in back until the user has given a [second
+    /// factor](SessionHandle::try_second_factor), within ten minutes and five attempts.
+    /// `return_to` is the page to go to then.
+    ///
+    /// The browser gets a new cookie: no earlier one, planted or stolen, can finish the sign-in.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// session.sign_in_as(&user).factor("pwd").require_second_factor("/orders").await?;
+    /// assert_eq!(session.subject().await?, None); // not signed in yet
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::TooLarge`] if `return_to` has more than 8 KiB; otherwise as a sign-in.
+    #[doc(alias = "mfa", alias = "2fa", alias = "totp")]
+    pub async fn require_second_factor(self, return_to: &str) -> Result<(), SessionError> {
+        check_limit(Size::Value, return_to.len(), MAX_RETURN_TO)?;
+        let (session, sign_in) = self.with_ticket().await?;
+        session.check_signing_in(&sign_in).await?;
+        let pending = Pending::new(sign_in, return_to, session.sessions().now());
+        // Like a sign-in, this may replace a cookie that the browser has withheld.
+        let entry = reserved::entry(PENDING, &pending)?;
+        session.keep_under_new_secret(entry, true).await
+    }
+}
 
 impl SessionHandle {
+    /// Returns the sign-in that waits for a [second factor](SignIn::require_second_factor); `None`
+    /// if there is none, or it has expired or has no attempt left.
+    ///
+    /// ```
+    /// # test_example::pending(async |session| {
+    /// let pending = session.pending_sign_in().await?.ok_or("begin with the password")?;
+    /// println!("Enter your code. {} attempts are left.", pending.attempts_left);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn pending_sign_in(&self) -> Result<Option<PendingSignIn>, SessionError> {
+        self.load().await?;
+        Ok(self.pending().ok().map(|pending| PendingSignIn {
+            subject: pending.ticket.subject().clone(),
+            attempts_left: pending.attempts_left,
+            expires_at: self.expiry_of(&pending.ticket),
+        }))
+    }
+
+    /// Spends one attempt of the pending sign-in, and returns its user. The attempt is counted
+    /// before you verify the code, so concurrent guesses get no more than consecutive ones.
+    ///
+    /// Whoever knows the password can begin again: limit the attempts per user, too.
+    ///
+    /// ```
+    /// # use test_example::User;
+    /// # test_example::pending(async |session| {
+    /// # let is_right_code = |_: &User| true;
+    /// let attempt = session.try_second_factor::<User>().await?;
+    /// if is_right_code(&attempt.user) {
+    ///     assert_eq!(attempt.finish("otp").await?, "/orders");
+    /// }
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::SignInExpired`] if no sign-in is pending;
+    /// [`SessionError::TooManyAttempts`]; [`SessionError::Conflict`] if another request spends an
+    /// attempt at the same moment; otherwise as a sign-in.
+    #[doc(alias = "mfa", alias = "2fa", alias = "totp")]
+    pub async fn try_second_factor<U: Clone + 'static>(
+        &self,
+    ) -> Result<SecondFactor<U>, SessionError> {
+        self.sessions().require_users::<U>()?;
+        self.require_own_page().await?;
+        self.load().await?;
+        // Before the attempt is spent, so that an outage of the database costs none.
+        let sign_in = self.pending()?.sign_in();
+        self.check_signing_in(&sign_in).await?;
+        let user = self.user_of(sign_in.proof.subject()).await?;
+        let user = user.ok_or(SessionError::Revoked)?;
+
+        let spend = |session: Self| async move {
+            // From the source: a copy may lack the last attempt.
+            let live = session.fresh().await?;
+            let mut pending = session.pending()?;
+            if pending.ticket != sign_in.proof {
+                return Err(SessionError::Conflict);
+            }
+            pending.attempts_left -= 1;
+            let (name, text) = reserved::entry(PENDING, &pending)?;
+            let change = Change::new().set(name, text);
+            let change = session.with_use(change.guarded_by(live.record.revision()), &live);
+            session.apply(&live, change).await.map(|_| pending)
+        };
+        let pending = self.immediately(spend).await?;
+        Ok(SecondFactor {
+            user: user.row()?,
+            attempts_left: pending.attempts_left,
+            session: self.clone(),
+            pending,
+        })
+    }
+
+    /// Cancels the pending sign-in immediately, and drops a [kept ticket](Self::keep_ticket). The
+    /// session keeps its entries.
+    ///
+    /// ```
+    /// # test_example::pending(async |session| {
+    /// session.cancel_sign_in().await?;
+    /// assert_eq!(session.pending_sign_in().await?, None);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::save`].
+    pub async fn cancel_sign_in(&self) -> Result<(), SessionError> {
+        let (pending, ticket) = (EntryName::new(PENDING)?, EntryName::new(TICKET)?);
+        self.edit(|change| change.remove(pending).remove(ticket))
+            .await?;
+        self.save().await
+    }
+
     /// Keeps a ticket between the steps of one sign-in, immediately and under a new secret: no
-    /// earlier cookie, planted or stolen, opens the session that holds the ticket.
+    /// earlier cookie, planted or stolen, opens the session that holds the ticket. An application
+    /// with [`Users`](crate::Users) calls [`SignIn::require_second_factor`] instead.
     ///
     /// ```
     /// # test_example::visitor(async |session| {
@@ -25,10 +215,22 @@ impl SessionHandle {
     ///
     /// [`SessionError::Committed`]; the store's failure to write.
     pub async fn keep_ticket(&self, ticket: &Ticket) -> Result<(), SessionError> {
-        let (name, text) = (EntryName::new(TICKET)?, encode(TICKET, ticket)?);
-        // A session that cannot be loaded must not prevent a sign-in.
-        let _ = self.load().await;
-        self.immediately(|session| async move {
+        let creates = !self.inner.presented.gets_no_cookie;
+        let entry = reserved::entry(TICKET, ticket)?;
+        self.keep_under_new_secret(entry, creates).await
+    }
+
+    /// Stores an entry, and renews the secret in the same step. If there is no secret to renew and
+    /// `creates` is set, the entry gets a new session.
+    async fn keep_under_new_secret(
+        &self,
+        (name, text): (EntryName, JsonText),
+        creates: bool,
+    ) -> Result<(), SessionError> {
+        // A session whose user is gone must end now, and not later with the entry. One that cannot
+        // be loaded must not prevent a sign-in.
+        let _ = self.authenticate().await;
+        self.immediately(move |session| async move {
             let keep = |change: Change| change.set(name.clone(), text.clone());
             match session.renew_with(keep(Change::new())).await {
                 Ok(true) => return Ok(()),
@@ -38,11 +240,10 @@ impl SessionHandle {
                 Err(SessionError::Store(error)) if error.is_for_want_of_room() => {}
                 Err(error) => return Err(error),
             }
-            let gets_no_cookie = session.inner.presented.gets_no_cookie;
             session.state(|state| {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
                 state.outlived = live.or(state.outlived.take());
-                if !gets_no_cookie {
+                if creates {
                     state.base = Base::Empty;
                 }
                 state.edit(keep);
@@ -52,7 +253,7 @@ impl SessionHandle {
         .await
     }
 
-    /// Returns the ticket that an earlier step kept.
+    /// Returns the ticket that an earlier step kept, unless it has expired.
     ///
     /// ```
     /// # use session_core::SignIn;
@@ -69,9 +270,91 @@ impl SessionHandle {
     ///
     /// The store's failure to load.
     pub async fn kept_ticket(&self) -> Result<Option<Ticket>, SessionError> {
-        self.text(TICKET)
-            .await?
-            .map(|text| decode(TICKET, &text))
-            .transpose()
+        let text = self.text(TICKET).await?;
+        let ticket = text.map(|text| decode(TICKET, &text)).transpose()?;
+        Ok(ticket.filter(|ticket| self.sessions().now() < self.expiry_of(ticket)))
+    }
+
+    /// Returns the pending sign-in of the loaded session, if it can be attempted.
+    fn pending(&self) -> Result<Pending, SessionError> {
+        let pending = self.state(|state| reserved::read::<Pending>(&state.live()?.record, PENDING));
+        match pending.filter(|it| self.sessions().now() < self.expiry_of(&it.ticket)) {
+            Some(pending) if pending.attempts_left > 0 => Ok(pending),
+            Some(_) => Err(SessionError::TooManyAttempts),
+            None => Err(SessionError::SignInExpired),
+        }
+    }
+
+    fn expiry_of(&self, ticket: &Ticket) -> Timestamp {
+        ticket.issued_at() + self.sessions().store().facts().ticket_life
+    }
+}
+
+/// The entry of a pending sign-in: a [`SignIn`] in a stored form.
+#[derive(Debug, Serialize, Deserialize)]
+struct Pending {
+    ticket: Ticket,
+    attempts_left: u32,
+    return_to: String,
+    digest: Option<Digest>,
+    factors: BTreeMap<String, Timestamp>,
+    labels: BTreeMap<String, String>,
+    is_remembered: bool,
+    provider: Option<ProviderSession>,
+    /// `None` for all entries.
+    keep: Option<Vec<String>>,
+    /// The maximum, 0 for none, and whether a sign-in beyond it is refused.
+    limit: Option<(usize, bool)>,
+    /// The absolute timeout, the idle timeout, and the interval of renewals.
+    timeouts: Option<(Duration, Option<Duration>, Option<Duration>)>,
+}
+
+impl Pending {
+    fn new(SignIn { proof, terms }: SignIn, return_to: &str, now: Timestamp) -> Self {
+        let limit = |it: SignInLimit| (it.max.get(), it.policy == LimitPolicy::Refuse);
+        let timeouts = |it: Timeouts| (it.absolute(), it.idle(), it.renewal());
+        Self {
+            ticket: proof,
+            attempts_left: ATTEMPTS,
+            return_to: return_to.to_owned(),
+            factors: terms.factors_at(now),
+            digest: terms.digest,
+            labels: terms.labels,
+            is_remembered: terms.is_remembered,
+            provider: terms.provider,
+            keep: match terms.keep {
+                Keep::All => None,
+                Keep::Keys(names) => Some(names),
+                Keep::None => Some(Vec::new()),
+            },
+            limit: terms.limit.map(|it| it.map_or((0, false), limit)),
+            timeouts: terms.timeouts.map(timeouts),
+        }
+    }
+
+    fn sign_in(&self) -> SignIn {
+        let limit = |(max, refuses)| {
+            let policy = match refuses {
+                true => LimitPolicy::Refuse,
+                false => LimitPolicy::EndOldest,
+            };
+            NonZeroUsize::new(max).map(|max| SignInLimit { max, policy })
+        };
+        let factors = self.factors.iter();
+        let terms = Terms {
+            keep: self.keep.clone().map_or(Keep::All, Keep::Keys),
+            limit: self.limit.map(limit),
+            timeouts: (self.timeouts).map(|(life, idle, renewal)| timeouts(life, idle, renewal)),
+            labels: self.labels.clone(),
+            any_origin: false,
+            is_remembered: self.is_remembered,
+            provider: self.provider.clone(),
+            factors: factors
+                .map(|(name, at)| (name.clone(), Some(*at)))
+                .collect(),
+            digest: self.digest.clone(),
+        };
+        let proof = self.ticket.clone();
+        SignIn { proof, terms }
     }
 }

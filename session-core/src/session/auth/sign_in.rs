@@ -1,227 +1,103 @@
 //! Signing in, which always creates a new session with a new id and a new secret.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use futures_util::future::BoxFuture;
 
-use super::keep::{Keep, shown};
+use super::current_user::Stamp;
+use super::keep::shown;
+use super::sign_in_options::{SignIn, Terms};
+use super::users::{Digest, User};
 use crate::id::SessionId;
-use crate::limits::{SignInLimit, Timeouts};
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
-use crate::session::linked::provider::ProviderSession;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Live;
-use crate::session::reserved::{self, DEFAULTS, PROVIDER};
+use crate::session::reserved::{self, DEFAULTS, FACTORS, PROVIDER, STAMP};
 use crate::session::retry::Attempts;
 use crate::store::record::{NewRecord, Record};
 use crate::store::{Applied, Change, ErrorKind, Freshness, LoadOutcome, SignInOutcome, StoreError};
-use crate::ticket::Ticket;
 use crate::token::{SessionSecret, SessionToken};
 use crate::value::JsonText;
 
-/// The settings of a sign-in.
-///
-/// ```
-/// # use session_core::{Keep, SessionError, Sessions, SignIn};
-/// # use session_core::adapter::Presented;
-/// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-/// let sessions = Sessions::new(store_memory::MemoryStore::new());
-/// let session = sessions.open(Presented::nothing());
-/// let user_id = 17; // from your database
-/// let ticket = sessions.begin_sign_in(user_id).await?;
-/// // … only now read the password hash, and verify the password …
-/// session.sign_in(SignIn::new(ticket).keep(Keep::All).label("browser", "Firefox")).await?;
-/// assert_eq!(session.subject().await?.as_deref(), Some("17"));
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// # })?;
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
+/// A user whose credentials the application has verified: see [`SessionHandle::sign_in_as`].
 #[derive(Clone, Debug)]
-pub struct SignIn {
-    ticket: Ticket,
-    keep: Keep,
-    limit: Option<Option<SignInLimit>>,
-    timeouts: Option<Timeouts>,
-    labels: BTreeMap<String, String>,
-    any_origin: bool,
-    is_remembered: bool,
-    provider: Option<ProviderSession>,
+pub struct Verified {
+    session: SessionHandle,
+    user: Result<User, SessionError>,
 }
 
-impl SignIn {
-    /// Creates a sign-in with a ticket of
-    /// [`Sessions::begin_sign_in`](crate::Sessions::begin_sign_in), which was taken before the
-    /// password hash was read.
-    ///
-    /// ```
-    /// # use session_core::SignIn;
-    /// # test_example::visitor(async |session| {
-    /// # let user_id = 17;
-    /// let ticket = session.sessions().begin_sign_in(user_id).await?;
-    /// // … only now read the password hash, and verify the password …
-    /// session.sign_in(SignIn::new(ticket)).await?;
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub const fn new(ticket: Ticket) -> Self {
-        Self {
-            ticket,
-            keep: Keep::All,
-            limit: None,
-            timeouts: None,
-            labels: BTreeMap::new(),
-            any_origin: false,
-            is_remembered: false,
-            provider: None,
+impl SignIn<Verified> {
+    /// Takes the ticket. It may come this late because the user is loaded once more after it: a
+    /// password that was changed before shows in the stamp, and a later sign-out voids the ticket.
+    pub(crate) async fn with_ticket(self) -> Result<(SessionHandle, SignIn), SessionError> {
+        let (Verified { session, user }, mut terms) = (self.proof, self.terms);
+        let user = user?;
+        if !terms.any_origin {
+            session.require_own_page().await?;
         }
+        let proof = session.sessions().begin_sign_in(&user.id).await?;
+        session.state(|state| state.users.remove(proof.subject()));
+        terms.digest = Some(user.digest);
+        Ok((session, SignIn { proof, terms }))
     }
+}
 
-    /// Accepts a request that does not come from the application's own pages. Use this for a
-    /// request that an identity provider redirected here, after checking its `state` against this
-    /// very session.
-    ///
-    /// ```
-    /// # use session_core::SignIn;
-    /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// // The identity provider has redirected the browser here, and `state` is that of this session:
-    /// session.sign_in(SignIn::new(ticket).from_any_origin()).await?;
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn from_any_origin(self) -> Self {
-        Self {
-            any_origin: true,
-            ..self
-        }
-    }
+impl IntoFuture for SignIn<Verified> {
+    type Output = Result<(), SessionError>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
 
-    /// Sets the entries to copy from the previous session. The default is all of them.
-    ///
-    /// ```
-    /// # use session_core::{Keep, SignIn};
-    /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// session.insert("cart", &["tea"]).await?;
-    /// session.insert("survey", &"page 2").await?;
-    /// session.sign_in(SignIn::new(ticket).keep(Keep::Keys(vec!["cart".to_owned()]))).await?;
-    /// assert_eq!(session.names().await?, ["cart"]);
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn keep(self, keep: Keep) -> Self {
-        Self { keep, ..self }
-    }
-
-    /// Sets a limit on concurrent sessions, instead of that of [`Sessions`](crate::Sessions).
-    ///
-    /// ```
-    /// # use session_core::{LimitPolicy, SignIn, SignInLimit};
-    /// # use std::num::NonZeroUsize;
-    /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// let one = SignInLimit { max: NonZeroUsize::MIN, policy: LimitPolicy::Refuse };
-    /// session.sign_in(SignIn::new(ticket).limit(Some(one))).await?; // administrators use one device at a time
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn limit(self, limit: Option<SignInLimit>) -> Self {
-        Self {
-            limit: Some(limit),
-            ..self
-        }
-    }
-
-    /// Remembers the browser for `life`, without an idle timeout: "remember me". Without this, the
-    /// browser forgets the cookie when it is closed, and the timeouts of
-    /// [`Sessions`](crate::Sessions) apply.
-    ///
-    /// ```
-    /// # use session_core::SignIn;
-    /// # use std::time::Duration;
-    /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// # let remember_me = true;
-    /// let mut sign_in = SignIn::new(ticket);
-    /// if remember_me {
-    ///     sign_in = sign_in.remember(Duration::from_secs(30 * 24 * 60 * 60));
-    /// }
-    /// session.sign_in(sign_in).await?;
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn remember(self, life: Duration) -> Self {
-        Self {
-            is_remembered: true,
-            timeouts: Some(Timeouts::new(life).without_idle()),
-            ..self
-        }
-    }
-
-    /// Sets the timeouts, instead of those of [`Sessions`](crate::Sessions).
-    ///
-    /// ```
-    /// # use session_core::{SignIn, Timeouts};
-    /// # use std::time::Duration;
-    /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// let hour = Duration::from_secs(60 * 60);
-    /// let timeouts = Timeouts::new(8 * hour).with_idle(hour / 4);
-    /// session.sign_in(SignIn::new(ticket).timeouts(timeouts)).await?;
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn timeouts(self, timeouts: Timeouts) -> Self {
-        Self {
-            timeouts: Some(timeouts),
-            ..self
-        }
-    }
-
-    /// Lets the identity provider end the session later, by the claims of its ID token: see
-    /// [`Sessions::sign_out_by_provider`](crate::Sessions::sign_out_by_provider).
-    ///
-    /// ```
-    /// # use session_core::{ProviderSession, SignIn};
-    /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// // The claims of the ID token:
-    /// let names = ProviderSession::new("https://login.example.com", Some("248289761001"), Some("08a5019c"));
-    /// session.sign_in(SignIn::new(ticket).provider(names)).await?;
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn provider(self, session: ProviderSession) -> Self {
-        Self {
-            provider: Some(session),
-            ..self
-        }
-    }
-
-    /// Adds a label for the list of devices, such as the browser's name. At most 255 bytes of the
-    /// value are kept.
-    ///
-    /// ```
-    /// # use session_core::SignIn;
-    /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// session.sign_in(SignIn::new(ticket).label("device", "Firefox on Linux")).await?;
-    /// let devices = session.devices().await?;
-    /// assert_eq!(devices[0].labels["device"], "Firefox on Linux");
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
-        let mut value = value.into();
-        let end = (0..=255).rev().find(|end| value.is_char_boundary(*end));
-        value.truncate(end.unwrap_or(0));
-        self.labels.insert(name.into(), value);
-        self
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let (session, sign_in) = self.with_ticket().await?;
+            session.sign_in(sign_in).await
+        })
     }
 }
 
 impl SessionHandle {
+    /// Signs in the [user](crate::Users) against whose row you have verified the credentials.
+    /// Choose the [settings](SignIn), and await the result. The device list names the browser in
+    /// the label `device`.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # let db = test_example::Db::default();
+    /// let user = db.verify("alice", "wonderland").await.ok_or("wrong name or password")?;
+    /// session.sign_in_as(&user).await?;
+    /// assert_eq!(session.subject().await?.as_deref(), Some("alice"));
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// It fails as [`SessionHandle::sign_in`] does, which says what becomes of the previous
+    /// session. The user is loaded once more, so a new user must be committed first: the error is
+    /// [`SessionError::Revoked`] if they are gone, or their stamp is no longer that of `user`.
+    #[doc(alias = "login", alias = "log_in")]
+    pub fn sign_in_as<U: 'static>(&self, user: &U) -> SignIn<Verified> {
+        let sessions = self.sessions();
+        let proof = Verified {
+            session: self.clone(),
+            user: sessions.describe(user),
+        };
+        let terms = Terms::new();
+        SignIn { proof, terms }.label("device", sessions.client().device())
+    }
+
+    /// Returns `true` if the user has asked to be [remembered](SignIn::remember) in this browser.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// assert!(!session.is_remembered().await?);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::identity`].
+    pub async fn is_remembered(&self) -> Result<bool, SessionError> {
+        let record = self.record().await?;
+        Ok(record.is_some_and(|record| reserved::is_remembered(&record)))
+    }
+
     /// Signs the ticket's subject in: creates a new session, with the entries to keep as this
     /// handle shows them, and sends its cookie with the response.
     ///
@@ -230,6 +106,9 @@ impl SessionHandle {
     /// is first presented, so that a lost response loses nothing. A previous session of another
     /// subject is destroyed immediately. Entries are only copied from a session that still exists,
     /// or that another sign-in of this client has replaced: after a sign-out they are gone.
+    /// A user who signs in again keeps their labels and "remember me".
+    ///
+    /// An application with [`Users`](crate::Users) calls [`sign_in_as`](Self::sign_in_as) instead.
     ///
     /// ```
     /// # use session_core::SignIn;
@@ -249,23 +128,71 @@ impl SessionHandle {
     /// subject has been signed out since, everywhere or by the provider;
     /// [`SessionError::LimitReached`]; [`SessionError::Committed`]; the store's failure, after
     /// which nobody is signed in.
-    #[doc(alias = "login")]
     pub async fn sign_in(&self, sign_in: SignIn) -> Result<(), SessionError> {
-        if !sign_in.any_origin {
-            self.refuse_prefetch()?;
-            self.require_same_origin(None).await?;
+        let mut sign_in = sign_in;
+        if !sign_in.terms.any_origin {
+            self.require_own_page().await?;
         }
         let _ = self.load().await;
+        let subject = sign_in.proof.subject().clone();
+        sign_in.terms.digest = self.check_signing_in(&sign_in).await?;
+        // A session whose password has changed passes nothing on. Another user's ends anyway.
+        if self.in_person().is_ok_and(|(owner, _)| owner == subject) {
+            self.authenticate().await?;
+        }
         self.immediately(|session| async move {
-            let subject = sign_in.ticket.subject().clone();
-            let signed_in = session.sign_in_now(sign_in).await;
-            if let Err(SessionError::Revoked | SessionError::LimitReached) = signed_in {
-                let sessions = session.sessions();
-                sessions.report(EventKind::SignInRefused, None, Some(subject.as_str()));
-            }
-            signed_in
+            let signed_in = session.sign_in_now(session.inheriting(sign_in)).await;
+            signed_in.map_err(|error| session.refusal(error, &subject))
         })
         .await
+    }
+
+    /// Checks that the user who signs in exists, with the stamp that was verified. Returns their
+    /// digest, if the application has a hook.
+    pub(crate) async fn check_signing_in(
+        &self,
+        sign_in: &SignIn,
+    ) -> Result<Option<Digest>, SessionError> {
+        let (subject, verified) = (sign_in.proof.subject(), sign_in.terms.digest.as_ref());
+        if self.sessions().shared.users.is_none() {
+            return Ok(None);
+        }
+        if verified.is_none() {
+            // The handler may have changed the password since it asked who is signed in.
+            self.state(|state| state.users.remove(subject));
+        }
+        match self.user_of(subject).await? {
+            Some(user) if verified.is_none_or(|it| *it == user.digest) => Ok(Some(user.digest)),
+            _ => Err(self.refusal(SessionError::Revoked, subject)),
+        }
+    }
+
+    /// Reports an error if it is the refusal of a sign-in.
+    fn refusal(&self, error: SessionError, subject: &Subject) -> SessionError {
+        if let SessionError::Revoked | SessionError::LimitReached = error {
+            let sessions = self.sessions();
+            sessions.report(EventKind::SignInRefused, None, Some(subject.as_str()));
+        }
+        error
+    }
+
+    /// Gives a user who signs in again the labels and the "remember me" of their session.
+    fn inheriting(&self, mut sign_in: SignIn) -> SignIn {
+        let record = self.state(|state| state.live().map(|live| live.record.clone()));
+        let subject = Some(sign_in.proof.subject().as_str());
+        let Some(record) = record.filter(|record| record.subject() == subject) else {
+            return sign_in;
+        };
+        let terms = &mut sign_in.terms;
+        for (name, value) in reserved::labels(&record) {
+            terms.labels.entry(name).or_insert(value);
+        }
+        if terms.timeouts.is_none() && reserved::is_remembered(&record) {
+            let lifetime = self.sessions().lifetime(&record);
+            terms.timeouts = Some(lifetime.timeouts_from(record.created_at()));
+            terms.is_remembered = true;
+        }
+        sign_in
     }
 
     async fn sign_in_now(&self, sign_in: SignIn) -> Result<(), SessionError> {
@@ -274,17 +201,19 @@ impl SessionHandle {
         }
         let sessions = self.sessions();
         // Before the session exists, so that the provider can end it from its first moment on.
-        let (ticket, mut logouts) = (&sign_in.ticket, Vec::new());
-        if let Some(names) = &sign_in.provider {
+        let (ticket, mut logouts) = (&sign_in.proof, Vec::new());
+        if let Some(names) = &sign_in.terms.provider {
             logouts = sessions.check_logouts(names, ticket, None).await?;
-            let life = sign_in.timeouts.unwrap_or(sessions.timeouts()).absolute();
+            let life = sign_in
+                .terms
+                .timeouts
+                .unwrap_or(sessions.timeouts())
+                .absolute();
             sessions.index(names, ticket.subject(), life).await?;
         }
         let mut before = self.before(&sign_in);
         let mut admitted = self.admit(&sign_in, &before).await;
-        if matches!(admitted, Err(SessionError::LimitReached))
-            && self.expire_overdue(ticket.subject()).await
-        {
+        if matches!(admitted, Err(SessionError::LimitReached)) && self.end_stale(&sign_in).await {
             admitted = self.admit(&sign_in, &before).await;
         }
         if let Err(SessionError::Store(error)) = &admitted
@@ -303,7 +232,7 @@ impl SessionHandle {
         })?;
         let live = Live::new(&token, record);
         let kept = self.with_present_entries(&sign_in, &before, &live).await;
-        let valid = match &sign_in.provider {
+        let valid = match &sign_in.terms.provider {
             Some(names) => sessions.check_logouts(names, ticket, Some(&logouts)).await,
             None => Ok(Vec::new()),
         };
@@ -339,13 +268,14 @@ impl SessionHandle {
         before: &Previous,
     ) -> Result<(SessionToken, Record), SessionError> {
         let sessions = self.sessions();
-        let timeouts = sign_in.timeouts.unwrap_or(sessions.timeouts());
-        let limit = sign_in.limit.unwrap_or(sessions.shared.limit);
+        let timeouts = sign_in.terms.timeouts.unwrap_or(sessions.timeouts());
+        let limit = sign_in.terms.limit.unwrap_or(sessions.shared.limit);
         let kept = before.entries(sign_in, before.source.as_ref().map(|live| &live.record));
+        let of_terms = self.entries_of(&sign_in.terms)?;
         let store = sessions.store();
-        let subject = sign_in.ticket.subject();
+        let subject = sign_in.proof.subject();
         let shard = store.facts().sharding.shard_of(subject);
-        let mut ticket = sign_in.ticket.clone();
+        let mut ticket = sign_in.proof.clone();
         let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
         let mut attempts = Attempts::new(store.facts());
         loop {
@@ -360,20 +290,10 @@ impl SessionHandle {
                     subject,
                     &token.secret,
                     &self.inner.presented,
-                    &sign_in.labels,
-                    sign_in.is_remembered,
+                    &sign_in.terms.labels,
+                    sign_in.terms.is_remembered,
                 )?)
-                .with_entries(match &sign_in.provider {
-                    Some(names) => Some(reserved::entry(PROVIDER, names)?),
-                    None => None,
-                })
-                .with_entries(match sign_in.timeouts {
-                    Some(_) => None,
-                    None => Some(reserved::entry(
-                        DEFAULTS,
-                        &sessions.defaults(&self.inner.presented),
-                    )?),
-                })
+                .with_entries(of_terms.iter().cloned())
                 .with_predecessor(before.replaces);
             match attempts
                 .call(store.sign_in(&ticket, token.id, &record, limit))
@@ -404,14 +324,41 @@ impl SessionHandle {
         }
     }
 
-    /// Ends the user's sessions that have run out of shortened timeouts, which the store still
-    /// counts towards the limit. Returns whether there were any.
-    async fn expire_overdue(&self, user: &Subject) -> bool {
+    /// The reserved entries that only some sign-ins have.
+    fn entries_of(&self, terms: &Terms) -> Result<Vec<(EntryName, JsonText)>, SessionError> {
         let sessions = self.sessions();
+        let mut entries = Vec::new();
+        if let Some(names) = &terms.provider {
+            entries.push(reserved::entry(PROVIDER, names)?);
+        }
+        if terms.timeouts.is_none() {
+            let defaults = sessions.defaults(&self.inner.presented);
+            entries.push(reserved::entry(DEFAULTS, &defaults)?);
+        }
+        if let Some(digest) = &terms.digest {
+            entries.push(reserved::entry(STAMP, &Stamp::new(digest.clone()))?);
+        }
+        if !terms.factors.is_empty() {
+            entries.push(reserved::entry(FACTORS, &terms.factors_at(sessions.now()))?);
+        }
+        Ok(entries)
+    }
+
+    /// Ends the user's sessions that the store counts towards the limit although nobody can use
+    /// them: their timeouts were shortened, or their stamp is outdated. Returns whether there were
+    /// any.
+    async fn end_stale(&self, sign_in: &SignIn) -> bool {
+        let (sessions, user) = (self.sessions(), sign_in.proof.subject());
         let mut has_room = false;
         for (id, record) in sessions.store().sessions_of(user).await.unwrap_or_default() {
+            let is_outdated = |digest| Stamp::is_outdated(&record, digest, sessions.now());
             if sessions.is_overdue(&record) && sessions.governs(&record, &self.inner.presented) {
                 has_room |= matches!(sessions.expire(id).await, Ok(LoadOutcome::Absent));
+            } else if sign_in.terms.digest.as_ref().is_some_and(is_outdated) {
+                let ended = sessions
+                    .end(id, EndCause::StampChanged, Some(&record))
+                    .await;
+                has_room |= ended.is_ok();
             }
         }
         has_room
@@ -453,7 +400,7 @@ impl SessionHandle {
     }
 
     fn before(&self, sign_in: &SignIn) -> Previous {
-        let subject = sign_in.ticket.subject().as_str();
+        let subject = sign_in.proof.subject().as_str();
         self.state(|state| {
             let pending = std::mem::take(&mut state.pending);
             let outlived = state.outlived.as_ref().map(|(id, _)| *id);
@@ -511,7 +458,7 @@ impl Previous {
         if self.is_of_another {
             return Vec::new();
         }
-        sign_in.keep.of(shown(record, &self.pending))
+        sign_in.terms.keep.of(shown(record, &self.pending))
     }
 
     fn has_entries(&self) -> bool {

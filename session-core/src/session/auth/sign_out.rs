@@ -220,7 +220,7 @@ fn fitting(entries: Vec<(EntryName, JsonText)>, max: usize) -> Vec<(EntryName, J
 }
 
 impl SessionHandle {
-    /// Ends the session immediately: signs out. Pending edits are dropped, and a later write in the
+    /// Signs out: ends the session immediately. Pending edits are dropped, and a later write in the
     /// same request begins a new session. Does nothing if there is no session.
     ///
     /// If a member of staff [acts](SessionHandle::act_as) as the user, the member is signed out.
@@ -230,7 +230,7 @@ impl SessionHandle {
     ///
     /// ```
     /// # test_example::alice(async |session| {
-    /// session.destroy().await?;
+    /// session.sign_out().await?;
     /// assert_eq!(session.subject().await?, None);
     /// # Ok(()) });
     /// ```
@@ -243,12 +243,22 @@ impl SessionHandle {
     /// longer has its cookie.
     #[doc(alias = "flush")]
     #[doc(alias = "purge")]
-    #[doc(alias = "logout")]
-    pub async fn destroy(&self) -> Result<(), SessionError> {
+    #[doc(alias = "logout", alias = "log_out")]
+    pub async fn sign_out(&self) -> Result<(), SessionError> {
         self.destroy_keeping(Keep::None).await
     }
 
-    /// Ends the session as [`SessionHandle::destroy`] does, and copies the entries in `keep` to a
+    /// Ends the session, whether or not somebody is signed in: the same as
+    /// [`sign_out`](Self::sign_out).
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::sign_out`].
+    pub async fn destroy(&self) -> Result<(), SessionError> {
+        self.sign_out().await
+    }
+
+    /// Ends the session as [`SessionHandle::sign_out`] does, and copies the entries in `keep` to a
     /// new, anonymous session: a cart or a language, for example. It copies only as many entries as
     /// a visitor's session may hold.
     ///
@@ -264,7 +274,7 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// As [`SessionHandle::destroy`].
+    /// As [`SessionHandle::sign_out`].
     pub async fn destroy_keeping(&self, keep: Keep) -> Result<(), SessionError> {
         self.refuse_prefetch()?;
         let loaded = self.load().await;
@@ -335,10 +345,9 @@ impl SessionHandle {
     /// room for the new secret, the other sessions have ended all the same.
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
-        self.load().await?;
+        self.authenticate().await?;
         self.immediately(|session| async move {
             let (subject, live) = session.in_person()?;
-            let sessions = session.sessions();
             // First, because this refuses a cookie that was replaced: its holder must not sign out
             // the owner.
             let renewed = match session.renew_with(Change::new()).await {
@@ -350,13 +359,22 @@ impl SessionHandle {
                 }
                 Err(error) => return Err(error),
             };
-            let ended = sessions
-                .sign_out_everywhere(&subject, Some(live.listed()))
-                .await?;
-            sessions.end_other_children(live.listed(), live.id).await?;
-            renewed.map(|()| ended.len())
+            let ended = session.end_others(&subject, &live).await?;
+            renewed.map(|()| ended)
         })
         .await
+    }
+
+    /// Ends all sessions of a user but `live` and its outer one. Returns the number of devices.
+    pub(crate) async fn end_others(
+        &self,
+        user: &Subject,
+        live: &Live,
+    ) -> Result<usize, SessionError> {
+        let (sessions, own) = (self.sessions(), live.listed());
+        let ended = sessions.sign_out_everywhere(user, Some(own)).await?;
+        sessions.end_other_children(own, live.id).await?;
+        Ok(ended.len())
     }
 
     /// Returns whether no newer cookie has replaced the presented one, as far as the store can say.
@@ -387,7 +405,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_everywhere(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
-        self.load().await?;
+        self.authenticate().await?;
         self.immediately(|session| async move {
             let (subject, live) = session.in_person()?;
             let sessions = session.sessions();

@@ -16,13 +16,13 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use crate::id::SessionId;
-use crate::limits::Timeouts;
 use crate::name::{EntryName, Subject};
+use crate::session::auth::identity::factors_of;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Live;
-use crate::session::reserved::{self, ACTING, CODE, DEFAULTS, VIEWS, WITHIN};
+use crate::session::reserved::{self, ACTING, CODE, DEFAULTS, FACTORS, VIEWS, WITHIN};
 use crate::session::retry;
 use crate::session::sessions::Sessions;
 use crate::session::timeouts::Defaults;
@@ -86,16 +86,18 @@ impl SessionHandle {
         secret: impl Fn() -> SessionSecret,
     ) -> Result<(SessionToken, Record), SessionError> {
         let lifetime = self.sessions().lifetime(outer);
-        let timeouts = Timeouts::new(lifetime.deadline.since(outer.last_seen_at()));
-        let timeouts = (lifetime.idle).map_or(timeouts.without_idle(), |it| timeouts.with_idle(it));
-        let timeouts =
-            (lifetime.renewal).map_or(timeouts.without_renewal(), |it| timeouts.with_renewal(it));
+        let timeouts = lifetime.timeouts_from(outer.last_seen_at());
         let mut entries = vec![
             reserved::entry(WITHIN, link)?,
             reserved::csrf_entry(Some(&link.subject))?,
         ];
         if let Some(defaults) = reserved::read::<Defaults>(outer, DEFAULTS) {
             entries.push(reserved::entry(DEFAULTS, &defaults)?);
+        }
+        // An impersonator's factors say nothing about the user.
+        let factors = factors_of(outer);
+        if link.actor.is_none() && !factors.is_empty() {
+            entries.push(reserved::entry(FACTORS, &factors)?);
         }
         let new = || {
             let secret = secret();

@@ -43,14 +43,17 @@ impl SessionHandle {
     /// [`SessionError::Name`] if the printed `user` is empty or too long;
     /// [`SessionError::Reserved`] and [`SessionError::CrossOrigin`], as for a sign-in;
     /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie, or only to a web view;
+    /// [`SessionError::UnknownUser`] if [`Users`](crate::Users) does not find `user`;
     /// [`SessionError::Acting`] if the member already acts as somebody;
     /// [`SessionError::Committed`]; the store's failure, after which nothing has changed.
     #[doc(alias = "impersonate")]
     pub async fn act_as(&self, user: impl fmt::Display) -> Result<(), SessionError> {
         let user = sessions::user(user)?;
-        self.refuse_prefetch()?;
-        self.require_same_origin(None).await?;
-        self.load().await?;
+        self.require_own_page().await?;
+        self.authenticate().await?;
+        if self.current().await?.is_some() && self.user_of(&user).await?.is_none() {
+            return Err(SessionError::UnknownUser);
+        }
         self.immediately(|session| async move { session.act_as_now(user).await })
             .await
     }
@@ -120,9 +123,25 @@ impl SessionHandle {
     /// signed out meanwhile; [`SessionError::Committed`]; the store's failure.
     pub async fn stop_acting(&self) -> Result<bool, SessionError> {
         self.refuse_prefetch()?;
-        self.load().await?;
+        match self.authenticate().await {
+            // The check has ended the impersonation, which is what the caller wants.
+            Err(SessionError::UnknownUser) => {
+                self.state(|state| state.checked = None);
+                return Ok(true);
+            }
+            checked => checked?,
+        }
         self.immediately(|session| async move { session.stop_acting_now().await })
             .await
+    }
+
+    /// Ends the impersonation of a user who is gone, if the response can deliver a new cookie.
+    pub(crate) async fn return_to_impersonator(&self) -> Result<(), SessionError> {
+        if self.inner.presented.prefetch || self.state(|state| state.committed) {
+            return Ok(());
+        }
+        let stop = self.immediately(|session| async move { session.stop_acting_now().await });
+        stop.await.map(drop)
     }
 
     async fn stop_acting_now(&self) -> Result<bool, SessionError> {

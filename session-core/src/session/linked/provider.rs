@@ -288,6 +288,7 @@ impl Sessions {
     /// # Errors
     ///
     /// The store's failure.
+    #[doc(hidden)]
     pub async fn was_used(&self, text: &str) -> Result<bool, StoreError> {
         let (_, id) = self.place_of(text);
         let found = self.store().load(id, Freshness::Source).await?;
@@ -307,6 +308,7 @@ impl Sessions {
     /// # Errors
     ///
     /// The store's failure.
+    #[doc(hidden)]
     pub async fn note_use(&self, text: &str, life: Duration) -> Result<bool, SessionError> {
         let (name, id) = self.place_of(text);
         let ticket = self.store().ticket(&Subject::new(name)?).await?;

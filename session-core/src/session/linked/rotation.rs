@@ -85,8 +85,9 @@ impl SessionHandle {
     /// # Errors
     ///
     /// [`SessionError::NotSignedIn`]; the store's failure to load.
+    #[doc(hidden)]
     pub async fn number(&self) -> Result<u32, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         let (_, live) = self.in_person()?;
         Ok(numbers(&live.record)?.0)
     }
@@ -114,8 +115,9 @@ impl SessionHandle {
     /// [`SessionError::Reused`], after which the session has ended; [`SessionError::NotSignedIn`],
     /// [`SessionError::Ended`]; [`SessionError::Conflict`] if others kept changing the session; the
     /// store's failure, after which the same number can be presented again.
+    #[doc(hidden)]
     pub async fn rotate(&self, number: u32, repeats: Repeats) -> Result<u32, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         self.immediately(move |session| async move { session.rotate_now(number, repeats).await })
             .await
     }

@@ -50,6 +50,7 @@ impl Sessions {
     /// # Errors
     ///
     /// As [`SessionHandle::web_view_code`].
+    #[doc(hidden)]
     pub async fn web_view_code_of(&self, id: SessionId) -> Result<String, SessionError> {
         self.issue_code(id, Change::new()).await
     }
@@ -142,7 +143,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie of this session;
     /// [`SessionError::Acting`]; the store's failure.
     pub async fn web_view_code(&self) -> Result<String, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         self.immediately(|session| async move {
             let (_, live) = session.in_person()?;
             if live.own.is_none() {
@@ -197,6 +198,9 @@ impl SessionHandle {
         let code = code.ok_or(SessionError::InvalidCode)?;
         let phone = sessions.issuer_of(&code).await?;
         let subject = phone.subject().ok_or(SessionError::InvalidCode)?;
+        if !self.has_valid_owner(code.id, &phone).await? {
+            return Err(SessionError::InvalidCode);
+        }
         let link = ChildLink {
             outer: code.id,
             subject: Subject::new(subject)?,

@@ -76,6 +76,8 @@ pub enum EventKind {
     Destroyed(EndCause),
     /// A request's writes were refused because its session had ended.
     WriteRefused,
+    /// A signed-in user [confirmed](crate::SessionHandle::confirm) a factor.
+    Confirmed,
 }
 
 impl EventKind {
@@ -93,6 +95,7 @@ impl EventKind {
             Self::SignedIn => "signed_in",
             Self::ActingBegan => "acting_began",
             Self::SignInRefused => "sign_in_refused",
+            Self::Confirmed => "confirmed",
             Self::Renewed => "renewed",
             Self::UnknownToken => "unknown_token",
             Self::SupersededToken => "superseded_token",
@@ -113,6 +116,8 @@ impl EventKind {
             Self::Destroyed(EndCause::Staff) => "ended_by_staff",
             Self::Destroyed(EndCause::Provider) => "ended_by_provider",
             Self::Destroyed(EndCause::WithOuter) => "ended_with_outer",
+            Self::Destroyed(EndCause::UserGone) => "ended_with_user",
+            Self::Destroyed(EndCause::StampChanged) => "ended_by_new_stamp",
         }
     }
 }
@@ -143,6 +148,10 @@ pub enum EndCause {
     /// The session existed within another one, which ended: that of a member of staff who acted as
     /// a user, or of a phone that had opened a web view.
     WithOuter,
+    /// [`Users::load`](crate::Users::load) did not find the user: they are banned or deleted.
+    UserGone,
+    /// The user's [stamp](crate::Users::stamp) has changed, usually with their password.
+    StampChanged,
 }
 
 /// An observer of session events. It is called directly where an event happens, so it must not

@@ -39,6 +39,7 @@ pub(crate) fn write(event: &Event) {
         | EventKind::Unreadable
         | EventKind::Destroyed(EndCause::ReuseSuspected) => line!(warn),
         EventKind::SignedIn
+        | EventKind::Confirmed
         | EventKind::ActingBegan
         | EventKind::SignInRefused
         | EventKind::WriteRefused => line!(info),
@@ -55,6 +56,8 @@ fn text(event: &Event) -> String {
     match event.kind {
         EventKind::Destroyed(EndCause::Replaced) if event.actor.is_some() => "acting ended".into(),
         EventKind::Destroyed(EndCause::SignOutOthers) => "signed out by another device".into(),
+        EventKind::Destroyed(EndCause::UserGone) => "ended: the user is banned or deleted".into(),
+        EventKind::Destroyed(EndCause::StampChanged) => "ended: the user's stamp changed".into(),
         kind => kind.name().replace('_', " "),
     }
 }

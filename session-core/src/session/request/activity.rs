@@ -259,11 +259,16 @@ impl Sessions {
         &self,
         call: impl Future<Output = Result<T, StoreError>>,
     ) -> Option<T> {
-        let Some(timeout) = self.timer(BRIEFLY) else {
-            return call.await.ok();
+        self.timeout(BRIEFLY, call).await?.ok()
+    }
+
+    /// Returns the result of a call, or `None` if it takes longer than `limit`.
+    pub(crate) async fn timeout<F: Future>(&self, limit: Duration, call: F) -> Option<F::Output> {
+        let Some(timer) = self.timer(limit) else {
+            return Some(call.await);
         };
-        match select(pin!(call), pin!(timeout)).await {
-            Either::Left((result, _)) => result.ok(),
+        match select(pin!(call), pin!(timer)).await {
+            Either::Left((result, _)) => Some(result),
             Either::Right(_) => None,
         }
     }

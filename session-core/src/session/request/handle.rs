@@ -32,6 +32,15 @@ use crate::value::JsonText;
 /// head of the response is sent. Sign-in and sign-out take effect immediately, on a task that
 /// continues if the caller is dropped.
 ///
+/// | to sign out | call |
+/// |---|---|
+/// | this browser | [`sign_out`](Self::sign_out) |
+/// | one of the user's devices | [`sign_out_device`](Self::sign_out_device) |
+/// | all their other devices | [`sign_out_others`](Self::sign_out_others) |
+/// | all their devices | [`sign_out_everywhere`](Self::sign_out_everywhere) |
+/// | any user everywhere, as an administrator | [`Sessions::sign_out`] |
+/// | any one session, as an administrator | [`Sessions::end_session`] |
+///
 /// ```
 /// # use session_core::{Key, SessionError, Sessions};
 /// # use session_core::adapter::Presented;
@@ -60,8 +69,8 @@ pub(crate) struct Inner {
     /// `true` if the request does not count as use of the session.
     pub(crate) leaves_idle: AtomicBool,
     state: Mutex<State>,
-    /// Allows one load at a time.
-    loading: Semaphore,
+    /// Allows one load at a time: of the session, then of its user.
+    pub(crate) loading: Semaphore,
     /// Allows one immediate operation at a time.
     turn: Semaphore,
 }
@@ -116,9 +125,9 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// The store's failure to load.
+    /// As [`SessionHandle::identity`].
     pub async fn record(&self) -> Result<Option<Record>, SessionError> {
-        self.load().await?;
+        self.authenticate().await?;
         Ok(self.state(|state| state.live().map(|live| live.record.clone())))
     }
 
@@ -175,6 +184,7 @@ impl SessionHandle {
     /// # Errors
     ///
     /// The store's failure to load.
+    #[doc(hidden)]
     pub async fn is_vouched(&self) -> Result<bool, SessionError> {
         self.load().await?;
         Ok(self.state(|state| state.live().is_some_and(|live| live.own.is_none())))
@@ -192,6 +202,7 @@ impl SessionHandle {
     /// session.sign_in(SignIn::new(ticket)).await?;
     /// # Ok(()) });
     /// ```
+    #[doc(hidden)]
     pub fn note_token(&self) {
         self.state(|state| state.has_token = true);
     }

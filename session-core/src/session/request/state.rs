@@ -1,11 +1,15 @@
 //! The state of one session handle.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::verdict::{Judgement, Verdict};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
+use crate::session::auth::current_user::Checked;
 use crate::session::auth::keep::shown;
+use crate::session::auth::users::User;
+use crate::session::error::SessionError;
 use crate::session::linked::child::ChildLink;
 use crate::session::reserved::{self, WITHIN, outlives_browser};
 use crate::store::Change;
@@ -147,6 +151,10 @@ pub(crate) struct State {
     pub(crate) showed_csrf_token: bool,
     /// `true` if the client gets a signed token for the session.
     pub(crate) has_token: bool,
+    /// The results of the application's hook in this request.
+    pub(crate) users: BTreeMap<Subject, Result<Option<User>, SessionError>>,
+    /// The session whose people were checked against these.
+    pub(crate) checked: Option<(SessionId, Checked)>,
     /// `true` if no cookie can be sent back.
     gets_no_cookie: bool,
 }
@@ -165,6 +173,8 @@ impl State {
             saw_subject: false,
             showed_csrf_token: false,
             has_token: false,
+            users: BTreeMap::new(),
+            checked: None,
             gets_no_cookie,
         }
     }
@@ -290,6 +300,24 @@ impl State {
         self.pending = Change::new();
         self.cookie = Cookie::None;
         self.is_new = false;
+    }
+
+    /// Records the check of a session's people. If it ended the session, the request goes on like
+    /// one with an unknown cookie.
+    pub(crate) fn note_checked(&mut self, id: SessionId, checked: Checked) {
+        let live = self.live().map(|live| live.id);
+        match checked {
+            Checked::Valid => self.checked = Some((id, checked)),
+            // The handle may have the impersonator's own session by now.
+            Checked::ImpersonatedUserGone => self.checked = live.map(|id| (id, checked)),
+            Checked::Ended if live == Some(id) => {
+                self.note_sign_out();
+                // The browser may have a newer cookie by the time of the response.
+                self.cookie = Cookie::None;
+                self.verdict = Verdict::Unknown;
+            }
+            Checked::Ended => {}
+        }
     }
 
     /// Records that this request ends the session: a write begins a new one.

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use super::handle::SessionHandle;
 use super::state::{Base, Live};
+use crate::session::auth::current_user::Checked;
 use crate::session::error::SessionError;
 use crate::store::feed::FeedItem;
 use crate::store::record::Record;
-use crate::store::{Change, Freshness, LoadOutcome, StoreError};
+use crate::store::{Change, Freshness, LoadOutcome};
 
 /// The longest time between two checks that a session is still live.
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -64,6 +65,7 @@ impl SessionHandle {
     /// request presented is [revoked](Self::renew). Automatic renewals do not count. Use this for
     /// sockets and streams that outlive their request. Returns immediately if there is no session.
     /// If the feed has a gap, or the store has no feed, the store is asked every half minute.
+    /// So are the application's [`Users`](crate::Users), in any case.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -118,12 +120,13 @@ impl SessionHandle {
             // Neither the news nor the time decides anything: in every case, the store knows the
             // current state.
             let _ = tokio::time::timeout(wait, news).await;
+            self.state(|state| state.users.clear());
         }
     }
 
     /// The record as it is now, unless the session or the one around it has ended, or the client's
     /// cookie was revoked.
-    async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, StoreError> {
+    async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, SessionError> {
         let sessions = self.sessions();
         let LoadOutcome::Live(record) = sessions
             .load(live.id, Freshness::Source, Some(&self.inner.presented))
@@ -133,6 +136,11 @@ impl SessionHandle {
         };
         let is_open =
             !live.is_revoked_in(&record) && sessions.is_linked(live, Freshness::Source).await?;
-        Ok(is_open.then_some(record))
+        let live = Live {
+            record,
+            ..live.clone()
+        };
+        let is_open = is_open && self.check(&live).await? == Checked::Valid;
+        Ok(is_open.then_some(live.record))
     }
 }

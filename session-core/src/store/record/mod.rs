@@ -32,7 +32,7 @@ use self::entries::{Entries, Run};
 use self::layout::at;
 use crate::id::SessionId;
 use crate::name::is_reserved;
-use crate::ticket::TICKET_ENTRY;
+use crate::ticket::{PENDING_ENTRY, TICKET_ENTRY};
 use crate::time::Timestamp;
 
 /// A stored session: its times, limits, subject, hashes of secrets, entries and revision.
@@ -213,7 +213,8 @@ impl Record {
     #[must_use]
     #[doc(alias = "is_anonymous")]
     pub fn is_visitors(&self) -> bool {
-        !layout::has_owner(&self.0) && self.get(TICKET_ENTRY).is_none()
+        let is_signing_in = || self.get(TICKET_ENTRY).or(self.get(PENDING_ENTRY)).is_some();
+        !layout::has_owner(&self.0) && !is_signing_in()
     }
 
     /// Returns whether the record is nobody's session, but one that `session-core` keeps for

@@ -1,5 +1,6 @@
 //! The cases, by subject.
 
+mod browsers;
 mod caching;
 mod cookies;
 mod failures;
@@ -19,6 +20,7 @@ mod races;
 mod refusals;
 mod streams;
 mod tokens;
+mod users;
 mod way;
 mod wire;
 
@@ -37,6 +39,8 @@ pub(crate) fn all() -> Vec<Case> {
         paths::cases(),
         people::cases(),
         way::cases(),
+        users::cases(),
+        browsers::cases(),
         prefetch::cases(),
         refusals::cases(),
         failures::cases(),

@@ -1,5 +1,7 @@
 //! The values of entries: JSON texts, which are decoded only when they are read.
 
+mod finite;
+
 use std::fmt;
 use std::sync::Arc;
 
@@ -28,9 +30,15 @@ impl JsonText {
     ///
     /// # Errors
     ///
-    /// If the value cannot be written as JSON, such as a map whose keys are not strings.
+    /// If the value cannot be written as JSON, such as a map whose keys are not strings, or a
+    /// number that is infinite or NaN.
     pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Self, serde_json::Error> {
-        serde_json::to_string(value).map(|text| Self(text.into()))
+        let text = serde_json::to_string(value)?;
+        // serde_json writes `null` for a number that is not finite, and cannot read that back.
+        if text.contains("null") {
+            value.serialize(finite::Check)?;
+        }
+        Ok(Self(text.into()))
     }
 
     /// Checks that a text is JSON (RFC 8259), nested at most 127 deep, and takes it unchanged.

@@ -1,0 +1,58 @@
+//! Reauthentication: a signed-in user confirms their password, or gives another factor (step-up).
+
+use super::identity::factors_of;
+use crate::session::error::SessionError;
+use crate::session::observe::event::EventKind;
+use crate::session::request::handle::SessionHandle;
+use crate::session::reserved::{self, FACTORS};
+use crate::store::Change;
+
+impl SessionHandle {
+    /// Records that the signed-in user has just given a [factor](crate::SignIn::factor), which you
+    /// have verified against `user`. This counts as a recent sign-in.
+    ///
+    /// The session keeps its id, entries, labels and lifetime. It gets a new secret, as with
+    /// [`renew`](Self::renew), so a stolen copy of the cookie gains nothing.
+    ///
+    /// ```
+    /// # use test_example::User;
+    /// # test_example::alice(async |session| {
+    /// let user: User = session.user().await?.ok_or("nobody is signed in")?;
+    /// // … verify the password against `user` …
+    /// session.confirm(&user, "pwd").await?;
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::AnotherUser`] if `user` is not the signed-in one;
+    /// [`SessionError::NoCookie`] for an access token, whose client signs in again instead;
+    /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; [`SessionError::CrossOrigin`], as
+    /// for a sign-in; otherwise as [`SessionHandle::renew`].
+    #[doc(alias = "reauthenticate", alias = "step_up", alias = "sudo")]
+    pub async fn confirm<U: 'static>(
+        &self,
+        user: &U,
+        factor: &'static str,
+    ) -> Result<(), SessionError> {
+        let verified = self.sessions().describe(user)?;
+        self.require_own_page().await?;
+        self.authenticate().await?;
+        let current = self.current().await?.ok_or(SessionError::NotSignedIn)?;
+        if current.digest != verified.digest {
+            return Err(SessionError::AnotherUser);
+        }
+        self.immediately(move |session| async move {
+            let (sessions, (_, live)) = (session.sessions(), session.in_person()?);
+            let mut factors = factors_of(&live.record);
+            factors.insert(factor.to_owned(), sessions.now());
+            let (name, text) = reserved::entry(FACTORS, &factors)?;
+            if !session.renew_with(Change::new().set(name, text)).await? {
+                return Err(SessionError::NoCookie);
+            }
+            sessions.report_of(EventKind::Confirmed, live.id, &live.record);
+            Ok(())
+        })
+        .await
+    }
+}

@@ -1,0 +1,288 @@
+//! The current user: loaded when a request asks who is signed in, and checked against the session.
+//!
+//! | the hook finds | the session |
+//! |---|---|
+//! | its owner, with the stamp of the sign-in | stays |
+//! | its owner, and the session has no stamp yet | stays, and takes this one |
+//! | another stamp, or no owner | ends, with its web views and its impersonation |
+//! | no impersonated user | returns to the impersonator; the request is refused |
+//! | an error | stays; the request fails |
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::users::{BoxError, Digest, User, database_error};
+use crate::id::SessionId;
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::observe::event::EndCause;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::Live;
+use crate::session::reserved::{self, STAMP};
+use crate::session::retry;
+use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record};
+use crate::time::Timestamp;
+
+/// The time that an application has for storing a new password.
+const LONGEST_CHANGE: Duration = Duration::from_secs(30);
+
+/// The entry that binds a session to its owner's stamp.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Stamp {
+    digest: Digest,
+    /// Set while this session changes the password: until then, another stamp may be its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    changing_until: Option<Timestamp>,
+}
+
+impl Stamp {
+    pub(crate) const fn new(digest: Digest) -> Self {
+        Self {
+            digest,
+            changing_until: None,
+        }
+    }
+
+    /// Returns `true` if a session is bound to another stamp than the current one.
+    pub(crate) fn is_outdated(record: &Record, current: &Digest, now: Timestamp) -> bool {
+        reserved::read::<Self>(record, STAMP).is_some_and(|stamp| {
+            stamp.digest != *current && stamp.changing_until.is_none_or(|until| until <= now)
+        })
+    }
+}
+
+/// The result of checking the people of a session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Checked {
+    Valid,
+    Ended,
+    ImpersonatedUserGone,
+}
+
+impl SessionHandle {
+    /// Returns the signed-in user, as [`Users::load`](crate::Users::load) returned them for this
+    /// request. During an [impersonation](Self::act_as), it is the impersonated user.
+    ///
+    /// ```
+    /// # use test_example::User;
+    /// # test_example::alice(async |session| {
+    /// let user: User = session.user().await?.ok_or("nobody is signed in")?;
+    /// assert_eq!(user.name, "alice");
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Usage`] if `U` is not the type of the application's users; otherwise as
+    /// [`SessionHandle::identity`].
+    #[doc(alias = "current_user")]
+    pub async fn user<U: Clone + 'static>(&self) -> Result<Option<U>, SessionError> {
+        self.sessions().require_users::<U>()?;
+        self.authenticate().await?;
+        self.current().await?.map(|user| user.row()).transpose()
+    }
+
+    /// Changes the stamp of the signed-in user, usually the password, and keeps them signed in
+    /// here. All their other sessions end, and so do copies of this cookie.
+    ///
+    /// `save` writes to your database, within 30 s, and returns the changed user. Ask for the old
+    /// password first, or require a recent sign-in: a thief with the cookie can call this, too.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # let (db, hash) = (test_example::Db::default(), "$argon2id$…");
+    /// session.change_password(db.set_password_hash("alice", hash)).await?;
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Users`] with the error of `save`; otherwise as
+    /// [`SessionHandle::sign_out_others`]. If the store fails after `save`, the password has
+    /// changed, and the user may have to sign in again.
+    #[doc(alias = "update_session_auth_hash")]
+    pub async fn change_password<U: 'static, E: Into<BoxError>>(
+        &self,
+        save: impl Future<Output = Result<U, E>>,
+    ) -> Result<(), SessionError> {
+        let sessions = self.sessions();
+        sessions.require_users::<U>()?;
+        self.refuse_prefetch()?;
+        self.authenticate().await?;
+        let (subject, live) = self.in_person()?;
+        let before = self.current().await?.ok_or(SessionError::NotSignedIn)?;
+        let owner = live.listed();
+
+        // Announced first, so that a concurrent request does not end the session for its new stamp.
+        let changing = Stamp {
+            digest: before.digest,
+            changing_until: Some(sessions.now() + LONGEST_CHANGE),
+        };
+        self.immediately(move |session| async move {
+            session.renew_with(Change::new()).await?;
+            session.replace_stamp(owner, &changing).await
+        })
+        .await?;
+
+        let after = match save.await {
+            Ok(row) => sessions.describe(&row)?,
+            Err(error) => return Err(database_error(error.into())),
+        };
+        if after.id != before.id {
+            let detail = "`change_password` is for the signed-in user, but another one was saved";
+            return Err(SessionError::Usage { detail });
+        }
+        self.immediately(move |session| async move {
+            let stamp = Stamp::new(after.digest.clone());
+            session.state(|state| state.users.insert(subject.clone(), Ok(Some(after))));
+            session.replace_stamp(owner, &stamp).await?;
+            session.end_others(&subject, &live).await.map(drop)
+        })
+        .await
+    }
+
+    /// Loads the session, and checks its people against the application's users, if there is a
+    /// hook. Whatever depends on who is signed in calls this instead of `load`.
+    pub(crate) async fn authenticate(&self) -> Result<(), SessionError> {
+        self.load().await?;
+        match self.sessions().shared.users {
+            // Boxed, so that the futures of handlers stay small.
+            Some(_) => Box::pin(self.check_once()).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn check_once(&self) -> Result<(), SessionError> {
+        let _one_at_a_time = self.inner.loading.acquire().await;
+        let (live, known) = self.state(|state| (state.live().cloned(), state.checked));
+        let Some(live) = live.filter(|live| live.subject().is_some()) else {
+            return Ok(());
+        };
+        let checked = match known {
+            Some((id, checked)) if id == live.id => checked,
+            _ => {
+                let checked = self.check(&live).await?;
+                if checked == Checked::ImpersonatedUserGone {
+                    self.return_to_impersonator().await?;
+                }
+                self.state(|state| state.note_checked(live.id, checked));
+                checked
+            }
+        };
+        match checked {
+            Checked::Valid | Checked::Ended => Ok(()),
+            // The request was meant for that user, and must not run as the impersonator.
+            Checked::ImpersonatedUserGone => Err(SessionError::UnknownUser),
+        }
+    }
+
+    /// Checks the owner of a session, and the user whom the owner impersonates.
+    pub(crate) async fn check(&self, live: &Live) -> Result<Checked, SessionError> {
+        let sessions = self.sessions();
+        if sessions.shared.users.is_none() {
+            return Ok(Checked::Valid);
+        }
+        let owner = match &live.link {
+            None => live.record.clone(),
+            Some(link) => match sessions.store().load(link.outer, Freshness::Any).await? {
+                LoadOutcome::Live(outer) => outer,
+                LoadOutcome::Ended(_) | LoadOutcome::Absent => return Ok(Checked::Ended),
+            },
+        };
+        if !self.has_valid_owner(live.listed(), &owner).await? {
+            return Ok(Checked::Ended);
+        }
+        match &live.link {
+            Some(link) if self.user_of(&link.subject).await?.is_none() => {
+                Ok(Checked::ImpersonatedUserGone)
+            }
+            _ => Ok(Checked::Valid),
+        }
+    }
+
+    /// Returns whether the owner of a session still exists, with the same stamp. If not, the
+    /// session is ended.
+    pub(crate) async fn has_valid_owner(
+        &self,
+        id: SessionId,
+        record: &Record,
+    ) -> Result<bool, SessionError> {
+        let sessions = self.sessions();
+        let (Some(owner), Some(_)) = (record.subject(), &sessions.shared.users) else {
+            return Ok(true);
+        };
+        let user = self.user_of(&Subject::new(owner)?).await?;
+        let cause = match (user, reserved::read::<Stamp>(record, STAMP)) {
+            (None, _) => EndCause::UserGone,
+            (Some(user), Some(stamp)) if stamp.digest == user.digest => return Ok(true),
+            (Some(user), None) => {
+                // If this fails, the next request tries again.
+                let unchanged = Change::new().guarded_by(record.revision());
+                let stamp = Stamp::new(user.digest);
+                let _ = self.set_stamp(id, record, unchanged, &stamp).await;
+                return Ok(true);
+            }
+            // The session itself may have changed the password since it was loaded.
+            (Some(user), Some(seen)) => {
+                let loaded = sessions.store().load(id, Freshness::Source).await?;
+                let LoadOutcome::Live(latest) = loaded else {
+                    return Ok(false);
+                };
+                let digest = reserved::read::<Stamp>(&latest, STAMP).map(|stamp| stamp.digest);
+                if digest.as_ref() == Some(&user.digest) {
+                    return Ok(true);
+                }
+                let is_outdated = Stamp::is_outdated(&latest, &user.digest, sessions.now());
+                if !is_outdated || digest != Some(seen.digest) {
+                    let busy = BoxError::from("the user's password is being changed");
+                    return Err(SessionError::Users(busy.into()));
+                }
+                EndCause::StampChanged
+            }
+        };
+        // If this fails, the next request comes to the same result.
+        let _ = sessions.end_chain(id, record, cause).await;
+        Ok(false)
+    }
+
+    /// Returns the user of an authenticated session; `None` if there is no user, or no hook.
+    pub(crate) async fn current(&self) -> Result<Option<User>, SessionError> {
+        match (self.signed_in(), &self.sessions().shared.users) {
+            (Ok((subject, _)), Some(_)) => self.user_of(&subject).await,
+            _ => Ok(None),
+        }
+    }
+
+    /// Calls the hook, unless this request has done so for this user.
+    pub(crate) async fn user_of(&self, id: &Subject) -> Result<Option<User>, SessionError> {
+        if let Some(known) = self.state(|state| state.users.get(id).cloned()) {
+            return known;
+        }
+        let loaded = self.sessions().load_user(id).await;
+        self.state(|state| state.users.insert(id.clone(), loaded.clone()));
+        loaded
+    }
+
+    async fn replace_stamp(&self, id: SessionId, stamp: &Stamp) -> Result<(), SessionError> {
+        let record = self.sessions().found(id).await?;
+        let record = record.ok_or(SessionError::Ended)?;
+        self.set_stamp(id, &record, Change::new(), stamp).await
+    }
+
+    async fn set_stamp(
+        &self,
+        id: SessionId,
+        seen: &Record,
+        change: Change,
+        stamp: &Stamp,
+    ) -> Result<(), SessionError> {
+        let (name, text) = reserved::entry(STAMP, stamp)?;
+        match retry::apply(self.sessions().store(), id, &change.set(name, text), seen).await? {
+            ApplyOutcome::Applied { record, .. } => self.state(|state| state.refresh(id, record)),
+            ApplyOutcome::Conflict => return Err(SessionError::Conflict),
+            ApplyOutcome::Absent => return Err(SessionError::Ended),
+        }
+        Ok(())
+    }
+}

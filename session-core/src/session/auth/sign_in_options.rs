@@ -1,0 +1,248 @@
+//! The settings of a sign-in.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::keep::Keep;
+use super::users::Digest;
+use crate::limits::{SignInLimit, Timeouts};
+use crate::session::linked::provider::ProviderSession;
+use crate::ticket::Ticket;
+use crate::time::Timestamp;
+
+/// A sign-in, and its settings.
+///
+/// [`SessionHandle::sign_in_as`](crate::SessionHandle::sign_in_as) makes one for a user, which
+/// runs when it is awaited:
+///
+/// ```
+/// # test_example::visitor(async |session| {
+/// # let (user, remember) = (test_example::User::new("alice"), true);
+/// session.sign_in_as(&user).factor("pwd").remember_if(remember).await?;
+/// # Ok(()) });
+/// ```
+///
+/// An application without [`Users`](crate::Users) makes one from a ticket, with [`SignIn::new`].
+#[derive(Clone, Debug)]
+#[must_use = "nobody is signed in until this is awaited, or passed to `sign_in`"]
+pub struct SignIn<P = Ticket> {
+    /// The proof that the credentials were not revoked while they were verified.
+    pub(crate) proof: P,
+    pub(crate) terms: Terms,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Terms {
+    pub(crate) keep: Keep,
+    pub(crate) limit: Option<Option<SignInLimit>>,
+    pub(crate) timeouts: Option<Timeouts>,
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) any_origin: bool,
+    pub(crate) is_remembered: bool,
+    pub(crate) provider: Option<ProviderSession>,
+    /// The factors, with their times if those were before the sign-in.
+    pub(crate) factors: BTreeMap<String, Option<Timestamp>>,
+    /// The user whose credentials were verified.
+    pub(crate) digest: Option<Digest>,
+}
+
+impl Terms {
+    pub(crate) const fn new() -> Self {
+        Self {
+            keep: Keep::All,
+            limit: None,
+            timeouts: None,
+            labels: BTreeMap::new(),
+            any_origin: false,
+            is_remembered: false,
+            provider: None,
+            factors: BTreeMap::new(),
+            digest: None,
+        }
+    }
+
+    /// The factors with their times, for a sign-in at `now`.
+    pub(crate) fn factors_at(&self, now: Timestamp) -> BTreeMap<String, Timestamp> {
+        let dated = |(name, at): (&String, &Option<Timestamp>)| (name.clone(), at.unwrap_or(now));
+        self.factors.iter().map(dated).collect()
+    }
+}
+
+impl SignIn {
+    /// Creates a sign-in with a ticket of
+    /// [`Sessions::begin_sign_in`](crate::Sessions::begin_sign_in), which was taken before the
+    /// password hash was read.
+    ///
+    /// ```
+    /// # use session_core::SignIn;
+    /// # test_example::visitor(async |session| {
+    /// # let user_id = 17;
+    /// let ticket = session.sessions().begin_sign_in(user_id).await?;
+    /// // … only now read the password hash, and verify the password …
+    /// session.sign_in(SignIn::new(ticket)).await?;
+    /// # Ok(()) });
+    /// ```
+    pub const fn new(ticket: Ticket) -> Self {
+        Self {
+            proof: ticket,
+            terms: Terms::new(),
+        }
+    }
+}
+
+impl<P> SignIn<P> {
+    /// Accepts a request that does not come from the application's own pages. Use this for a
+    /// request that an identity provider redirected here, after checking its `state` against this
+    /// very session.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// // The identity provider has redirected the browser here, with this session's `state`:
+    /// session.sign_in_as(&user).from_any_origin().await?;
+    /// # Ok(()) });
+    /// ```
+    pub fn from_any_origin(mut self) -> Self {
+        self.terms.any_origin = true;
+        self
+    }
+
+    /// Sets the entries to copy from the previous session. The default is all of them.
+    ///
+    /// ```
+    /// # use session_core::Keep;
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// session.insert("cart", &["tea"]).await?;
+    /// session.insert("survey", &"page 2").await?;
+    /// session.sign_in_as(&user).keep(Keep::Keys(vec!["cart".to_owned()])).await?;
+    /// assert_eq!(session.names().await?, ["cart"]);
+    /// # Ok(()) });
+    /// ```
+    pub fn keep(mut self, keep: Keep) -> Self {
+        self.terms.keep = keep;
+        self
+    }
+
+    /// Sets a limit on concurrent sessions, instead of that of [`Sessions`](crate::Sessions).
+    ///
+    /// ```
+    /// # use session_core::{LimitPolicy, SignInLimit};
+    /// # use std::num::NonZeroUsize;
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// let one = SignInLimit { max: NonZeroUsize::MIN, policy: LimitPolicy::Refuse };
+    /// session.sign_in_as(&user).limit(Some(one)).await?; // one device at a time
+    /// # Ok(()) });
+    /// ```
+    pub fn limit(mut self, limit: Option<SignInLimit>) -> Self {
+        self.terms.limit = Some(limit);
+        self
+    }
+
+    /// Remembers the browser for `life`, without an idle timeout: "remember me". Without this, the
+    /// browser forgets the cookie when it is closed, and the timeouts of
+    /// [`Sessions`](crate::Sessions) apply.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// session.sign_in_as(&user).remember(Duration::from_secs(90 * 24 * 60 * 60)).await?;
+    /// # Ok(()) });
+    /// ```
+    pub fn remember(mut self, life: Duration) -> Self {
+        self.terms.is_remembered = true;
+        self.terms.timeouts = Some(Timeouts::new(life).without_idle());
+        self
+    }
+
+    /// [Remembers](Self::remember) the browser for 30 days if the user has ticked "remember me".
+    ///
+    /// `false` changes nothing. So a remembered user who signs in again stays remembered, unless
+    /// the sign-in has [timeouts](Self::timeouts) of its own.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # let (user, is_ticked) = (test_example::User::new("alice"), true);
+    /// session.sign_in_as(&user).remember_if(is_ticked).await?;
+    /// assert!(session.is_remembered().await?);
+    /// # Ok(()) });
+    /// ```
+    pub fn remember_if(self, is_wanted: bool) -> Self {
+        match is_wanted {
+            true => self.remember(Duration::from_secs(30 * 24 * 60 * 60)),
+            false => self,
+        }
+    }
+
+    /// Records a factor that the user has given, by its name in RFC 8176: `pwd` for a password,
+    /// `otp` for a one-time code (TOTP), `hwk` for a hardware key. Routes can require a factor, and
+    /// access tokens list them in `amr`.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// session.sign_in_as(&user).factor("pwd").factor("otp").await?;
+    /// assert!(session.identity().await?.is_some_and(|it| it.factors.contains_key("otp")));
+    /// # Ok(()) });
+    /// ```
+    #[doc(alias = "amr")]
+    pub fn factor(mut self, name: &'static str) -> Self {
+        self.terms.factors.insert(name.to_owned(), None);
+        self
+    }
+
+    /// Sets the timeouts, instead of those of [`Sessions`](crate::Sessions).
+    ///
+    /// ```
+    /// # use session_core::Timeouts;
+    /// # use std::time::Duration;
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// let hour = Duration::from_secs(60 * 60);
+    /// let timeouts = Timeouts::new(8 * hour).with_idle(hour / 4);
+    /// session.sign_in_as(&user).timeouts(timeouts).await?;
+    /// # Ok(()) });
+    /// ```
+    pub fn timeouts(mut self, timeouts: Timeouts) -> Self {
+        self.terms.timeouts = Some(timeouts);
+        self
+    }
+
+    /// Lets the identity provider end the session later, by the claims of its ID token: see
+    /// [`Sessions::sign_out_by_provider`](crate::Sessions::sign_out_by_provider).
+    ///
+    /// ```
+    /// # use session_core::ProviderSession;
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// // The claims of the ID token:
+    /// let names = ProviderSession::new("https://login.example", Some("2482897"), Some("08a5"));
+    /// session.sign_in_as(&user).provider(names).await?;
+    /// # Ok(()) });
+    /// ```
+    pub fn provider(mut self, session: ProviderSession) -> Self {
+        self.terms.provider = Some(session);
+        self
+    }
+
+    /// Adds a label for the list of devices, such as the browser's name. At most 255 bytes of the
+    /// value are kept.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// session.sign_in_as(&user).label("device", "Firefox on Linux").await?;
+    /// let devices = session.devices().await?;
+    /// assert_eq!(devices[0].labels["device"], "Firefox on Linux");
+    /// # Ok(()) });
+    /// ```
+    pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        let mut value = value.into();
+        let end = (0..=255).rev().find(|end| value.is_char_boundary(*end));
+        value.truncate(end.unwrap_or(0));
+        self.terms.labels.insert(name.into(), value);
+        self
+    }
+}

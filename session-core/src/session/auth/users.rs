@@ -1,0 +1,184 @@
+//! The hook through which sessions learn about the application's users.
+
+use std::any::{Any, TypeId};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::observe::log::TARGET;
+use crate::session::sessions::Sessions;
+
+/// The timeout of [`Users::load`].
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Any error of the application.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
+
+/// The application's table of users, for [`SessionsBuilder::users`](crate::SessionsBuilder::users).
+///
+/// With it, a request that asks who is signed in loads that user, once. The session ends if the
+/// user is gone, or if their stamp has changed.
+///
+/// ```
+/// use session_core::{BoxError, Sessions, Subject, Users};
+///
+/// #[derive(Clone)]
+/// struct User { id: i64, password_hash: String }
+/// struct Db;
+/// # impl Db { async fn active_user(&self, _: i64) -> std::io::Result<Option<User>> { Ok(None) } }
+///
+/// impl Users for Db {
+///     type User = User;
+///
+///     async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+///         Ok(self.active_user(id.parse()?).await?)
+///     }
+///     fn id(user: &User) -> String { user.id.to_string() }
+///     fn stamp(user: &User) -> impl AsRef<[u8]> { &user.password_hash }
+/// }
+///
+/// let sessions = Sessions::builder(store_memory::MemoryStore::new()).users(Db).build();
+/// ```
+#[doc(alias = "AuthnBackend", alias = "AuthUser", alias = "user_loader")]
+pub trait Users: Send + Sync + 'static {
+    /// A row of the table.
+    type User: Clone + Send + Sync + 'static;
+
+    /// Loads a user by [id](Self::id). Returns `None` if they are banned or deleted.
+    ///
+    /// Read from the primary: an outdated row from a cache or a replica ends sessions. An error,
+    /// or no result within ten seconds, fails the request and signs nobody out.
+    fn load(
+        &self,
+        id: &Subject,
+    ) -> impl Future<Output = Result<Option<Self::User>, BoxError>> + Send;
+
+    /// Returns the id of a user: 1 to 255 bytes that never change, and are never reused.
+    fn id(user: &Self::User) -> String;
+
+    /// Returns the security stamp of a user, usually the password hash. When it changes, their
+    /// sessions end. Sessions store only a digest of it.
+    #[doc(alias = "session_auth_hash")]
+    fn stamp(user: &Self::User) -> impl AsRef<[u8]>;
+}
+
+/// The digest of a user's id and stamp.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Digest(String);
+
+impl fmt::Debug for Digest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Digest")
+    }
+}
+
+/// A user of the application, whatever their type.
+#[derive(Clone, Debug)]
+pub(crate) struct User {
+    pub(crate) id: String,
+    pub(crate) digest: Digest,
+    row: Arc<dyn Any + Send + Sync>,
+}
+
+impl User {
+    fn new<T: Users>(row: T::User) -> Self {
+        let id = T::id(&row);
+        // An id has no NUL, so no other id and stamp give the same input.
+        let hash = Sha256::new()
+            .chain_update(&id)
+            .chain_update([0])
+            .chain_update(T::stamp(&row))
+            .finalize();
+        let digest = URL_SAFE_NO_PAD.encode(hash.get(..18).unwrap_or_default());
+        Self {
+            id,
+            digest: Digest(digest),
+            row: Arc::new(row),
+        }
+    }
+
+    pub(crate) fn row<U: Clone + 'static>(&self) -> Result<U, SessionError> {
+        self.row.downcast_ref().cloned().ok_or(WRONG_TYPE)
+    }
+}
+
+/// [`Users`] as a trait object.
+#[async_trait]
+pub(crate) trait AnyUsers: Send + Sync {
+    async fn find(&self, id: &Subject) -> Result<Option<User>, BoxError>;
+    fn describe(&self, row: &dyn Any) -> Option<User>;
+    fn row_type(&self) -> TypeId;
+}
+
+#[async_trait]
+impl<T: Users> AnyUsers for T {
+    async fn find(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        Ok(self.load(id).await?.map(User::new::<T>))
+    }
+
+    fn describe(&self, row: &dyn Any) -> Option<User> {
+        row.downcast_ref().cloned().map(User::new::<T>)
+    }
+
+    fn row_type(&self) -> TypeId {
+        TypeId::of::<T::User>()
+    }
+}
+
+impl fmt::Debug for dyn AnyUsers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Users")
+    }
+}
+
+const NO_USERS: SessionError = SessionError::Usage {
+    detail: "these sessions do not know your users: implement `Users`, and pass it to \
+             `Sessions::builder(store).users(…)`",
+};
+const WRONG_TYPE: SessionError = SessionError::Usage {
+    detail: "this type is not the `Users::User` of these sessions",
+};
+
+impl Sessions {
+    /// Checks that these sessions have users of the type `U`. For `session-token`.
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Usage`] if they have not.
+    #[doc(hidden)]
+    pub fn require_users<U: 'static>(&self) -> Result<(), SessionError> {
+        let is_same = self.users()?.row_type() == TypeId::of::<U>();
+        is_same.then_some(()).ok_or(WRONG_TYPE)
+    }
+
+    /// Takes a row that the application has loaded itself.
+    pub(crate) fn describe(&self, row: &dyn Any) -> Result<User, SessionError> {
+        self.users()?.describe(row).ok_or(WRONG_TYPE)
+    }
+
+    /// Calls the hook.
+    pub(crate) async fn load_user(&self, id: &Subject) -> Result<Option<User>, SessionError> {
+        let loaded = self.timeout(TIMEOUT, self.users()?.find(id)).await;
+        let loaded = loaded.unwrap_or_else(|| Err("`Users::load` timed out".into()));
+        loaded.map_err(database_error)
+    }
+
+    fn users(&self) -> Result<&dyn AnyUsers, SessionError> {
+        self.shared.users.as_deref().ok_or(NO_USERS)
+    }
+}
+
+/// Logs a failure of the application's database.
+pub(crate) fn database_error(source: BoxError) -> SessionError {
+    let error = &*source as &dyn std::error::Error;
+    tracing::error!(target: TARGET, error, "the database of users failed");
+    SessionError::Users(source.into())
+}

@@ -1,0 +1,128 @@
+//! Tokens of an application that has told its sessions about its users.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use session_core::{ManualClock, SessionError, Sessions};
+use session_token::{InvalidTokens, TokenError, TokenResponse, Tokens, TokensBuilder};
+use store_memory::MemoryStore;
+use test_example::{Db, User};
+
+use crate::support::{ISSUER, SECRET, refresh_of, secret};
+
+fn builder(db: &Db, clock: &ManualClock) -> TokensBuilder {
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let sessions = Sessions::builder(store).users(db.clone()).build();
+    Tokens::builder(sessions, ISSUER, secret(SECRET)).window(Duration::ZERO)
+}
+
+fn set_up() -> (Tokens, Db, ManualClock) {
+    let (db, clock) = (Db::default(), ManualClock::default());
+    let tokens = builder(&db, &clock).claim("role");
+    let tokens = tokens.claims_from(|user: &User| json!({ "role": user.role }));
+    (tokens.build().unwrap(), db, clock)
+}
+
+async fn sign_in(tokens: &Tokens) -> Result<TokenResponse, TokenError> {
+    let session = tokens.new_session();
+    session.insert("role", &"of the entry").await?;
+    let sign_in = session.sign_in_as(&User::new("alice"));
+    sign_in.factor("pwd").factor("otp").await?;
+    tokens.issue(&session).await
+}
+
+fn claims(tokens: &Tokens, response: &TokenResponse) -> Value {
+    let token = tokens.verify(&response.access_token).unwrap();
+    token.claims().unwrap()
+}
+
+#[tokio::test]
+async fn a_refresh_takes_the_claims_from_the_user_and_keeps_amr_and_auth_time() {
+    let (tokens, db, clock) = set_up();
+    let first = sign_in(&tokens).await.unwrap();
+    let before = claims(&tokens, &first);
+    assert_eq!(before["role"], "editor");
+    assert_eq!(before["amr"], json!(["otp", "pwd"]));
+    assert_eq!(before["auth_time"], before["iat"]);
+
+    db.change("alice", |user| user.role = "reader");
+    clock.advance(Duration::from_secs(600));
+    db.take_loads();
+    let after = claims(&tokens, &tokens.refresh(refresh_of(&first)).await.unwrap());
+    assert_eq!(db.take_loads(), 1);
+    assert_eq!(after["role"], "reader");
+    assert_eq!(
+        (&after["amr"], &after["auth_time"]),
+        (&before["amr"], &before["auth_time"])
+    );
+}
+
+#[tokio::test]
+async fn a_ban_or_a_new_password_voids_tokens_of_both_kinds() {
+    let edits: [fn(&mut User); 2] = [|it| it.is_banned = true, |it| it.password_hash.clear()];
+    for (edit, way) in edits
+        .into_iter()
+        .flat_map(|edit| (0..4).map(move |way| (edit, way)))
+    {
+        let (tokens, db, _) = set_up();
+        let issued = sign_in(&tokens).await.unwrap();
+        let (access, refresh) = (&issued.access_token, refresh_of(&issued));
+        db.change("alice", edit);
+        let is_inactive = async |token| {
+            let introspection = tokens.introspect(token).await.unwrap();
+            json!(introspection) == json!({ "active": false })
+        };
+        let is_refused = match way {
+            0 => matches!(tokens.refresh(refresh).await, Err(TokenError::InvalidGrant)),
+            1 => matches!(
+                tokens.web_view_code(refresh).await,
+                Err(TokenError::InvalidGrant)
+            ),
+            2 => is_inactive(refresh).await,
+            _ => is_inactive(access).await,
+        };
+        assert!(is_refused, "{way}");
+    }
+}
+
+#[tokio::test]
+async fn a_database_that_is_down_does_not_spend_the_refresh_token() {
+    let (tokens, db, _) = set_up();
+    let issued = sign_in(&tokens).await.unwrap();
+    let form = format!(
+        "grant_type=refresh_token&refresh_token={}",
+        refresh_of(&issued)
+    );
+    db.set_down(true);
+    assert_eq!(tokens.answer_refresh(form.as_bytes()).await.status, 503);
+    db.set_down(false);
+    assert_eq!(tokens.answer_refresh(form.as_bytes()).await.status, 200);
+}
+
+#[tokio::test]
+async fn a_phone_keeps_its_tokens_when_it_changes_the_password_and_cannot_confirm_with_them() {
+    let (tokens, db, _) = set_up();
+    let issued = sign_in(&tokens).await.unwrap();
+    let (_, presented) = tokens.read(&issued.access_token).unwrap();
+    let session = tokens.sessions().open(presented);
+    let confirmed = session.confirm(&User::new("alice"), "otp").await;
+    assert!(matches!(confirmed, Err(SessionError::NoCookie)));
+    let save = db.set_password_hash("alice", "new");
+    session.change_password(save).await.unwrap();
+    tokens.refresh(refresh_of(&issued)).await.unwrap();
+}
+
+#[tokio::test]
+async fn claims_of_another_type_or_with_a_registered_name_are_refused() {
+    let builder = || builder(&Db::default(), &ManualClock::default());
+    let of_text = builder().claims_from(|_: &String| json!({})).build();
+    assert_eq!(of_text.unwrap_err(), InvalidTokens::Users);
+    for claims in [json!({ "sub": "root" }), json!("editor")] {
+        let tokens = builder().claims_from(move |_: &User| claims.clone());
+        let issued = sign_in(&tokens.build().unwrap()).await;
+        assert!(matches!(
+            issued,
+            Err(TokenError::Session(SessionError::Usage { .. }))
+        ));
+    }
+}

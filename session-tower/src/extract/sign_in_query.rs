@@ -1,0 +1,43 @@
+//! The query of the sign-in page as an extractor.
+
+use std::convert::Infallible;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use http::request::Parts;
+use session_http::Transport;
+
+/// The query of the sign-in page: the page to return to, and what the user has to confirm. A form
+/// without an `action` posts to the address of its page, so both handlers can take this.
+///
+/// ```
+/// use session_tower::SignInQuery;
+///
+/// async fn form(query: SignInQuery) -> String {
+///     format!("Sign in to continue to {}.", query.return_to)
+/// }
+/// ```
+#[derive(Clone, Debug)]
+pub struct SignInQuery(pub session_http::SignInQuery);
+
+impl Deref for SignInQuery {
+    type Target = session_http::SignInQuery;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for SignInQuery {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        let transport = parts.extensions.get::<Arc<Transport>>();
+        let transport = transport.cloned().unwrap_or_default();
+        let (head, query) = ((&*parts).into(), parts.uri.query().unwrap_or_default());
+        Ok(Self(session_http::SignInQuery::read(
+            &transport, head, query,
+        )))
+    }
+}

@@ -1,0 +1,167 @@
+//! Requests that are not what they seem: from service workers, frames and other origins, with long
+//! links, and with `HEAD`. The headers are those that Chromium sends.
+
+use http::{Request, StatusCode, request};
+use session_http::{CookieOptions, SameOrigin, SameSite};
+
+use crate::client::{assert_problem, cookie, get, text, to, with};
+use crate::suite::Case;
+use crate::world::{Given, as_alice, insert_1};
+
+pub(super) fn cases() -> Vec<Case> {
+    cases![
+        a_link_from_another_site_keeps_its_writes_behind_a_service_worker,
+        a_page_that_a_service_worker_fetches_leads_to_the_sign_in_page,
+        a_sign_in_whose_cookie_is_dropped_as_third_party_is_refused,
+        a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_way_back,
+        the_way_back_leads_to_no_other_origin,
+        a_long_link_loses_its_query_and_then_the_way_back,
+        head_takes_no_message,
+    ]
+}
+
+const APP: &str = "https://app.example.org";
+
+fn fetched(request: request::Builder, [site, mode, dest]: [&str; 3]) -> request::Builder {
+    let request = request.header("sec-fetch-site", site);
+    (request.header("sec-fetch-mode", mode)).header("sec-fetch-dest", dest)
+}
+
+fn listed() -> SameOrigin {
+    let origins = SameOrigin::new().with_origins([APP, "https://*.example.net"]);
+    origins.unwrap()
+}
+
+async fn a_link_from_another_site_keeps_its_writes_behind_a_service_worker(given: Given) {
+    let world = given.world().await;
+    for (mode, gets_cookie) in [("navigate", true), ("no-cors", false)] {
+        let request = fetched(get("/"), ["cross-site", mode, "empty"]);
+        let response = world.play(request, insert_1).await;
+        assert_eq!(cookie(&response).is_some(), gets_cookie);
+    }
+}
+
+async fn a_page_that_a_service_worker_fetches_leads_to_the_sign_in_page(given: Given) {
+    let world = given.world().await;
+    let request = |mode, accept| {
+        let request = fetched(get("/members/orders"), ["same-origin", mode, "empty"]);
+        (request.header("accept", accept)).header("referer", "https://example.com/worker.js")
+    };
+    for mode in ["same-origin", "cors"] {
+        let response = world.ask(request(mode, "text/html,*/*;q=0.8")).await;
+        assert_eq!(
+            response.headers()["location"],
+            "/sign-in?return_to=%2Fmembers%2Forders"
+        );
+        let of_script = world
+            .ask(request(mode, "application/json, text/html"))
+            .await;
+        assert_eq!(of_script.status(), 401);
+    }
+}
+
+async fn a_sign_in_whose_cookie_is_dropped_as_third_party_is_refused(given: Given) {
+    const SCRIPT: [&str; 3] = ["cross-site", "cors", "empty"];
+    const FRAME: [&str; 3] = ["same-origin", "navigate", "iframe"];
+    const WINDOW: [&str; 3] = ["cross-site", "navigate", "document"];
+    for (same_site, is_partitioned, place, access, is_kept) in [
+        (SameSite::Lax, false, SCRIPT, None, false),
+        (SameSite::Lax, false, FRAME, Some("active"), false),
+        (SameSite::None, false, FRAME, Some("none"), false),
+        (SameSite::None, false, SCRIPT, Some("active"), true),
+        (SameSite::None, true, FRAME, Some("none"), true),
+        (SameSite::Lax, false, FRAME, None, true),
+        (SameSite::Lax, false, WINDOW, None, true),
+    ] {
+        let options = CookieOptions::new().with_same_site(same_site);
+        let options = options.with_partitioned(is_partitioned).build().unwrap();
+        let world = given.with(|it, _| it.with_cookie(options).with_same_origin(listed()));
+        let mut request = fetched(to(Request::post("/"), "/"), place).header("origin", APP);
+        if let Some(access) = access {
+            request = request.header("sec-fetch-storage-access", access);
+        }
+        let world = world.await;
+        let response = world.play(request, as_alice).await;
+        assert_eq!(
+            response.status() == 200,
+            is_kept,
+            "{same_site:?} {place:?} {access:?}"
+        );
+        assert!(is_kept || text(response).await.contains("with_partitioned"));
+    }
+}
+
+async fn a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_way_back(given: Given) {
+    let world = given.with(|it, _| it.with_same_origin(listed())).await;
+    let script = |origin: &str| {
+        let request = fetched(get("/members/orders"), ["cross-site", "cors", "empty"]);
+        (request.header("origin", origin)).header("referer", format!("{origin}/"))
+    };
+    let problem = text(world.ask(script(APP)).await).await;
+    let problem: serde_json::Value = serde_json::from_str(&problem).unwrap();
+    let query = "?return_to=https%3A%2F%2Fapp.example.org%2F";
+    assert_eq!(problem["sign_in"], format!("//example.com/sign-in{query}"));
+    let read = text(world.ask(get(&format!("/query{query}"))).await).await;
+    assert_eq!(read, format!(r#"("{APP}/", false, None)"#));
+
+    let foreign = world.ask(script("https://evil.example")).await;
+    assert!(!text(foreign).await.contains("sign_in"));
+    assert_problem(
+        world.ask(get("/members/orders")).await,
+        401,
+        "not-signed-in",
+    )
+    .await;
+}
+
+async fn the_way_back_leads_to_no_other_origin(given: Given) {
+    let world = given.with(|it, _| it.with_same_origin(listed())).await;
+    for hostile in [
+        "",
+        "//evil.example",
+        "/%5Cevil.example",
+        "https://evil.example/",
+        "https://app.example.org.evil.example/",
+        "https://app.example.org@evil.example/",
+        "https://evil.example%23.example.net/",
+        "https://evil.example%5C.example.net/",
+        "https://app.example.org/%0D%0Ax",
+        "javascript://app.example.org/%250Aalert(1)",
+    ] {
+        let read = world.ask(get(&format!("/query?return_to={hostile}"))).await;
+        assert_eq!(text(read).await, r#"("/", false, None)"#, "{hostile}");
+    }
+}
+
+async fn a_long_link_loses_its_query_and_then_the_way_back(given: Given) {
+    let world = given.world().await;
+    let long = "%7B".repeat(900);
+    let link = get(&format!("/members/orders?filter={long}"));
+    let response = world.ask(link.header("sec-fetch-mode", "navigate")).await;
+    assert_eq!(
+        response.headers()["location"],
+        "/sign-in?return_to=%2Fmembers%2Forders"
+    );
+
+    let by_htmx = get("/members/orders").header("hx-request", "true");
+    let page = format!("https://example.com/{long}");
+    let response = world.ask(by_htmx.header("hx-current-url", page)).await;
+    assert_eq!(response.headers()["hx-redirect"], "/sign-in");
+}
+
+async fn head_takes_no_message(given: Given) {
+    let world = given.world().await;
+    let saved = world.play(get("/"), async |session| {
+        session.flash("Saved.").await?;
+        Ok(StatusCode::OK)
+    });
+    let visitor = cookie(&saved.await).unwrap();
+    let mut shown = String::new();
+    for request in [to(Request::head("/"), "/"), get("/")] {
+        let page = world.play(with(request, &visitor), async |session| {
+            Ok(session.flashes().await?.concat())
+        });
+        shown += &text(page.await).await;
+    }
+    assert_eq!(shown, "Saved.");
+}

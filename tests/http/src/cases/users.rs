@@ -1,0 +1,194 @@
+//! The current user, factors, and the errors of handlers.
+
+use http::{StatusCode, request};
+use test_example::User;
+
+use crate::client::{assert_problem, cookie, get, post, set_cookies, text, with};
+use crate::suite::Case;
+use crate::world::Given;
+
+pub(super) fn cases() -> Vec<Case> {
+    cases![
+        a_handler_gets_the_user_as_the_database_has_them_now,
+        a_ban_closes_every_way_in,
+        a_database_that_is_down_is_503_and_no_sign_out,
+        a_route_that_requires_a_factor_leads_to_its_form_and_back,
+        a_sign_in_that_took_too_long_says_so,
+        a_user_whom_a_handler_signs_out_is_sent_to_sign_in,
+        an_error_of_the_application_is_500_and_is_not_shown,
+        a_sign_in_page_behind_its_own_guard_is_an_error_and_no_loop,
+    ]
+}
+
+fn page(path: &str, cookie: &str) -> request::Builder {
+    with(get(path), cookie).header("sec-fetch-mode", "navigate")
+}
+
+const WAYS_IN: [&str; 6] = [
+    "/current",
+    "/maybe",
+    "/me",
+    "/greet",
+    "/members/orders",
+    "/bearer",
+];
+
+async fn a_handler_gets_the_user_as_the_database_has_them_now(given: Given) {
+    let world = given.with_users().world().await;
+    assert_problem(world.ask(get("/current")).await, 401, "not-signed-in").await;
+    assert_eq!(text(world.ask(get("/maybe")).await).await, "stranger");
+    let alice = world.signed_in("alice").await;
+    world.db.change("alice", |user| user.role = "reader");
+    world.db.take_loads();
+    let response = world.ask(with(get("/current"), &alice)).await;
+    assert_eq!(response.headers()["cache-control"], "no-store");
+    assert_eq!(text(response).await, "alice is reader");
+    // The layer and the extractor share one load, and a page that reads an entry needs none.
+    world.ask(with(get("/members/orders"), &alice)).await;
+    world.ask(with(get("/"), &alice)).await;
+    assert_eq!(world.db.take_loads(), 2);
+}
+
+/// Tries each way in after `event`, with a cookie and with an access token, and again once the
+/// event is undone: only after a 503 is the user still signed in.
+async fn on_every_way_in(given: Given, event: fn(&test_example::Db), expected: fn(&str) -> u16) {
+    let world = given.with_users();
+    let world = world
+        .with(|it, tokens| it.with_tokens(tokens.clone()))
+        .await;
+    for path in WAYS_IN {
+        let alice = world.signed_in("alice").await;
+        let grant = text(world.ask(post("/grant")).await).await;
+        let grant: serde_json::Value = serde_json::from_str(&grant).unwrap();
+        let bearer = format!("Bearer {}", grant["access_token"].as_str().unwrap());
+        let requests = || {
+            let by_cookie = (path != "/bearer").then(|| with(get(path), &alice));
+            by_cookie
+                .into_iter()
+                .chain([get(path).header("authorization", &bearer)])
+        };
+        event(&world.db);
+        for request in requests() {
+            let response = world.ask(request).await;
+            assert_eq!(response.status(), expected(path), "{path}");
+            assert_eq!(set_cookies(&response), [""; 0]);
+            assert!(!text(response).await.contains("alice"), "{path}");
+        }
+        world.db.set_down(false);
+        world.db.change("alice", |user| user.is_banned = false);
+        for request in requests() {
+            let is_signed_in = text(world.ask(request).await).await.contains("alice");
+            assert_eq!(is_signed_in, expected(path) == 503, "{path}");
+        }
+    }
+}
+
+async fn a_ban_closes_every_way_in(given: Given) {
+    let expected = |path: &str| {
+        if matches!(path, "/maybe" | "/greet") {
+            200
+        } else {
+            401
+        }
+    };
+    on_every_way_in(
+        given,
+        |db| drop(db.change("alice", |it| it.is_banned = true)),
+        expected,
+    )
+    .await;
+}
+
+async fn a_database_that_is_down_is_503_and_no_sign_out(given: Given) {
+    on_every_way_in(given, |db| db.set_down(true), |_| 503).await;
+}
+
+async fn a_route_that_requires_a_factor_leads_to_its_form_and_back(given: Given) {
+    let world = given
+        .with_users()
+        .with(|it, tokens| it.with_tokens(tokens.clone()))
+        .await;
+    let alice = world.signed_in("alice").await;
+    let refused = world.ask(page("/members/otp", &alice)).await;
+    let location = refused.headers()["location"].to_str().unwrap();
+    assert_eq!(
+        location,
+        "/sign-in?return_to=%2Fmembers%2Fotp&again=true&factor=otp"
+    );
+    let query = world.ask(get(&location.replace("sign-in", "query"))).await;
+    assert_eq!(text(query).await, r#"("/members/otp", true, Some("otp"))"#);
+
+    let confirmed = world.play(with(post("/"), &alice), async |session| {
+        session.confirm(&User::new("alice"), "otp").await?;
+        Ok(StatusCode::OK)
+    });
+    let alice = cookie(&confirmed.await).unwrap();
+    assert_eq!(world.ask(page("/members/otp", &alice)).await.status(), 200);
+    world.pass(61);
+    assert_eq!(world.ask(page("/members/otp", &alice)).await.status(), 303);
+
+    // RFC 9470
+    let grant = text(world.ask(post("/grant")).await).await;
+    let grant: serde_json::Value = serde_json::from_str(&grant).unwrap();
+    let bearer = format!("Bearer {}", grant["access_token"].as_str().unwrap());
+    let refused = world
+        .ask(get("/members/otp").header("authorization", bearer))
+        .await;
+    let challenge = &refused.headers()["www-authenticate"];
+    assert_eq!(
+        challenge,
+        r#"Bearer error="insufficient_user_authentication""#
+    );
+    assert!(text(refused).await.contains(r#""factor":"otp""#));
+}
+
+async fn a_sign_in_that_took_too_long_says_so(given: Given) {
+    let world = given.with_users().world().await;
+    let begun = world.play(post("/"), async |session| {
+        let sign_in = session.sign_in_as(&User::new("alice"));
+        sign_in.require_second_factor("/").await?;
+        Ok(StatusCode::OK)
+    });
+    let pending = cookie(&begun.await).unwrap();
+    let guess = async || {
+        let form = with(post("/"), &pending).header("sec-fetch-mode", "navigate");
+        let guess = world.play(form, async |session| {
+            session.try_second_factor::<User>().await?;
+            Ok(StatusCode::OK)
+        });
+        guess.await
+    };
+    for expected in [200, 200, 200, 200, 200, 429] {
+        assert_eq!(guess().await.status(), expected);
+    }
+    world.pass(11 * 60);
+    assert!(text(guess().await).await.contains("That took too long"));
+}
+
+async fn a_user_whom_a_handler_signs_out_is_sent_to_sign_in(given: Given) {
+    let world = given.world().await;
+    let alice = world.signed_in("alice").await;
+    let response = world.ask(page("/members/leave", &alice)).await;
+    assert_eq!(
+        response.headers()["location"],
+        "/sign-in?return_to=%2Fmembers%2Fleave"
+    );
+    assert_eq!(world.subject(&alice).await, None);
+}
+
+async fn an_error_of_the_application_is_500_and_is_not_shown(given: Given) {
+    let world = given.world().await;
+    let document = text(world.ask(get("/failing")).await).await;
+    assert_eq!(document, session_http::Problem::INTERNAL.to_json());
+}
+
+async fn a_sign_in_page_behind_its_own_guard_is_an_error_and_no_loop(given: Given) {
+    let world = given.world().await;
+    let response = world.ask(page("/circle", "")).await;
+    assert_eq!(response.status(), 500);
+    assert!(
+        text(response)
+            .await
+            .contains("behind `require_sign_in` itself")
+    );
+}
