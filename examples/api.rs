@@ -3,13 +3,13 @@
 //!
 //! In a package of your own: `cargo add tower-http --features cors`
 
-use axum::http::{HeaderValue, Method, header::CONTENT_TYPE};
+use axum::http::{HeaderName, HeaderValue, Method};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use session_tower::{
-    InvalidOrigin, Problem, SameOrigin, Session, SessionLayer, SessionRejection, Sessions, SignIn,
-    SignedIn,
+    BoxError, Current, Error, InvalidOrigin, Problem, SameOrigin, Session, SessionLayer, Sessions,
+    Subject, Users,
 };
 use tower_http::cors::CorsLayer;
 
@@ -21,28 +21,47 @@ struct Credentials {
     password: String,
 }
 
-/// Stands for your database.
-async fn user_id(name: &str) -> Option<u64> {
-    name.eq_ignore_ascii_case("alice").then_some(1)
+#[derive(Clone)]
+pub struct User {
+    id: u64,
+    password_hash: &'static str,
 }
 
-/// Stands for reading the user's password hash and verifying the password: see `sign_in.rs`.
-async fn verify_password(id: u64, password: &str) -> bool {
-    id == 1 && password == "wonderland"
-}
+/// Stands for your database: see `sign_in.rs`.
+pub struct Db;
 
-async fn sign_in(
-    session: Session,
-    Json(credentials): Json<Credentials>,
-) -> Result<String, SessionRejection> {
-    let id = user_id(&credentials.user).await;
-    let id = id.ok_or(Problem::NOT_SIGNED_IN)?;
-    let ticket = session.sessions().begin_sign_in(id).await?; // before the password hash is read
-    if !verify_password(id, &credentials.password).await {
-        return Err(Problem::NOT_SIGNED_IN.into());
+const ALICE: User = User {
+    id: 1,
+    password_hash: "$argon2id$…",
+};
+
+impl Db {
+    async fn verify(&self, name: &str, password: &str) -> Option<User> {
+        (name.eq_ignore_ascii_case("alice") && password == "wonderland").then_some(ALICE)
     }
-    session.sign_in(SignIn::new(ticket)).await?;
-    Ok(format!("welcome, user {id}"))
+}
+
+impl Users for Db {
+    type User = User;
+
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        Ok((id.parse::<u64>()? == ALICE.id).then_some(ALICE))
+    }
+
+    fn id(user: &User) -> String {
+        user.id.to_string()
+    }
+
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        user.password_hash
+    }
+}
+
+async fn sign_in(session: Session, Json(login): Json<Credentials>) -> Result<String, Error> {
+    let user = Db.verify(&login.user, &login.password).await;
+    let user = user.ok_or(Problem::NOT_SIGNED_IN)?;
+    session.sign_in_as(&user).await?;
+    Ok(format!("welcome, user {}", user.id))
 }
 
 pub fn app(sessions: Sessions) -> Result<Router, InvalidOrigin> {
@@ -55,21 +74,21 @@ pub fn app(sessions: Sessions) -> Result<Router, InvalidOrigin> {
     let cors = CorsLayer::new()
         .allow_origin(HeaderValue::from_static(PAGE))
         .allow_methods([Method::GET, Method::POST])
-        .allow_headers([CONTENT_TYPE])
+        .allow_headers(
+            ["content-type", "x-csrf-token", "x-session-idle"].map(HeaderName::from_static),
+        )
         .allow_credentials(true);
     Ok(Router::new()
         .route("/sign-in", post(sign_in))
-        .route(
-            "/me",
-            get(async |user: SignedIn| user.subject().to_string()),
-        )
+        .route("/me", get(async |user: Current<User>| user.id.to_string()))
         .layer(SessionLayer::new(sessions).with_same_origin(guard))
         .layer(cors))
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let app = app(Sessions::new(store_memory::MemoryStore::new()))?;
+    let store = store_memory::MemoryStore::new();
+    let app = app(Sessions::builder(store).users(Db).build())?;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

@@ -1,12 +1,12 @@
 //! Counts the visits of each browser. `cargo run --bin counter`
 
 use axum::{Router, routing::get};
-use session_tower::{Key, Session, SessionLayer, SessionRejection, Sessions};
+use session_tower::{Error, Key, Session, SessionLayer, Sessions};
 use store_memory::MemoryStore;
 
 const VISITS: Key<u32> = Key::new("visits");
 
-async fn visit(session: Session) -> Result<String, SessionRejection> {
+async fn visit(session: Session) -> Result<String, Error> {
     let visits = session
         .update(VISITS, |visits| visits.unwrap_or(0) + 1)
         .await?;

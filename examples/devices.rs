@@ -8,15 +8,13 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::routing::{delete, get, post};
 use axum::{Json, Router};
-use session_tower::{
-    Device, Session, SessionId, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn,
-};
+use session_tower::{Device, Error, Session, SessionId, SessionLayer, Sessions, SignIn, SignedIn};
 
-async fn list(user: SignedIn) -> Result<Json<Vec<Device>>, SessionRejection> {
+async fn list(user: SignedIn) -> Result<Json<Vec<Device>>, Error> {
     Ok(Json(user.devices().await?))
 }
 
-async fn end(user: SignedIn, Path(id): Path<SessionId>) -> Result<StatusCode, SessionRejection> {
+async fn end(user: SignedIn, Path(id): Path<SessionId>) -> Result<StatusCode, Error> {
     Ok(if user.sign_out_device(id).await? {
         StatusCode::NO_CONTENT
     } else {
@@ -25,13 +23,13 @@ async fn end(user: SignedIn, Path(id): Path<SessionId>) -> Result<StatusCode, Se
 }
 
 /// Requires a sign-in within the last five minutes: a stolen cookie must not be enough.
-async fn end_others(user: SignedIn) -> Result<String, SessionRejection> {
+async fn end_others(user: SignedIn) -> Result<String, Error> {
     user.within(std::time::Duration::from_secs(5 * 60))?;
     Ok(format!("{} sessions ended", user.sign_out_others().await?))
 }
 
 /// Stands for your own sign-in: see `sign_in.rs`.
-async fn enter(session: Session, Path(id): Path<u64>) -> Result<StatusCode, SessionRejection> {
+async fn enter(session: Session, Path(id): Path<u64>) -> Result<StatusCode, Error> {
     let ticket = session.sessions().begin_sign_in(id).await?;
     let device = session.sessions().client().device(); // such as "Firefox on Linux"
     session

@@ -15,6 +15,8 @@ pages! {
     SigningIn: "../docs/signing-in.md",
     Configuration: "../docs/configuration.md",
     Errors: "../docs/errors.md",
+    Mfa: "../docs/mfa.md",
+    Testing: "../docs/testing.md",
     Tokens: "../docs/tokens.md",
     ActingAsAUser: "../docs/acting-as-a-user.md",
     WebViews: "../docs/web-views.md",
@@ -46,11 +48,11 @@ fn the_pages_show_the_sign_ins_that_are_tested() {
     let readme = include_str!("../README.md");
     let migration = include_str!("../docs/from-tower-sessions.md");
     for (page, program) in [
-        (readme, include_str!("members.rs")),
+        (readme, include_str!("readme.rs")),
         (migration, include_str!("ported/sqlite.rs")),
     ] {
         let mut blocks = page.split("```rust\n").skip(1);
-        let block = blocks.find(|block| block.contains("begin_sign_in"));
+        let block = blocks.find(|block| block.contains("sign_in_as"));
         let (block, _) = block.unwrap().split_once("```").unwrap();
         let shown = block.lines().filter(|line| !line.starts_with("# "));
         let shown: String = shown.map(str::trim).collect();

@@ -8,7 +8,7 @@ use axum::response::{Html, Redirect};
 use axum::routing::get;
 use axum::{Form, Router};
 use serde::Deserialize;
-use session_tower::{Key, Session, SessionLayer, SessionRejection, Sessions};
+use session_tower::{Error, Key, Session, SessionLayer, Sessions};
 use store_layers::{Encrypted, EncryptionKey};
 use store_sqlite::SqliteStore;
 
@@ -19,13 +19,13 @@ struct Note {
     text: String,
 }
 
-async fn show(session: Session) -> Result<Html<String>, SessionRejection> {
+async fn show(session: Session) -> Result<Html<String>, Error> {
     let known = session.get(NOTE).await?.map_or(0, |note| note.len());
     let form = "<form method=post><input name=text><button>Keep</button></form>";
     Ok(Html(format!("A note of {known} bytes. {form}")))
 }
 
-async fn keep(session: Session, Form(note): Form<Note>) -> Result<Redirect, SessionRejection> {
+async fn keep(session: Session, Form(note): Form<Note>) -> Result<Redirect, Error> {
     session.insert(NOTE, &note.text).await?;
     Ok(Redirect::to("/"))
 }

@@ -7,9 +7,7 @@ use axum::extract::{Query, State};
 use axum::response::Redirect;
 use axum::{Router, routing::get};
 use serde::Deserialize;
-use session_tower::{
-    Key, Problem, Session, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn,
-};
+use session_tower::{Error, Key, Problem, Session, SessionLayer, Sessions, SignIn, SignedIn};
 
 const STATE: Key<String> = Key::new("oauth-state");
 
@@ -20,7 +18,7 @@ pub struct Provider(pub String);
 async fn begin(
     session: Session,
     State(Provider(address)): State<Provider>,
-) -> Result<Redirect, SessionRejection> {
+) -> Result<Redirect, Error> {
     // Random, and known to this browser's session alone: nobody else can finish this sign-in in it.
     let state = format!("{:032x}", rand::random::<u128>());
     session.insert(STATE, &state).await?;
@@ -46,7 +44,7 @@ async fn callback(
     session: Session,
     State(Provider(address)): State<Provider>,
     Query(answer): Query<Answer>,
-) -> Result<Redirect, SessionRejection> {
+) -> Result<Redirect, Error> {
     if session.remove(STATE).await? != Some(answer.state) {
         return Err(Problem::CROSS_ORIGIN.into());
     }

@@ -15,7 +15,7 @@ use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::tokens::IdentityProvider;
 use session_tower::{
-    Answer, ProviderSession, Session, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn,
+    Answer, Error, ProviderSession, Session, SessionLayer, Sessions, SignIn, SignedIn,
 };
 
 /// The claims of an ID token.
@@ -28,10 +28,7 @@ struct IdToken {
 
 /// In this example, the browser brings the claims along. In yours, an OpenID library gets them from
 /// the provider.
-async fn sign_in(
-    session: Session,
-    Form(token): Form<IdToken>,
-) -> Result<Redirect, SessionRejection> {
+async fn sign_in(session: Session, Form(token): Form<IdToken>) -> Result<Redirect, Error> {
     let names = ProviderSession::new(&token.iss, Some(&token.sub), token.sid.as_deref());
     let ticket = session.sessions().begin_sign_in(&token.sub).await?;
     session.sign_in(SignIn::new(ticket).provider(names)).await?;

@@ -1,104 +1,115 @@
-//! Signs in with a password: "remember me", a message for the next page, pages for members only.
+//! Signs in with a password: the current user, "remember me", and pages that require a sign-in.
 //! `cargo run --bin sign_in`, then sign in as alice with the password wonderland.
 //!
 //! In a package of your own: `cargo add password-auth`
 
-use std::{collections::HashMap, sync::LazyLock, time::Duration};
+use std::sync::LazyLock;
 
-use axum::http::Uri;
-use axum::response::{Html, Redirect};
+use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use axum::{Form, Router, extract::Query};
+use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::{
-    Session, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn, Ticket, require_sign_in,
-    return_path,
+    BoxError, Current, Error, Session, SessionLayer, Sessions, SignInQuery, Subject, Users,
+    require_sign_in,
 };
 
-/// Stands for your database: `SELECT id FROM users WHERE name = ?`, which may well ignore case.
-async fn user_id(name: &str) -> Option<u64> {
-    name.eq_ignore_ascii_case("alice").then_some(1)
+#[derive(Clone)]
+pub struct User {
+    id: u64,
+    name: &'static str,
+    password_hash: String,
 }
 
-/// Stands for your database: `SELECT password_hash FROM users WHERE id = ?`.
-async fn password_hash(id: u64) -> Option<String> {
-    static HASH: LazyLock<String> = LazyLock::new(|| password_auth::generate_hash("wonderland"));
-    (id == 1).then(|| HASH.clone())
+/// Stands for your database, which has one user.
+pub struct Db;
+
+static ALICE: LazyLock<User> = LazyLock::new(|| User {
+    id: 1,
+    name: "alice",
+    password_hash: password_auth::generate_hash("wonderland"),
+});
+
+impl Db {
+    /// Returns the user with this name, if this is their password.
+    async fn verify(&self, name: &str, password: &str) -> Option<User> {
+        let Some(user) = ALICE.name.eq_ignore_ascii_case(name).then(|| ALICE.clone()) else {
+            // As slow as a verification, so that an unknown name is not refused much sooner.
+            password_auth::generate_hash(password);
+            return None;
+        };
+        let is_right = password_auth::verify_password(password, &user.password_hash).is_ok();
+        is_right.then_some(user)
+    }
+}
+
+impl Users for Db {
+    type User = User;
+
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        Ok((id.parse::<u64>()? == ALICE.id).then(|| ALICE.clone()))
+    }
+
+    fn id(user: &User) -> String {
+        user.id.to_string()
+    }
+
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        &user.password_hash
+    }
 }
 
 #[derive(Deserialize)]
-struct Credentials {
+struct Login {
     user: String,
     password: String,
     remember: Option<String>,
 }
 
-async fn form(session: Session) -> Result<Html<String>, SessionRejection> {
-    let messages = session.flashes().await?.join(" ");
-    Ok(Html(format!(
-        "<p>{messages}<form method=post><input name=user required><input name=password type=password>\
-         <label><input name=remember type=checkbox>Remember me</label><button>Sign in</button></form>"
-    )))
-}
-
-/// Returns the ticket for a sign-in, or `None` if the name or the password is wrong.
-async fn authenticate(
-    sessions: &Sessions,
-    form: &Credentials,
-) -> Result<Option<Ticket>, SessionRejection> {
-    // The subject is the id, never the typed name: `Alice` and `alice` would be two subjects.
-    let Some(id) = user_id(&form.user).await else {
-        // As slow as a verification, so that an unknown name is not refused much sooner.
-        password_auth::generate_hash(&form.password);
-        return Ok(None);
-    };
-    // The ticket comes before the hash is read: a password change from now on voids it.
-    let ticket = sessions.begin_sign_in(id).await?;
-    let hash = password_hash(id).await;
-    let verify = |hash: String| password_auth::verify_password(&form.password, &hash).is_ok();
-    Ok(hash.is_some_and(verify).then_some(ticket))
+/// The form has no `action`, so it posts to the address of its page, with `return_to`.
+fn form(message: &str) -> Html<String> {
+    Html(format!(
+        "<p>{message}<form method=post><input name=user required>
+         <input name=password type=password>
+         <label><input name=remember type=checkbox>Remember me</label><button>Sign in</button>"
+    ))
 }
 
 async fn sign_in(
     session: Session,
-    uri: Uri,
-    Query(query): Query<HashMap<String, String>>,
-    Form(form): Form<Credentials>,
-) -> Result<Redirect, SessionRejection> {
-    let Some(ticket) = authenticate(session.sessions(), &form).await? else {
-        session.flash("Wrong name or password.").await?;
-        let query = uri.query().unwrap_or_default(); // keeps `return_to` for the next attempt
-        return Ok(Redirect::to(&format!("/sign-in?{query}")));
+    query: SignInQuery,
+    Form(login): Form<Login>,
+) -> Result<Response, Error> {
+    let Some(user) = Db.verify(&login.user, &login.password).await else {
+        return Ok(form("Wrong name or password.").into_response());
     };
-    let mut sign_in = SignIn::new(ticket);
-    if form.remember.is_some() {
-        sign_in = sign_in.remember(Duration::from_secs(30 * 24 * 60 * 60));
-    }
-    session.sign_in(sign_in).await?;
-    let back = query.get("return_to").map_or("/", String::as_str);
-    Ok(Redirect::to(return_path(back)))
+    let sign_in = session.sign_in_as(&user).factor("pwd");
+    sign_in.remember_if(login.remember.is_some()).await?;
+    Ok(Redirect::to(&query.return_to).into_response())
 }
 
-async fn sign_out(session: Session) -> Result<Redirect, SessionRejection> {
-    session.destroy().await?;
+async fn sign_out(session: Session) -> Result<Redirect, Error> {
+    session.sign_out().await?;
     Ok(Redirect::to("/sign-in"))
+}
+
+async fn home(Current(user): Current<User>) -> String {
+    format!("You are user {}.", user.id)
 }
 
 pub fn app(sessions: Sessions) -> Router {
     Router::new()
-        .route(
-            "/",
-            get(async |user: SignedIn| format!("You are user {}.", user.subject())),
-        )
+        .route("/", get(home))
         .route_layer(require_sign_in("/sign-in"))
-        .route("/sign-in", get(form).post(sign_in))
+        .route("/sign-in", get(form("")).post(sign_in))
         .route("/sign-out", post(sign_out))
         .layer(SessionLayer::new(sessions))
 }
 
 #[tokio::main]
 async fn main() -> std::io::Result<()> {
-    let app = app(Sessions::new(store_memory::MemoryStore::new()));
+    let store = store_memory::MemoryStore::new();
+    let app = app(Sessions::builder(store).users(Db).build());
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
     axum::serve(listener, app).await

@@ -13,7 +13,7 @@ use axum::Router;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::routing::{get, post};
 use futures_util::{Stream, StreamExt, stream};
-use session_tower::{Session, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn};
+use session_tower::{Error, Session, SessionLayer, Sessions, SignIn, SignedIn};
 
 async fn dashboard(user: SignedIn) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let session = user.session().clone();
@@ -33,14 +33,14 @@ async fn dashboard(user: SignedIn) -> Sse<impl Stream<Item = Result<Event, Infal
 }
 
 /// Stands for your own sign-in: see `sign_in.rs`.
-async fn enter(session: Session) -> Result<(), SessionRejection> {
+async fn enter(session: Session) -> Result<(), Error> {
     let user_id = 1;
     let ticket = session.sessions().begin_sign_in(user_id).await?;
     Ok(session.sign_in(SignIn::new(ticket)).await?)
 }
 
-async fn leave(session: Session) -> Result<(), SessionRejection> {
-    Ok(session.destroy().await?)
+async fn leave(session: Session) -> Result<(), Error> {
+    Ok(session.sign_out().await?)
 }
 
 pub fn app(sessions: Sessions) -> Router {

@@ -6,8 +6,7 @@ use axum::routing::{get, post};
 use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::{
-    InPerson, Problem, RecentlySignedIn, Session, SessionLayer, SessionRejection, Sessions, SignIn,
-    SignedIn,
+    Error, InPerson, Problem, RecentlySignedIn, Session, SessionLayer, Sessions, SignIn, SignedIn,
 };
 
 #[derive(Deserialize)]
@@ -25,7 +24,7 @@ async fn user_id(name: &str) -> Option<u64> {
 }
 
 /// In this example, nobody has a password: see `sign_in.rs`.
-async fn sign_in(session: Session, Form(form): Form<User>) -> Result<Redirect, SessionRejection> {
+async fn sign_in(session: Session, Form(form): Form<User>) -> Result<Redirect, Error> {
     let id = user_id(&form.user).await.ok_or(Problem::NOT_SIGNED_IN)?;
     let ticket = session.sessions().begin_sign_in(id).await?;
     session.sign_in(SignIn::new(ticket)).await?;
@@ -33,10 +32,7 @@ async fn sign_in(session: Session, Form(form): Form<User>) -> Result<Redirect, S
 }
 
 /// Only bob, user 2, works for the support, and only if he signed in within ten minutes.
-async fn act(
-    staff: RecentlySignedIn<600>,
-    Form(customer): Form<User>,
-) -> Result<Redirect, SessionRejection> {
+async fn act(staff: RecentlySignedIn<600>, Form(customer): Form<User>) -> Result<Redirect, Error> {
     if staff.subject().as_str() == "2"
         && let Some(id) = user_id(&customer.user).await
     {
@@ -45,7 +41,7 @@ async fn act(
     Ok(Redirect::to("/"))
 }
 
-async fn back(session: Session) -> Result<Redirect, SessionRejection> {
+async fn back(session: Session) -> Result<Redirect, Error> {
     session.stop_acting().await?;
     Ok(Redirect::to("/"))
 }

@@ -11,8 +11,8 @@ mod devices;
 #[path = "encrypted.rs"]
 mod encrypted;
 #[rustfmt::skip] // It is laid out as the README shows it.
-#[path = "members.rs"]
-mod members;
+#[path = "readme.rs"]
+mod readme;
 #[path = "oauth.rs"]
 mod oauth;
 #[path = "ported/oauth2.rs"]
@@ -41,13 +41,21 @@ use http::{Method, Request};
 use session_core::store::{Clock as _, SessionStore};
 use session_tower::testing::{TestApp, TestClient};
 use session_tower::tokens::{IdentityProvider, Secret};
-use session_tower::{ManualClock, SessionLayer};
+use session_tower::{ManualClock, SessionLayer, Sessions, Users};
 use store_layers::EncryptionKey;
 use store_memory::MemoryStore;
 use store_sqlite::SqliteStore;
 use test_intercept::{Intercept, Script, Verb};
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+
+fn with_users(
+    store: impl SessionStore,
+    users: impl Users,
+    app: impl FnOnce(Sessions) -> Router,
+) -> TestApp {
+    TestApp::with_sessions(Sessions::builder(store).users(users).build(), app)
+}
 
 #[tokio::test]
 async fn counter_counts_the_visits_of_each_browser() {
@@ -60,16 +68,14 @@ async fn counter_counts_the_visits_of_each_browser() {
 
 #[tokio::test]
 async fn sign_in_asks_for_the_password_and_remembers_whom_it_shall() {
-    let app = TestApp::new(MemoryStore::new(), sign_in::app);
+    let app = with_users(MemoryStore::new(), sign_in::Db, sign_in::app);
     let browser = app.client();
     let credentials = |password, remember: &'static [(&str, &str)]| {
         let form = [("user", "alice"), ("password", password)];
         form.iter().chain(remember).copied().collect::<Vec<_>>()
     };
     let wrong = browser.post("/sign-in", &credentials("x", &[])).await;
-    let page = async || browser.get(wrong.location()).await;
-    assert!(page().await.text().contains("Wrong name or password"));
-    assert!(!page().await.text().contains("Wrong name or password"));
+    assert!(wrong.text().contains("Wrong name or password"));
 
     let right = credentials("wonderland", &[]);
     let entered = browser.post("/sign-in?return_to=%2F%3Fa%3D1", &right).await;
@@ -102,7 +108,13 @@ async fn refuses_alike(app: TestApp, path: &str, field: &str, name: &str) {
         let has_cookie = refused.headers().contains_key("set-cookie");
         let (status, location) = (refused.status(), refused.location().to_owned());
         let page = browser.get(path).await.text().to_owned();
-        (status, location, has_cookie, page)
+        (
+            status,
+            location,
+            has_cookie,
+            refused.text().to_owned(),
+            page,
+        )
     };
     let wrong_password = attempt(name).await;
     for unknown in ["nobody", "", "session:1"] {
@@ -111,8 +123,8 @@ async fn refuses_alike(app: TestApp, path: &str, field: &str, name: &str) {
 }
 
 fn readme() -> TestApp {
-    TestApp::new(MemoryStore::new(), |sessions| {
-        members::pages().layer(SessionLayer::new(sessions))
+    with_users(MemoryStore::new(), readme::Db, |sessions| {
+        readme::pages().layer(SessionLayer::new(sessions))
     })
 }
 
@@ -129,32 +141,37 @@ async fn readme_does_not_tell_which_names_exist() {
 
 #[tokio::test]
 async fn sign_in_signs_in_the_id_however_the_name_is_typed() {
-    let app = TestApp::new(MemoryStore::new(), sign_in::app);
+    let app = with_users(MemoryStore::new(), sign_in::Db, sign_in::app);
     let form = [("user", "Alice"), ("password", "wonderland")];
     signing_out_the_id_ends_the_session(app, "/sign-in", &form).await;
 }
 
 #[tokio::test]
 async fn sign_in_does_not_tell_which_names_exist() {
-    let app = TestApp::new(MemoryStore::new(), sign_in::app);
+    let app = with_users(MemoryStore::new(), sign_in::Db, sign_in::app);
     refuses_alike(app, "/sign-in", "user", "alice").await;
 }
 
 #[tokio::test]
 async fn sign_in_returns_to_the_requested_page_after_a_wrong_password() {
-    let app = TestApp::new(MemoryStore::new(), sign_in::app);
+    let app = with_users(MemoryStore::new(), sign_in::Db, sign_in::app);
     let browser = app.client();
-    let mut page = browser.visit("/?tab=7").await;
-    for password in ["x", "wonderland"] {
+    let page = browser.visit("/?tab=7").await;
+    let attempt = async |password| {
         let form = [("user", "alice"), ("password", password)];
-        page = browser.post(page.location(), &form).await;
-    }
-    assert_eq!(page.location(), "/?tab=7");
+        browser.post(page.location(), &form).await
+    };
+    // The form comes back at the same address, and posts there again.
+    let wrong = attempt("x").await;
+    assert!(wrong.status() == 200 && !wrong.text().contains("action="));
+    assert_eq!(attempt("wonderland").await.location(), "/?tab=7");
 }
 
 #[tokio::test]
 async fn api_signs_in_the_id_however_the_name_is_typed_and_does_not_tell_which_names_exist() {
-    let app = TestApp::new(MemoryStore::new(), |sessions| api::app(sessions).unwrap());
+    let app = with_users(MemoryStore::new(), api::Db, |sessions| {
+        api::app(sessions).unwrap()
+    });
     let attempt = async |user: &str, password: &str| {
         let credentials = serde_json::json!({"user": user, "password": password});
         let request = Request::post("/sign-in")
@@ -209,7 +226,9 @@ async fn devices_lists_sessions_and_ends_them() {
 
 #[tokio::test]
 async fn api_serves_the_page_of_the_other_host_and_no_third_site() {
-    let app = TestApp::new(MemoryStore::new(), |sessions| api::app(sessions).unwrap());
+    let app = with_users(MemoryStore::new(), api::Db, |sessions| {
+        api::app(sessions).unwrap()
+    });
     let browser = app.client();
     let sign_in = |origin: &str| {
         let request = Request::post("/sign-in")
@@ -284,7 +303,9 @@ async fn database() -> (tempfile::TempDir, String, SqliteStore) {
 async fn ported_sqlite_signs_in_the_users_of_its_table() {
     let (_folder, file, store) = database().await;
     let users = ported_sqlite::users(&file).await.unwrap();
-    let app = TestApp::new(store, |sessions| ported_sqlite::app(sessions, users));
+    let app = with_users(store, users.clone(), |sessions| {
+        ported_sqlite::app(sessions, users)
+    });
     let browser = app.client();
     let page = "/login?return_to=%2F%3Fa%3D1";
     for (password, sent_to) in [("x", page), ("hunter42", "/?a=1")] {
@@ -303,7 +324,9 @@ async fn ported_sqlite_signs_in_the_users_of_its_table() {
 async fn ported_sqlite_does_not_tell_which_names_exist() {
     let (_folder, file, store) = database().await;
     let users = ported_sqlite::users(&file).await.unwrap();
-    let app = TestApp::new(store, |sessions| ported_sqlite::app(sessions, users));
+    let app = with_users(store, users.clone(), |sessions| {
+        ported_sqlite::app(sessions, users)
+    });
     refuses_alike(app, "/login", "username", "ferris").await;
 }
 
@@ -320,7 +343,7 @@ async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
         let users = ported_sqlite::users(&file).await.unwrap();
         let store = Intercept::new(store, Script::default());
         let mut pause = store.pause(&[verb]);
-        let app = TestApp::new(store, |sessions| {
+        let app = with_users(store, users.clone(), |sessions| {
             ported_sqlite::app(sessions, users.clone())
         });
         let change_password = async {
@@ -330,7 +353,7 @@ async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
                 pause.arrival().await;
             }
             let update = sqlx::query("UPDATE users SET password = ? WHERE id = 1");
-            update.bind(&new_hash).execute(&users).await.unwrap();
+            update.bind(&new_hash).execute(&users.0).await.unwrap();
             app.sessions().sign_out(1).await.unwrap();
             drop(pause);
         };
@@ -380,7 +403,7 @@ async fn ported_oauth2_keeps_who_comes_from_the_provider_in_its_table() {
 
 /// An application is tested in the same way on every store that takes a clock.
 async fn travels(store: impl SessionStore, clock: ManualClock) {
-    let app = TestApp::new(store, sign_in::app);
+    let app = with_users(store, sign_in::Db, sign_in::app);
     let alice = app.signed_in(1).await;
     clock.advance(Duration::from_secs(29 * 60));
     assert_eq!(alice.get("/").await.text(), "You are user 1.");

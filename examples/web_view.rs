@@ -7,7 +7,7 @@ use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::tokens::{Grant, InvalidTokens, Secret, Tokens};
 use session_tower::{
-    Problem, Session, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn, web_view_page,
+    Error, Problem, Session, SessionLayer, Sessions, SignIn, SignedIn, web_view_page,
 };
 
 #[derive(Deserialize)]
@@ -31,7 +31,7 @@ async fn user_id(name: &str) -> Option<u64> {
 }
 
 /// The phone gets tokens instead of a cookie. Here nobody has a password: see `sign_in.rs`.
-async fn sign_in(tokens: Tokens, Form(form): Form<User>) -> Result<Grant, SessionRejection> {
+async fn sign_in(tokens: Tokens, Form(form): Form<User>) -> Result<Grant, Error> {
     let phone = tokens.new_session();
     let id = user_id(&form.user).await.ok_or(Problem::NOT_SIGNED_IN)?;
     let ticket = tokens.sessions().begin_sign_in(id).await?;
@@ -41,13 +41,13 @@ async fn sign_in(tokens: Tokens, Form(form): Form<User>) -> Result<Grant, Sessio
 }
 
 /// The phone opens this link in a web view. It is good once, for a minute.
-async fn link(tokens: Tokens, Form(phone): Form<Phone>) -> Result<String, SessionRejection> {
+async fn link(tokens: Tokens, Form(phone): Form<Phone>) -> Result<String, Error> {
     let code = tokens.web_view_code(&phone.refresh_token).await?;
     Ok(format!("http://127.0.0.1:3000/open#{code}"))
 }
 
 /// The button of `web_view_page` posts the code.
-async fn open(session: Session, Form(link): Form<Link>) -> Result<Redirect, SessionRejection> {
+async fn open(session: Session, Form(link): Form<Link>) -> Result<Redirect, Error> {
     session.open_web_view(&link.code).await?;
     Ok(Redirect::to("/orders"))
 }

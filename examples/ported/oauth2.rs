@@ -1,7 +1,7 @@
 //! The example `oauth2` of axum-login, ported: signs in through GitHub, and keeps the users in
 //! SQLite. `CLIENT_ID=… CLIENT_SECRET=… cargo run --bin ported_oauth2`
 
-use std::{collections::HashMap, env, error::Error};
+use std::{collections::HashMap, env};
 
 use axum::Router;
 use axum::extract::{Query, State};
@@ -9,8 +9,8 @@ use axum::response::{Html, Redirect};
 use axum::routing::{get, post};
 use serde::Deserialize;
 use session_tower::{
-    Key, Problem, Session, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn,
-    require_sign_in, return_path,
+    Error, Key, Problem, Session, SessionLayer, Sessions, SignIn, SignedIn, require_sign_in,
+    return_path,
 };
 use sqlx::SqlitePool;
 
@@ -31,7 +31,7 @@ async fn begin(
     session: Session,
     State(app): State<App>,
     Query(query): Query<HashMap<String, String>>,
-) -> Result<Redirect, SessionRejection> {
+) -> Result<Redirect, Error> {
     // Only this browser's session knows it, so nobody else can finish the sign-in there.
     let state = format!("{:032x}", rand::random::<u128>());
     session.insert(STATE, &state).await?;
@@ -65,7 +65,7 @@ struct User {
 }
 
 /// Asks the provider who has signed in, and returns the number of this user.
-async fn user(app: &App, code: &str) -> Result<i64, Box<dyn Error>> {
+async fn user(app: &App, code: &str) -> Result<i64, Box<dyn std::error::Error>> {
     let http = reqwest::Client::builder().user_agent("my-app").build()?;
     let form = [
         ("client_id", &*app.client_id),
@@ -90,7 +90,7 @@ async fn callback(
     session: Session,
     State(app): State<App>,
     Query(answer): Query<Answer>,
-) -> Result<Redirect, SessionRejection> {
+) -> Result<Redirect, Error> {
     if session.remove(STATE).await? != Some(answer.state) {
         return Err(Problem::CROSS_ORIGIN.into());
     }
@@ -108,8 +108,8 @@ async fn callback(
     ))
 }
 
-async fn log_out(session: Session) -> Result<Redirect, SessionRejection> {
-    session.destroy().await?;
+async fn log_out(session: Session) -> Result<Redirect, Error> {
+    session.sign_out().await?;
     Ok(Redirect::to("/login"))
 }
 
@@ -143,7 +143,7 @@ pub async fn users(file: &str) -> sqlx::Result<SqlitePool> {
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let github = App {
         users: users("app.db").await?,
         client_id: env::var("CLIENT_ID")?,

@@ -1,19 +1,54 @@
 //! The example `sqlite` of axum-login, ported: users and sessions are in one SQLite file.
 //! `cargo run --bin ported_sqlite`, then sign in as ferris with the password hunter42.
 
-use std::collections::HashMap;
-
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::Uri;
 use axum::response::{Html, Redirect};
 use axum::routing::{get, post};
 use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::{
-    Problem, Session, SessionLayer, SessionRejection, Sessions, SignIn, SignedIn, require_sign_in,
-    return_path,
+    BoxError, Current, Error, Session, SessionLayer, Sessions, SignInQuery, Subject, Users,
+    require_sign_in,
 };
 use sqlx::SqlitePool;
+
+#[derive(Clone)]
+pub struct User {
+    id: i64,
+    password_hash: String,
+}
+
+#[derive(Clone)]
+pub struct Db(pub SqlitePool);
+
+impl Db {
+    /// Returns the user with this name, if this is their password.
+    async fn verify(&self, name: &str, password: &str) -> sqlx::Result<Option<User>> {
+        let query = sqlx::query_as("SELECT id, password FROM users WHERE username = ?");
+        let row = query.bind(name).fetch_optional(&self.0).await?;
+        let user = row.map(|(id, password_hash)| User { id, password_hash });
+        Ok(user.filter(|it| password_auth::verify_password(password, &it.password_hash).is_ok()))
+    }
+}
+
+impl Users for Db {
+    type User = User;
+
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        let query = sqlx::query_as("SELECT id, password FROM users WHERE id = ?");
+        let row = query.bind(id.as_str()).fetch_optional(&self.0).await?;
+        Ok(row.map(|(id, password_hash)| User { id, password_hash }))
+    }
+
+    fn id(user: &User) -> String {
+        user.id.to_string()
+    }
+
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        &user.password_hash
+    }
+}
 
 #[derive(Deserialize)]
 struct Credentials {
@@ -21,78 +56,49 @@ struct Credentials {
     password: String,
 }
 
-async fn form(session: Session) -> Result<Html<String>, SessionRejection> {
+async fn form(session: Session) -> Result<Html<String>, Error> {
     let messages = session.flashes().await?.join(" ");
     let fields = "<input name=username><input name=password type=password><button>Log in</button>";
     Ok(Html(format!("{messages}<form method=post>{fields}</form>")))
 }
 
-/// Signs the user in. Returns `false` if the name or the password is wrong.
-async fn sign_in(
-    session: &Session,
-    users: &SqlitePool,
-    name: &str,
-    password: &str,
-) -> Result<bool, SessionRejection> {
-    let id = sqlx::query_scalar("SELECT id FROM users WHERE username = ?").bind(name);
-    let id: Option<i64> = id.fetch_optional(users).await.map_err(failed)?;
-    let Some(id) = id else { return Ok(false) };
-    // The ticket comes before the hash is read: a password change from now on voids it.
-    let ticket = session.sessions().begin_sign_in(id).await?;
-    let hash = sqlx::query_scalar("SELECT password FROM users WHERE id = ?").bind(id);
-    let hash: Option<String> = hash.fetch_optional(users).await.map_err(failed)?;
-    if hash.is_none_or(|hash| password_auth::verify_password(password, &hash).is_err()) {
-        return Ok(false);
-    }
-    session.sign_in(SignIn::new(ticket)).await?;
-    Ok(true)
-}
-
 async fn log_in(
     session: Session,
-    State(users): State<SqlitePool>,
-    uri: Uri,
-    Query(query): Query<HashMap<String, String>>,
+    State(db): State<Db>,
+    (uri, query): (Uri, SignInQuery),
     Form(Credentials { username, password }): Form<Credentials>,
-) -> Result<Redirect, SessionRejection> {
-    if !sign_in(&session, &users, &username, &password).await? {
+) -> Result<Redirect, Error> {
+    let Some(user) = db.verify(&username, &password).await? else {
         session.flash("Invalid credentials.").await?;
-        let query = uri.query().unwrap_or_default(); // keeps `return_to` for the next attempt
-        return Ok(Redirect::to(&format!("/login?{query}")));
-    }
+        return Ok(Redirect::to(&uri.to_string())); // with `return_to`, for the next attempt
+    };
+    session.sign_in_as(&user).await?;
     session.flash(format!("Logged in as {username}.")).await?;
-    let back = query.get("return_to").map_or("/", String::as_str);
-    Ok(Redirect::to(return_path(back)))
+    Ok(Redirect::to(&query.return_to))
 }
 
-/// The answer to a request for which the database fails.
-fn failed(error: sqlx::Error) -> Problem {
-    eprintln!("{error}");
-    Problem::INTERNAL
-}
-
-async fn log_out(session: Session) -> Result<Redirect, SessionRejection> {
-    session.destroy().await?;
+async fn log_out(session: Session) -> Result<Redirect, Error> {
+    session.sign_out().await?;
     Ok(Redirect::to("/login"))
 }
 
-async fn home(user: SignedIn) -> Result<String, SessionRejection> {
-    let messages = user.flashes().await?.join(" ");
-    Ok(format!("{messages} You are user {}.", user.subject()))
+async fn home(session: Session, Current(user): Current<User>) -> Result<String, Error> {
+    let messages = session.flashes().await?.join(" ");
+    Ok(format!("{messages} You are user {}.", user.id))
 }
 
-pub fn app(sessions: Sessions, users: SqlitePool) -> Router {
+pub fn app(sessions: Sessions, db: Db) -> Router {
     Router::new()
         .route("/", get(home))
         .route_layer(require_sign_in("/login"))
         .route("/login", get(form).post(log_in))
         .route("/logout", post(log_out))
         .layer(SessionLayer::for_plain_http(sessions))
-        .with_state(users)
+        .with_state(db)
 }
 
 /// Opens the users, and creates one.
-pub async fn users(file: &str) -> sqlx::Result<SqlitePool> {
+pub async fn users(file: &str) -> sqlx::Result<Db> {
     let users = SqlitePool::connect(&format!("sqlite:{file}?mode=rwc")).await?;
     // Without `AUTOINCREMENT`, a new user could get the id, and the sessions, of a deleted one.
     let table = "CREATE TABLE IF NOT EXISTS users
@@ -101,13 +107,14 @@ pub async fn users(file: &str) -> sqlx::Result<SqlitePool> {
     let ferris = "INSERT OR IGNORE INTO users (username, password) VALUES ('ferris', ?)";
     let hash = password_auth::generate_hash("hunter42");
     sqlx::query(ferris).bind(hash).execute(&users).await?;
-    Ok(users)
+    Ok(Db(users))
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let store = store_sqlite::SqliteStore::open("app.db").await?;
-    let app = app(Sessions::new(store), users("app.db").await?);
+    let db = users("app.db").await?;
+    let app = app(Sessions::builder(store).users(db.clone()).build(), db);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

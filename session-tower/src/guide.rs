@@ -49,6 +49,9 @@ macro_rules! pages {
 
 pages! {
     signing_in: "../guide/signing-in.md",
+    mfa: "../guide/mfa.md",
+    testing: "../guide/testing.md",
+    openapi: "../guide/openapi.md",
     #[doc(alias = "configuration")]
     settings: "../guide/configuration.md",
     errors: "../guide/errors.md",
