@@ -23,25 +23,25 @@ impl Browser {
     ) -> Result<Self, SessionError> {
         let sign_in = with(SignIn::new(server.begin_sign_in(user).await?));
         let mut browser = Self::default();
-        let request = |session: SessionHandle| async move { session.sign_in(sign_in).await };
-        browser.ask(server, request).await?;
+        let handler = |session: SessionHandle| async move { session.sign_in(sign_in).await };
+        browser.request(server, handler).await?;
         Ok(browser)
     }
 
-    /// Sends a form, and takes the cookie of the answer. It wants to see what other servers did a
-    /// moment ago.
-    pub(crate) async fn ask<T, R: Future<Output = Result<T, SessionError>>>(
+    /// Submits a form, and takes the cookie of the response. The request bypasses caches, to see
+    /// what other servers did a moment ago.
+    pub(crate) async fn request<T, R: Future<Output = Result<T, SessionError>>>(
         &mut self,
         server: &Sessions,
-        request: impl FnOnce(SessionHandle) -> R,
+        handler: impl FnOnce(SessionHandle) -> R,
     ) -> Result<T, SessionError> {
         let presented = match &self.0 {
             Some(cookie) => server.read([cookie.as_bytes()]),
             None => Presented::nothing(),
         };
         let session = server.open(presented.past_copies(true));
-        let answer = request(session.clone()).await;
-        let outcome = match &answer {
+        let result = handler(session.clone()).await;
+        let outcome = match &result {
             Ok(_) => HandlerOutcome::Answered,
             Err(_) => HandlerOutcome::Failed,
         };
@@ -50,16 +50,16 @@ impl Browser {
             CookieAction::Remove => self.0 = None,
             CookieAction::Keep => {}
         }
-        answer
+        result
     }
 
-    /// The user whose pages the browser shows, and who acts as that user.
-    pub(crate) async fn people(
+    /// The user whose pages the browser shows, and the impersonator, if any.
+    pub(crate) async fn identities(
         &mut self,
         server: &Sessions,
     ) -> Result<Option<[String; 2]>, SessionError> {
-        let request = |session: SessionHandle| async move { session.identity().await };
-        let identity = self.ask(server, request).await?;
+        let handler = |session: SessionHandle| async move { session.identity().await };
+        let identity = self.request(server, handler).await?;
         Ok(identity.map(|it| {
             let actor = it.actor.as_ref().map_or("", |actor| actor.as_str());
             [it.subject.as_str(), actor].map(str::to_owned)

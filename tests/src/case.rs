@@ -27,7 +27,7 @@ impl fmt::Debug for Case {
     }
 }
 
-/// A condition of a case, beyond a store and fresh ids.
+/// A precondition of a case, beyond a store and fresh ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Need {
     /// A test clock, and no other case that runs while it moves.
@@ -37,7 +37,7 @@ pub(crate) enum Need {
     /// A clock that runs by itself: the server's own is the subject.
     RunningClock,
     /// No other case that runs at the same time.
-    Quiet,
+    Exclusive,
     /// Calls that go through one node, for they are made at the same time and exclude each other.
     OneNode,
     /// Another handle to the same sessions.

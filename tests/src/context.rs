@@ -10,7 +10,7 @@ use session_core::store::record::{SecretHash, SessionSecret};
 use session_core::store::{Clock, Consistency, SessionId, Shard, SharedStore, Subject, Timestamp};
 
 use crate::opened::Opened;
-use crate::suite::{Befall, StoreUnderTest};
+use crate::suite::{RunScenario, StoreUnderTest};
 
 pub(crate) type OpenBounded = Arc<dyn Fn(usize) -> BoxFuture<'static, Opened> + Send + Sync>;
 
@@ -20,7 +20,7 @@ pub(crate) struct Context {
     pub(crate) handles: Vec<SharedStore>,
     pub(crate) neighbour: Option<SharedStore>,
     pub(crate) bounded: Option<OpenBounded>,
-    pub(crate) befall: Option<Befall>,
+    pub(crate) run_scenario: Option<RunScenario>,
     pub(crate) clock: Option<ManualClock>,
     pub(crate) consistency: Consistency,
     pub(crate) is_across_nodes: bool,

@@ -1,4 +1,4 @@
-//! Answers as a case expects them; anything else fails it, at the line that asked.
+//! Assertions on replies: an unexpected one fails the case at the line of the call.
 
 use std::fmt::Debug;
 

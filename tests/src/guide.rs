@@ -16,8 +16,8 @@ macro_rules! files {
     "feed": "store-mysql/src/feed.rs",
     "migrate": "store-mysql/src/sql/migrate.rs",
     "postgres": "tests/third-party/src/postgres.rs",
+    "sql-database": "store-mysql/src/sql/database.rs",
     "store": "store-mysql/src/store.rs",
-    "verbs": "store-mysql/src/sql/database.rs",
 }]
 // Its code is a crate of its own, which the suite tests: `tests/third-party`.
 #[cfg_attr(not(doctest), doc = include_str!("../guide/write-a-store.md"))]

@@ -26,8 +26,9 @@
 //! `--test-threads`. Every case uses ids and subjects of its own, so the suite may run against a
 //! server that others use. A case that does not apply to a store is *ignored*, with the reason.
 //!
-//! Cases whose names begin with `people_` try sessions above the store that end with other ones: of
-//! staff who act as a user, of web views, and of users whom an identity provider signs out.
+//! Cases whose names begin with `people_` test linked sessions, which end with other ones:
+//! impersonation, web views, and sign-out by an identity provider. Those that begin with
+//! `surroundings_` are outage scenarios.
 //!
 //! More cases apply if the suite is given more:
 //!
@@ -37,13 +38,13 @@
 //! | another handle to the same sessions: a clone, a second client, another node | [`Opened::with_handle`] | clause 16; and all concurrent cases then call through both |
 //! | a store of another prefix on the same server | [`Suite::neighbour`] | clause 15 |
 //! | a store that holds a stated number of sessions | [`Suite::bounded`] | refusing as `Full` |
-//! | the store's server or file, and what can be done to it | [`Suite::surroundings`] | ordinary situations: connections that are forgotten or refused, restarts, fail-overs, a frozen or a full server, damaged sessions. Mistakes that no other case finds show here. |
+//! | the store's server or file, and the faults to inject | [`Suite::surroundings`] | outage scenarios: connections that are dropped or refused, restarts, fail-overs, a frozen or a full server, damaged sessions. Mistakes that no other case finds show here. |
 //! | the word that calls go to different nodes of a cluster | [`Suite::across_nodes`] | leaving out what holds through one node alone |
 //! | something to be dropped after the last case, such as a container | [`Opened::holding`] | – |
 //! | a case of one's own | [`Suite::case`] | what the store promises besides |
 //!
-//! A failure names a seed: with `SESSION_CONFORMANCE_SEED` set to it, what is random in a case but
-//! ids and secrets is the same again.
+//! A failure names a seed. Set `SESSION_CONFORMANCE_SEED` to it to repeat the random choices of a
+//! case, except for ids and secrets.
 
 #![allow(
     clippy::panic,
@@ -61,10 +62,10 @@ mod context;
 mod expect;
 pub mod guide;
 mod opened;
+mod outages;
 mod sample;
 mod suite;
-mod surroundings;
 
 pub use opened::Opened;
+pub use outages::{Answer, Answers, Event, Proxy, Seen, Situation, Surroundings, Traffic};
 pub use suite::{Outcome, StoreUnderTest, Suite};
-pub use surroundings::{Answer, Answers, Event, Proxy, Seen, Situation, Surroundings, Traffic};

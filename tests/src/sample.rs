@@ -1,4 +1,4 @@
-//! Sessions and changes to try things with.
+//! Sample sessions and changes for the cases.
 
 use std::future::Future;
 use std::sync::Arc;

@@ -21,12 +21,12 @@ use crate::case::{Case, Need};
 use crate::cases;
 use crate::context::{Context, OpenBounded};
 use crate::opened::Opened;
-use crate::surroundings::{Seen, Situation, Surroundings};
+use crate::outages::{Seen, Situation, Surroundings};
 
 type Open = Arc<dyn Fn() -> BoxFuture<'static, Opened> + Send + Sync>;
 
-/// Puts a store into a situation.
-pub(crate) type Befall = Arc<dyn Fn(&Situation) -> Result<Seen, Outcome> + Send + Sync>;
+/// Runs a store through an outage scenario.
+pub(crate) type RunScenario = Arc<dyn Fn(&Situation) -> Result<Seen, Outcome> + Send + Sync>;
 
 /// The conformance suite for one store. See the [crate's documentation](crate) for an example.
 #[must_use]
@@ -34,13 +34,13 @@ pub struct Suite {
     open: Once,
     neighbour: Option<Once>,
     bounded: Option<OpenBounded>,
-    befall: Option<Befall>,
-    /// As `befall`, and judges the waits too.
-    befall_timed: Option<Befall>,
+    run_scenario: Option<RunScenario>,
+    /// As `run_scenario`, and judges the waits too.
+    run_scenario_timed: Option<RunScenario>,
     consistency: Consistency,
     is_spread: bool,
     clock: Option<ManualClock>,
-    time_limit: Duration,
+    timeout: Duration,
     seed: u64,
     /// The cases that the caller added.
     own: Vec<Case>,
@@ -94,12 +94,12 @@ impl Suite {
             open: Once::new(open),
             neighbour: None,
             bounded: None,
-            befall: None,
-            befall_timed: None,
+            run_scenario: None,
+            run_scenario_timed: None,
             consistency: Consistency::Linearizable,
             is_spread: false,
             clock: None,
-            time_limit: Duration::from_secs(120),
+            timeout: Duration::from_secs(120),
             seed: seed(),
             own: Vec::new(),
             gate: RwLock::new(()),
@@ -122,9 +122,9 @@ impl Suite {
         self
     }
 
-    /// The clock by which the store, and all that the other openers give, were told to go. With it,
-    /// the cases about time hold to the millisecond and never wait; without it, those that need
-    /// minutes are ignored, and a few others wait for seconds of real time.
+    /// The test clock of the store, and of all that the other openers give. With it, the cases
+    /// about time hold to the millisecond and never wait; without it, those that need minutes are
+    /// ignored, and a few others wait for seconds of real time.
     pub fn clock(mut self, clock: ManualClock) -> Self {
         self.clock = Some(clock);
         self
@@ -152,13 +152,14 @@ impl Suite {
         self
     }
 
-    /// The surroundings of the store: its server or its file. With them, the store goes through
-    /// ordinary [situations](Situation) of servers and files. `start` is called once for each, and
-    /// these stores are apart from the others of the suite.
+    /// The test environment of the store: its server or its file. With it, the store goes through
+    /// the [outage scenarios](Situation). `start` is called once for each, and these stores are
+    /// separate from the others of the suite.
     ///
     /// These cases judge outcomes alone. Each has an ignored twin, `timing::surroundings_…`, which
     /// also fails if anybody waits once the server is healthy again. Run those on an idle machine:
     /// `cargo test -- --ignored timing:: --test-threads 1`.
+    #[doc(alias("outages", "environment"))]
     pub fn surroundings<F, T>(mut self, start: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,
@@ -166,15 +167,16 @@ impl Suite {
     {
         let start = Arc::new(start);
         let timed = Arc::clone(&start);
-        self.befall = Some(Arc::new(move |situation| situation.run(&*start)));
-        self.befall_timed = Some(Arc::new(move |situation| situation.run_timed(&*timed)));
+        self.run_scenario = Some(Arc::new(move |scenario| scenario.run(&*start)));
+        self.run_scenario_timed = Some(Arc::new(move |scenario| scenario.run_timed(&*timed)));
         self
     }
 
-    /// Sets the time after which a case fails, because every call ends (clause 16). Without it, two
+    /// Sets the timeout of a case, because every call must end (clause 16). The default is two
     /// minutes.
-    pub fn time_limit(mut self, time_limit: Duration) -> Self {
-        self.time_limit = time_limit;
+    #[doc(alias = "timeout")]
+    pub fn time_limit(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
@@ -187,7 +189,7 @@ impl Suite {
     {
         self.own.push(Case {
             name,
-            needs: &[Need::Quiet],
+            needs: &[Need::Exclusive],
             run: Arc::new(move |given| run(given.under_test()).boxed()),
         });
         self
@@ -212,11 +214,12 @@ impl Suite {
 
     fn trials(self, of: &str) -> impl Iterator<Item = Trial> + use<> {
         let mut timing = Vec::new();
-        if let Some(befall) = &self.befall_timed {
-            for situation in Situation::all() {
-                let befall = Arc::clone(befall);
-                let run = move || completion(befall(situation).err().unwrap_or(Outcome::Passed));
-                let name = format!("timing::{of}{}", situation.name());
+        if let Some(run_scenario) = &self.run_scenario_timed {
+            for scenario in Situation::all() {
+                let run_scenario = Arc::clone(run_scenario);
+                let run =
+                    move || completion(run_scenario(scenario).err().unwrap_or(Outcome::Passed));
+                let name = format!("timing::{of}{}", scenario.name());
                 timing.push(Trial::ignorable_test(name, run).with_ignored_flag(true));
             }
         }
@@ -285,7 +288,7 @@ impl Suite {
             handles: handles.to_vec(),
             neighbour,
             bounded: self.bounded.clone(),
-            befall: self.befall.clone(),
+            run_scenario: self.run_scenario.clone(),
             clock: self.clock.clone(),
             consistency: self.consistency,
             is_across_nodes: self.is_spread,
@@ -293,7 +296,7 @@ impl Suite {
         };
         // Cases share the store and its clock, so one that moves the clock would expire the
         // sessions of the others.
-        let alone = [Need::Clock, Need::InjectedClock, Need::Quiet];
+        let alone = [Need::Clock, Need::InjectedClock, Need::Exclusive];
         let (_alone, _among_others) = if case.needs.iter().any(|need| alone.contains(need)) {
             (Some(self.gate.write().await), None)
         } else if case.needs.contains(&Need::Surroundings) {
@@ -304,11 +307,11 @@ impl Suite {
         };
         let run = AssertUnwindSafe((case.run)(context)).catch_unwind();
         let seeded = |why: &str| format!("{why} (SESSION_CONFORMANCE_SEED={})", self.seed);
-        match tokio::time::timeout(self.time_limit, run).await {
+        match tokio::time::timeout(self.timeout, run).await {
             Ok(Ok(Outcome::Failed(why))) => Err(seeded(&why)),
             Ok(Ok(outcome)) => Ok(outcome),
             Ok(Err(panic)) => Err(seeded(&message(&*panic))),
-            Err(_) => Err(format!("it took longer than {:?}", self.time_limit)),
+            Err(_) => Err(format!("it took longer than {:?}", self.timeout)),
         }
     }
 
@@ -331,7 +334,7 @@ impl Suite {
             Need::Bounded if self.bounded.is_none() => {
                 Some("it needs a store with a bound: Suite::bounded")
             }
-            Need::Surroundings if self.befall.is_none() => {
+            Need::Surroundings if self.run_scenario.is_none() => {
                 Some("it needs the server or the file of the store: Suite::surroundings")
             }
             Need::SecondHandle

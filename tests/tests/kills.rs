@@ -167,7 +167,7 @@ struct Journal(HashMap<SessionId, Said>);
 impl Journal {
     fn add(&mut self, line: &str) -> SessionId {
         let mut words = line.split(' ');
-        let mut word = || words.next().expect("a verb, an id and a number");
+        let mut word = || words.next().expect("an operation, an id and a number");
         let (verb, id, number) = (word(), word(), word());
         let id = id.parse().expect("an id");
         let number = number.parse().expect("a number");
@@ -177,7 +177,7 @@ impl Journal {
             "wrote" => (said.wrote, said.writing) = (number, number),
             "ending" => said.ending = true,
             "ended" => said.ended = true,
-            other => panic!("there is no verb {other}"),
+            other => panic!("there is no operation {other}"),
         }
         id
     }

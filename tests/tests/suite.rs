@@ -117,7 +117,7 @@ fn a_guard_is_kept_to_the_end_and_dropped_within_the_runtime() {
 }
 
 #[test]
-fn a_case_over_its_time_limit_fails() {
+fn a_case_over_its_timeout_fails() {
     let (_, suite) = counting();
     let suite = suite.time_limit(Duration::ZERO);
     let outcome = suite.run_case("clause_08_a_session_expires_by_a_clock_that_runs");
@@ -127,7 +127,7 @@ fn a_case_over_its_time_limit_fails() {
 #[test]
 fn a_failure_names_the_seed() {
     let clock = ManualClock::default();
-    // The store goes by another clock than the suite was told.
+    // The store has another clock than the suite was given.
     let suite = Suite::new(|| async { ReferenceStore::default() }).clock(clock);
     let Outcome::Failed(message) = suite.run_case("clause_07_a_touch_never_moves_back") else {
         panic!("a store by another clock passed");

@@ -29,12 +29,12 @@ pub(crate) struct Image {
     pub(crate) command: &'static [&'static str],
 }
 
-/// A line that says that a server is ready.
+/// A line that shows that a server is ready.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Ready {
-    /// On its output.
+    /// On standard output.
     Output(&'static str),
-    /// On its errors.
+    /// On standard error.
     Errors(&'static str),
 }
 
@@ -46,10 +46,10 @@ pub(crate) struct Container {
     _watchdog: Watchdog,
 }
 
-/// The time limit for a server to be ready.
+/// The timeout for a server to be ready.
 const START: Duration = Duration::from_secs(120);
 
-/// The time limit for all of it: fetching the image, making the container, starting the server.
+/// The timeout for all of it: fetching the image, making the container, starting the server.
 const LIMIT: Duration = Duration::from_secs(300);
 
 /// No run of tests takes as long: a container that is older was left behind.
@@ -99,13 +99,13 @@ impl Image {
     async fn start_from(self, image: &str) -> Result<Container, String> {
         let name = format!("session-test-{:016x}", RandomState::new().hash_one(image));
         let watchdog = Watchdog::over(&name)?;
-        let told = |error: TestcontainersError| error.to_string();
-        let container = self.request(image, &name).start().await.map_err(told)?;
-        let host = container.get_host().await.map_err(told)?.to_string();
+        let describe = |error: TestcontainersError| error.to_string();
+        let container = self.request(image, &name).start().await.map_err(describe)?;
+        let host = container.get_host().await.map_err(describe)?.to_string();
         let port = container
             .get_host_port_ipv4(self.port)
             .await
-            .map_err(told)?;
+            .map_err(describe)?;
         // The name may stand for an address of IPv6, too, where this port is another container's.
         let host = if host == "localhost" {
             "127.0.0.1"
@@ -157,12 +157,12 @@ impl Image {
 /// The address of a container in its network.
 fn address_of(name: &str) -> Result<IpAddr, String> {
     const ADDRESS: &str = "{{range .NetworkSettings.Networks}}{{println .IPAddress}}{{end}}";
-    let asked = Command::new("docker")
+    let query = Command::new("docker")
         .args(["container", "inspect", "--format", ADDRESS, name])
         .stdin(Stdio::null())
         .output()
         .map_err(|error| format!("docker: {error}"))?;
-    let addresses = String::from_utf8_lossy(&asked.stdout);
+    let addresses = String::from_utf8_lossy(&query.stdout);
     let mut addresses = addresses.lines().flat_map(str::parse);
     addresses
         .next()

@@ -19,12 +19,12 @@ fn start(servers: &[&str]) -> Child {
 /// The containers that a process has, running or not.
 fn containers(process: &Child) -> Vec<String> {
     let label = format!("label=session-test.process={}", process.id());
-    let asked = Command::new("docker")
+    let query = Command::new("docker")
         .args(["ps", "--all", "--quiet", "--filter", &label])
         .output()
         .unwrap();
-    assert!(asked.status.success(), "{asked:?}");
-    let names = String::from_utf8(asked.stdout).unwrap();
+    assert!(query.status.success(), "{query:?}");
+    let names = String::from_utf8(query.stdout).unwrap();
     names.lines().map(str::to_owned).collect()
 }
 

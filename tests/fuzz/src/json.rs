@@ -1,5 +1,4 @@
-//! Texts that applications and their users hand over: values, names, and the way back after a
-//! sign-in.
+//! Strings from applications and their users: values, names, and the return path after a sign-in.
 
 use session_core::store::record::EntryName;
 use session_core::{JsonText, SessionId, Subject, Timestamp, TokenFormat};
@@ -10,7 +9,7 @@ use url::Url;
 ///
 /// # Panics
 ///
-/// If it changes on its way, or if the way back leads to another site.
+/// If it does not survive a round trip, or if the return path leads to another site.
 pub fn json(input: &[u8]) {
     if let Some(token) = TokenFormat::default().decode(input) {
         assert_eq!(TokenFormat::default().encode(&token).as_bytes(), input);

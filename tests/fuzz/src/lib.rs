@@ -1,9 +1,8 @@
-//! The project's parsers as functions of any bytes. Each checks a few laws besides: it panics if
-//! one is broken.
+//! Fuzz targets for the project's parsers. Each also checks a few invariants, and panics if one is
+//! broken.
 //!
-//! A test runs them on the inputs in `fuzz/kept`, and `cargo xtask fuzz` on those that it makes up.
-//! The parsers of `store-redis` and `store-cluster` are private, so their functions are in these
-//! crates.
+//! A test runs them on the corpus in `fuzz/kept`, and `cargo xtask fuzz` on generated inputs. The
+//! parsers of `store-redis` and `store-cluster` are private, so their targets are in these crates.
 
 #![allow(
     unexpected_cfgs,
@@ -32,10 +31,10 @@ pub use records::records;
 pub use requests::requests;
 pub use tokens::{keys, tokens};
 
-/// A function of any bytes.
+/// A fuzz target.
 pub type Target = fn(&[u8]);
 
-/// The functions, each with the name of the folder of its kept inputs.
+/// The fuzz targets, each with the name of the folder of its corpus.
 pub fn targets() -> impl Iterator<Item = (&'static str, Target)> {
     let targets: [(_, Target); 5] = [
         ("json", json),
@@ -55,7 +54,7 @@ pub fn targets() -> impl Iterator<Item = (&'static str, Target)> {
 const ISSUER: &str = "https://api.example.com";
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
-/// An application with its tokens, and one member.
+/// An application with its tokens, and one signed-in user.
 struct Application {
     sessions: Sessions,
     tokens: Tokens,

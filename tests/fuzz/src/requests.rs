@@ -34,7 +34,7 @@ pub fn requests(input: &[u8]) {
             let subject = session.subject().await.unwrap();
             assert!(
                 subject.is_none() || has_credential,
-                "a stranger is signed in"
+                "an anonymous visitor is signed in"
             );
             let _ = session.insert("n", &1).await;
         }

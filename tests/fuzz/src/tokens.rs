@@ -1,4 +1,4 @@
-//! Tokens, the forms that trade them, and the keys that check them.
+//! Tokens, the forms that exchange them, and the keys that verify them.
 
 use session_token::{Algorithm, Verifier, VerifyingKey};
 

@@ -1,5 +1,5 @@
-//! Each function on the inputs that fuzzing has kept. `cargo xtask fuzz` builds this program so
-//! that libFuzzer makes up more of them.
+//! Runs each fuzz target on its corpus. `cargo xtask fuzz` builds this program with libFuzzer,
+//! which generates more inputs.
 
 #![cfg_attr(fuzzing, no_main)]
 #![allow(

@@ -1,4 +1,4 @@
-//! Calls: what a history asks of a store, kept in plain parts beside what the store is given.
+//! The calls of a history, as plain data and as the arguments for the store.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use session_core::store::{
 };
 use session_core::{JsonText, ManualClock, Timeouts};
 
-use crate::answer::Answer;
 use crate::plain::{short_hash, short_id, short_text};
+use crate::reply::Reply;
 
 /// One call, or a step of the clock.
 #[derive(Clone)]
@@ -162,35 +162,35 @@ impl Plan {
 }
 
 impl Call {
-    /// Asks `store`.
+    /// Makes the call on `store`.
     pub(crate) async fn perform(
         &self,
         store: &dyn SessionStore,
         clock: Option<&ManualClock>,
-    ) -> Answer<Record> {
+    ) -> Reply<Record> {
         match self {
-            Self::Create { id, draft } => Answer::creation(store.create(*id, &draft.record).await),
-            Self::Load { id, freshness } => Answer::loaded(store.load(*id, *freshness).await),
+            Self::Create { id, draft } => Reply::creation(store.create(*id, &draft.record).await),
+            Self::Load { id, freshness } => Reply::loaded(store.load(*id, *freshness).await),
             Self::Apply { id, plan, seen } => {
-                Answer::application(store.apply(*id, &plan.change, seen.as_ref()).await)
+                Reply::application(store.apply(*id, &plan.change, seen.as_ref()).await)
             }
-            Self::Delete { id, remember } => Answer::deleted(store.delete(*id, *remember).await),
-            Self::Ticket { subject } => Answer::ticket(store.ticket(subject).await),
+            Self::Delete { id, remember } => Reply::deleted(store.delete(*id, *remember).await),
+            Self::Ticket { subject } => Reply::ticket(store.ticket(subject).await),
             Self::SignIn {
                 ticket,
                 id,
                 draft,
                 limit,
-            } => Answer::admission(store.sign_in(ticket, *id, &draft.record, *limit).await),
-            Self::SessionsOf { subject } => Answer::sessions(store.sessions_of(subject).await),
+            } => Reply::admission(store.sign_in(ticket, *id, &draft.record, *limit).await),
+            Self::SessionsOf { subject } => Reply::sessions(store.sessions_of(subject).await),
             Self::Revoke { subject, except } => {
-                Answer::revoked(store.revoke(subject, *except).await)
+                Reply::revoked(store.revoke(subject, *except).await)
             }
             Self::Advance(duration) => {
                 if let Some(clock) = clock {
                     clock.advance(*duration);
                 }
-                Answer::Advanced
+                Reply::Advanced
             }
         }
     }
@@ -220,7 +220,7 @@ impl Call {
     }
 }
 
-/// The present by the test clock, if there is one.
+/// The current time of the test clock, if there is one.
 pub(crate) fn now(clock: Option<&ManualClock>) -> Option<u64> {
     clock.map(|clock| clock.now().as_millis())
 }

@@ -1,4 +1,4 @@
-//! The changes that a history asks for: likely to be applied, or likely to be refused.
+//! Generates the changes of a history: likely to be applied, or likely to be refused.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Concurrent histories: calls of several tasks that overlap, judged by the search for an order.
+//! Concurrent histories: overlapping calls of several tasks, checked for linearizability.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,17 +13,17 @@ use test_intercept::{Intercept, Interceptor, Verb};
 use tokio::sync::RwLock;
 use tokio::task::yield_now;
 
-use crate::answer::Answer;
 use crate::call::{Call, Plan, now};
 use crate::counts::Counts;
-use crate::linear::{self, Event};
+use crate::fixture::{Fixture, IDLE};
+use crate::linearizability::{self, Event};
 use crate::oracle::Oracle;
 use crate::races;
 use crate::reading::Reading;
 use crate::recorder::Recorder;
+use crate::reply::Reply;
 use crate::schedule::interleaved;
 use crate::sequential::UnderTest;
-use crate::stage::{IDLE, Stage};
 use crate::world::World;
 
 /// The way in which the tasks of a history run.
@@ -35,7 +35,7 @@ pub enum Schedule {
     Parallel,
 }
 
-/// Answers that no order of the calls explains.
+/// Replies that no order of the calls explains.
 #[derive(Debug)]
 pub struct NotLinearizable {
     /// The seed of the history.
@@ -69,14 +69,14 @@ pub async fn check(
     Ok(counts)
 }
 
-/// Searches for an order of the calls that explains their answers.
+/// Searches for an order of the calls that explains their replies.
 pub(crate) fn judge(
     start: &Oracle,
     clock: Option<&ManualClock>,
     seed: u64,
     events: &[Event],
 ) -> Result<Vec<usize>, Box<NotLinearizable>> {
-    linear::order(start, &Reading::of(clock), events).map_err(|longest| {
+    linearizability::order(start, &Reading::of(clock), events).map_err(|longest| {
         Box::new(NotLinearizable {
             seed,
             events: events.to_vec(),
@@ -85,37 +85,37 @@ pub(crate) fn judge(
     })
 }
 
-/// Lets one history happen.
+/// Runs one history.
 async fn history(under: &UnderTest, schedule: Schedule, seed: u64) -> (Oracle, Vec<Event>) {
     let (clock, facts) = (under.clock.as_ref(), under.handles[0].facts());
     let oracle = Oracle::new(facts, now(clock).unwrap_or_default());
     let world = World::new(seed, 1, facts, None, false);
     let recorder = Arc::new(Recorder::default());
     let store = &*under.handles[0];
-    let mut stage = Stage::set(world, store, clock, &recorder).await;
+    let mut fixture = Fixture::set(world, store, clock, &recorder).await;
     // A test clock that stands in for a server's is read when a call is sent, not when it happens.
     let moves_clock = clock.is_some() && matches!(facts.clock, ClockSource::Process(_));
-    let mut script = Script::new(&mut stage, moves_clock);
+    let mut script = Script::new(&mut fixture, moves_clock);
     let steps = Steps {
         under_way: Arc::default(),
         clock_waits: !under.moves_clock_during_calls,
     };
-    let tasks: Vec<_> = (1..=3 + script.stage.world.rng.usize(..2))
+    let tasks: Vec<_> = (1..=3 + script.fixture.world.rng.usize(..2))
         .map(|number| {
-            let lines = script.lines();
-            let pauses = script.stage.world.rng.u64(..);
+            let task_calls = script.task_calls();
+            let pauses = script.fixture.world.rng.u64(..);
             let handle = &under.handles[number % under.handles.len()];
             let store: SharedStore = Arc::new(Intercept::new(
                 Intercept::new(Arc::clone(handle), steps.clone()),
                 test_intercept::Script::yielding(pauses),
             ));
             let (recorder, clock) = (Arc::clone(&recorder), clock.cloned());
-            play(number, lines, store, clock, steps.clone(), recorder).boxed()
+            play(number, task_calls, store, clock, steps.clone(), recorder).boxed()
         })
         .collect();
     match schedule {
         Schedule::Interleaved => {
-            interleaved(tasks, Rng::with_seed(stage.world.rng.u64(..))).await;
+            interleaved(tasks, Rng::with_seed(fixture.world.rng.u64(..))).await;
         }
         Schedule::Parallel => {
             let running: Vec<_> = tasks.into_iter().map(tokio::spawn).collect();
@@ -124,8 +124,8 @@ async fn history(under: &UnderTest, schedule: Schedule, seed: u64) -> (Oracle, V
             }
         }
     }
-    stage.look(store, clock, &recorder).await;
-    stage.clear(store, clock).await;
+    fixture.look(store, clock, &recorder).await;
+    fixture.clear(store, clock).await;
     (oracle, recorder.events())
 }
 
@@ -150,7 +150,7 @@ impl Interceptor<SharedStore> for Steps {
 }
 
 /// One call of a task.
-struct Line {
+struct TaskCall {
     call: Call,
     /// True if a sign-in takes a ticket of its own first.
     with_own_ticket: bool,
@@ -158,24 +158,26 @@ struct Line {
 
 async fn play(
     task: usize,
-    lines: Vec<Line>,
+    task_calls: Vec<TaskCall>,
     store: SharedStore,
     clock: Option<ManualClock>,
     steps: Steps,
     recorder: Arc<Recorder>,
 ) {
-    for Line {
+    for TaskCall {
         mut call,
         with_own_ticket,
-    } in lines
+    } in task_calls
     {
         if let Call::SignIn { ticket, .. } = &mut call
             && with_own_ticket
         {
             let subject = ticket.subject().clone();
-            let asked = Call::Ticket { subject };
-            let answer = recorder.perform(task, asked, &*store, clock.as_ref()).await;
-            if let Answer::Ticket(own) = answer {
+            let ticket_call = Call::Ticket { subject };
+            let reply = recorder
+                .perform(task, ticket_call, &*store, clock.as_ref())
+                .await;
+            if let Reply::Ticket(own) = reply {
                 *ticket = own;
             }
         }
@@ -203,53 +205,53 @@ enum Theme {
 
 /// Draws the calls of the tasks.
 struct Script<'a> {
-    stage: &'a mut Stage,
+    fixture: &'a mut Fixture,
     theme: Theme,
     moves_clock: bool,
 }
 
 impl<'a> Script<'a> {
-    fn new(stage: &'a mut Stage, moves_clock: bool) -> Self {
-        let theme = match stage.world.rng.usize(..12) {
-            0..3 => Theme::OneRecord(stage.user),
-            3 => Theme::OneRecord(stage.visitor),
+    fn new(fixture: &'a mut Fixture, moves_clock: bool) -> Self {
+        let theme = match fixture.world.rng.usize(..12) {
+            0..3 => Theme::OneRecord(fixture.user),
+            3 => Theme::OneRecord(fixture.visitor),
             4 | 5 => Theme::OneNewId,
             6..8 => Theme::Subject,
             8 | 9 => Theme::Tries,
             _ if moves_clock => Theme::Expiry,
-            _ => Theme::OneRecord(stage.user),
+            _ => Theme::OneRecord(fixture.user),
         };
         Self {
-            stage,
+            fixture,
             theme,
             moves_clock,
         }
     }
 
-    fn lines(&mut self) -> Vec<Line> {
-        let number = 2 + self.stage.world.rng.usize(..3);
-        (0..number).map(|_| self.line()).collect()
+    fn task_calls(&mut self) -> Vec<TaskCall> {
+        let number = 2 + self.fixture.world.rng.usize(..3);
+        (0..number).map(|_| self.task_call()).collect()
     }
 
-    fn line(&mut self) -> Line {
+    fn task_call(&mut self) -> TaskCall {
         let call = match self.theme {
-            _ if self.stage.world.rng.usize(..8) == 0 => self.anything(),
+            _ if self.fixture.world.rng.usize(..8) == 0 => self.anything(),
             Theme::OneRecord(id) => self.about_a_record(id),
             Theme::OneNewId => self.about_a_new_id(),
             Theme::Subject => self.about_a_subject(),
             Theme::Tries => self.about_tries(),
             Theme::Expiry => self.about_expiry(),
         };
-        Line {
+        TaskCall {
             with_own_ticket: matches!(self.theme, Theme::Subject)
-                && self.stage.world.rng.usize(..4) == 0,
+                && self.fixture.world.rng.usize(..4) == 0,
             call,
         }
     }
 
     fn anything(&mut self) -> Call {
-        match self.stage.world.rng.usize(..4) {
-            0 => self.about_a_record(self.stage.user),
+        match self.fixture.world.rng.usize(..4) {
+            0 => self.about_a_record(self.fixture.user),
             1 => self.about_a_new_id(),
             2 => self.about_a_subject(),
             _ => self.about_tries(),
@@ -257,98 +259,98 @@ impl<'a> Script<'a> {
     }
 
     fn about_a_record(&mut self, id: SessionId) -> Call {
-        match self.stage.world.rng.usize(..16) {
+        match self.fixture.world.rng.usize(..16) {
             0..5 => {
-                let plan = self.stage.guarded(id);
-                self.stage.apply(id, plan)
+                let plan = self.fixture.guarded(id);
+                self.fixture.apply(id, plan)
             }
-            5..12 => self.stage.any_change(id),
-            12 => self.stage.delete(id),
-            13 => self.stage.create(id),
+            5..12 => self.fixture.any_change(id),
+            12 => self.fixture.delete(id),
+            13 => self.fixture.create(id),
             _ => load(id),
         }
     }
 
     fn about_a_new_id(&mut self) -> Call {
-        let id = self.stage.free;
-        match self.stage.world.rng.usize(..11) {
-            0..4 => self.stage.create(id),
-            4..7 => self.stage.sign_in(id, None),
+        let id = self.fixture.free;
+        match self.fixture.world.rng.usize(..11) {
+            0..4 => self.fixture.create(id),
+            4..7 => self.fixture.sign_in(id, None),
             7 => {
-                let plan = self.stage.edit();
-                self.stage.apply(id, plan)
+                let plan = self.fixture.edit();
+                self.fixture.apply(id, plan)
             }
-            8 => self.stage.delete(id),
+            8 => self.fixture.delete(id),
             _ => load(id),
         }
     }
 
     fn about_a_subject(&mut self) -> Call {
-        let (subject, user) = (self.stage.subject.clone(), self.stage.user);
-        match self.stage.world.rng.usize(..14) {
+        let (subject, user) = (self.fixture.subject.clone(), self.fixture.user);
+        match self.fixture.world.rng.usize(..14) {
             0..4 => {
-                let limit = self.stage.limit(LimitPolicy::Refuse);
-                let id = self.stage.fresh_id();
-                self.stage.sign_in(id, limit)
+                let limit = self.fixture.limit(LimitPolicy::Refuse);
+                let id = self.fixture.fresh_id();
+                self.fixture.sign_in(id, limit)
             }
             4..8 => {
-                let limit = self.stage.limit(LimitPolicy::EndOldest);
-                let id = self.stage.fresh_id();
-                self.stage.sign_in(id, limit)
+                let limit = self.fixture.limit(LimitPolicy::EndOldest);
+                let id = self.fixture.fresh_id();
+                self.fixture.sign_in(id, limit)
             }
             8 => {
-                let except = self.stage.world.one_of(&[None, None, Some(user)]);
+                let except = self.fixture.world.one_of(&[None, None, Some(user)]);
                 Call::Revoke { subject, except }
             }
             9 => Call::SessionsOf { subject },
-            10..14 => self.stage.any_change(user),
+            10..14 => self.fixture.any_change(user),
             _ => load(user),
         }
     }
 
     fn about_tries(&mut self) -> Call {
-        if self.stage.world.rng.usize(..8) == 0 {
+        if self.fixture.world.rng.usize(..8) == 0 {
             return Call::SessionsOf {
-                subject: self.stage.subject.clone(),
+                subject: self.fixture.subject.clone(),
             };
         }
-        let mut ticket = self.stage.tickets[0].clone();
-        for _ in 0..self.stage.world.rng.usize(..3) {
+        let mut ticket = self.fixture.tickets[0].clone();
+        for _ in 0..self.fixture.world.rng.usize(..3) {
             ticket = ticket.next_attempt();
         }
         let policy = self
-            .stage
+            .fixture
             .world
             .one_of(&[LimitPolicy::EndOldest, LimitPolicy::Refuse]);
         let limit = self
-            .stage
+            .fixture
             .limit(policy)
-            .filter(|_| self.stage.world.rng.usize(..4) == 0);
-        let id = self.stage.fresh_id();
-        self.stage.sign_in_under(ticket, id, limit)
+            .filter(|_| self.fixture.world.rng.usize(..4) == 0);
+        let id = self.fixture.fresh_id();
+        self.fixture.sign_in_under(ticket, id, limit)
     }
 
     fn about_expiry(&mut self) -> Call {
-        let id = self.stage.user;
-        match self.stage.world.rng.usize(..8) {
+        let id = self.fixture.user;
+        match self.fixture.world.rng.usize(..8) {
             0..3 if self.moves_clock => {
                 let millis = Duration::from_millis;
                 let steps = [IDLE, IDLE - millis(1), millis(1), millis(1), millis(30_000)];
-                Call::Advance(self.stage.world.one_of(&steps))
+                Call::Advance(self.fixture.world.one_of(&steps))
             }
             3 => load(id),
             4 => {
-                let limit = self.stage.limit(LimitPolicy::Refuse);
-                let id = self.stage.fresh_id();
-                self.stage.sign_in(id, limit)
+                let limit = self.fixture.limit(LimitPolicy::Refuse);
+                let id = self.fixture.fresh_id();
+                self.fixture.sign_in(id, limit)
             }
-            5 => self.stage.any_change(id),
+            5 => self.fixture.any_change(id),
             _ => {
                 let plan = Plan {
                     touch: true,
-                    ..self.stage.renewal()
+                    ..self.fixture.renewal()
                 };
-                self.stage.apply(id, plan)
+                self.fixture.apply(id, plan)
             }
         }
     }
@@ -363,7 +365,7 @@ impl fmt::Display for NotLinearizable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "no order of the calls explains the answers of the history of seed {}:",
+            "no order of the calls explains the replies of the history of seed {}:",
             self.seed
         )?;
         for event in &self.events {

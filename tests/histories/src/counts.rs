@@ -1,14 +1,14 @@
-//! Counts: what the histories of a run came across, and how much of it they must have.
+//! Coverage: the outcomes that the histories of a run met, and the required minimum of each.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use session_core::{LimitPolicy, Record};
 
-use crate::answer::Answer;
 use crate::call::{Call, Edit};
+use crate::reply::Reply;
 
-/// Every answer that a right store gives, by the name under which it is counted.
+/// Every reply that a right store gives, by the name under which it is counted.
 const OUTCOMES: [&str; 24] = [
     "create: created",
     "create: exists",
@@ -36,7 +36,7 @@ const OUTCOMES: [&str; 24] = [
     "revoke: ended some",
 ];
 
-/// Details that must have occurred within the answers, at least now and then.
+/// Details that must have occurred within the replies, at least now and then.
 const DETAILS: [&str; 23] = [
     "a change is guarded and applied",
     "a change starts from no copy",
@@ -55,7 +55,7 @@ const DETAILS: [&str; 23] = [
     "a predecessor is settled",
     "a later try ends what an earlier one made",
     "an earlier try comes after a later one",
-    "a session makes room although the policy refuses",
+    "a session is evicted although the policy refuses",
     "a session and its predecessor count as one",
     "a ticket is stale",
     "an explicit renewal refuses the secrets before it",
@@ -63,7 +63,7 @@ const DETAILS: [&str; 23] = [
     "an end leaves nothing but the id behind",
 ];
 
-/// The calls, answers and races of a run, counted.
+/// The calls, replies and races of a run, counted.
 #[derive(Clone, Debug, Default)]
 pub struct Counts {
     /// Histories that were checked.
@@ -80,14 +80,14 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Counts one answer.
-    pub(crate) fn answer(&mut self, call: &Call, answer: &Answer<Record>) {
+    /// Counts one reply.
+    pub(crate) fn reply(&mut self, call: &Call, reply: &Reply<Record>) {
         if matches!(call, Call::Advance(_)) {
             return;
         }
         self.calls += 1;
-        *self.outcomes.entry(answer.outcome(call)).or_default() += 1;
-        for detail in details(call, answer) {
+        *self.outcomes.entry(reply.outcome(call)).or_default() += 1;
+        for detail in details(call, reply) {
             self.detail(detail);
         }
     }
@@ -115,7 +115,7 @@ impl Counts {
     }
 
     /// Lists the shortfalls of the run: too few calls on one id, an outcome below 1 % of the
-    /// answers. `large` says whether anything can be too large.
+    /// replies. `large` says whether anything can be too large.
     #[must_use]
     pub fn shortfalls(&self, large: bool) -> Vec<String> {
         let mut short = self.overlap_shortfall();
@@ -123,7 +123,7 @@ impl Counts {
             let count = self.outcomes.get(name).copied().unwrap_or_default();
             let expected = large || !name.ends_with("too large");
             if expected && count * 100 < self.calls {
-                short.push(format!("{name}: {count} of {} answers", self.calls));
+                short.push(format!("{name}: {count} of {} replies", self.calls));
             }
         }
         short
@@ -167,15 +167,15 @@ impl Counts {
     }
 }
 
-/// Lists the details of one answer that are worth a count.
-fn details(call: &Call, answer: &Answer<Record>) -> Vec<&'static str> {
+/// Lists the details of one reply that are worth a count.
+fn details(call: &Call, reply: &Reply<Record>) -> Vec<&'static str> {
     let mut seen = Vec::new();
-    match (call, answer) {
+    match (call, reply) {
         (
             Call::Apply {
                 plan, seen: copy, ..
             },
-            Answer::Applied { previous, record },
+            Reply::Applied { previous, record },
         ) => {
             let mut note = |holds: bool, detail| {
                 if holds {
@@ -232,7 +232,7 @@ fn details(call: &Call, answer: &Answer<Record>) -> Vec<&'static str> {
                 draft,
                 ..
             },
-            Answer::Admitted { ended, .. },
+            Reply::Admitted { ended, .. },
         ) => {
             if ticket.attempt() > 1 && limit.is_none() && !ended.is_empty() {
                 seen.push(DETAILS[15]);
@@ -248,7 +248,7 @@ fn details(call: &Call, answer: &Answer<Record>) -> Vec<&'static str> {
                 seen.push(DETAILS[18]);
             }
         }
-        (Call::Load { .. }, Answer::Ended(left)) => {
+        (Call::Load { .. }, Reply::Ended(left)) => {
             seen.push(DETAILS[if left.hashes.is_empty() { 22 } else { 21 }]);
         }
         _ => {}

@@ -1,5 +1,5 @@
-//! Dropped calls: the future of each verb is dropped after each of its polls, and what is seen
-//! afterwards must be explained by the call having happened whole, then or later, or not at all.
+//! Cancellation safety: the future of each operation is dropped after each of its polls. Afterwards
+//! the call must have taken effect atomically, then or later, or not at all.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use test_intercept::{Intercept, Script};
 
 use crate::call::{Call, now};
 use crate::concurrent::{NotLinearizable, judge};
+use crate::fixture::Fixture;
 use crate::oracle::Oracle;
 use crate::recorder::Recorder;
 use crate::schedule::dropped_after;
 use crate::sequential::UnderTest;
-use crate::stage::Stage;
 use crate::world::World;
 
-/// The verbs whose calls are dropped, with what each does.
+/// The operations whose calls are dropped, with what each does.
 pub const DROPPED: [&str; 9] = [
     "create",
     "apply an edit",
@@ -66,8 +66,8 @@ async fn drop_one(
     let oracle = Oracle::new(store.facts(), now(clock).unwrap_or_default());
     let world = World::new(seed, 1, store.facts(), None, false);
     let recorder = Recorder::default();
-    let mut stage = Stage::set(world, store, clock, &recorder).await;
-    let call = staged(name, &mut stage, store, under, &recorder).await;
+    let mut fixture = Fixture::set(world, store, clock, &recorder).await;
+    let call = prepared(name, &mut fixture, store, under, &recorder).await;
     let yielding: SharedStore = {
         let inner = Arc::clone(&under.handles[0]);
         Arc::new(Intercept::new(inner, Script::yielding_once()))
@@ -75,13 +75,13 @@ async fn drop_one(
     let begun = recorder.events().len();
     let running = recorder.perform(1, call, &*yielding, clock).boxed();
     let ended_by_itself = dropped_after(running, polls).await.is_some();
-    stage.look(store, clock, &recorder).await;
+    fixture.look(store, clock, &recorder).await;
     // Whether the fence was raised shows only in what becomes of a ticket.
-    let id = stage.fresh_id();
-    let probe = stage.sign_in(id, None);
+    let id = fixture.fresh_id();
+    let probe = fixture.sign_in(id, None);
     recorder.perform(0, probe, store, clock).await;
-    stage.look(store, clock, &recorder).await;
-    stage.clear(store, clock).await;
+    fixture.look(store, clock, &recorder).await;
+    fixture.clear(store, clock).await;
     let order = judge(&oracle, clock, seed, &recorder.events())?;
     let dropped = !ended_by_itself && polls > 0;
     Ok(match (ended_by_itself, dropped) {
@@ -92,40 +92,40 @@ async fn drop_one(
     })
 }
 
-async fn staged(
+async fn prepared(
     name: &str,
-    stage: &mut Stage,
+    fixture: &mut Fixture,
     store: &dyn session_core::store::SessionStore,
     under: &UnderTest,
     recorder: &Recorder,
 ) -> Call {
-    let (user, free, subject) = (stage.user, stage.free, stage.subject.clone());
+    let (user, free, subject) = (fixture.user, fixture.free, fixture.subject.clone());
     match name {
-        "create" => stage.create(free),
+        "create" => fixture.create(free),
         "apply an edit" => {
-            let plan = stage.visible_edit();
-            stage.apply(user, plan)
+            let plan = fixture.visible_edit();
+            fixture.apply(user, plan)
         }
         "apply a renewal" => {
-            let plan = stage.renewal();
-            stage.apply(user, plan)
+            let plan = fixture.renewal();
+            fixture.apply(user, plan)
         }
         "apply a promotion" => {
-            let plan = stage.promotion();
-            stage.apply(user, plan)
+            let plan = fixture.promotion();
+            fixture.apply(user, plan)
         }
-        "delete" => stage.delete(user),
-        "sign_in" => stage.sign_in(free, None),
+        "delete" => fixture.delete(user),
+        "sign_in" => fixture.sign_in(free, None),
         "sign_in that ends others" => {
             let limit =
-                stage
+                fixture
                     .limit(LimitPolicy::EndOldest)
                     .map(|limit| session_core::SignInLimit {
                         max: std::num::NonZeroUsize::MIN,
                         ..limit
                     });
-            let ticket = stage.ticket();
-            let draft = stage.draft(None);
+            let ticket = fixture.ticket();
+            let draft = fixture.draft(None);
             Call::SignIn {
                 ticket,
                 id: free,
@@ -134,13 +134,13 @@ async fn staged(
             }
         }
         "sign_in again" => {
-            let ticket = stage.ticket();
-            let id = stage.fresh_id();
-            let first = stage.sign_in_under(ticket.clone(), id, None);
+            let ticket = fixture.ticket();
+            let id = fixture.fresh_id();
+            let first = fixture.sign_in_under(ticket.clone(), id, None);
             recorder
                 .perform(0, first, store, under.clock.as_ref())
                 .await;
-            stage.sign_in_under(ticket.next_attempt(), free, None)
+            fixture.sign_in_under(ticket.next_attempt(), free, None)
         }
         _ => Call::Revoke {
             subject,

@@ -1,4 +1,4 @@
-//! The second opinion: a store made of session-core's pure functions, as every store is.
+//! The second model: a store made of session-core's pure functions, as every store is.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +8,9 @@ use session_core::store::{
     SignInLimit, StoreFacts, Subject, Ticket, Timestamp, admit,
 };
 
-use crate::answer::Answer;
 use crate::call::Call;
-use crate::plain::Grave;
+use crate::plain::Tombstone;
+use crate::reply::Reply;
 
 /// A model of the store that uses [`Record::apply`] and [`admit`].
 #[derive(Clone, Debug)]
@@ -34,50 +34,50 @@ impl Functions {
         }
     }
 
-    /// Takes a step and returns the expected answer. Where the contract leaves a choice, `heard`
+    /// Takes a step and returns the expected reply. Where the contract leaves a choice, `heard`
     /// makes it.
-    pub(crate) fn step(&mut self, call: &Call, heard: &Answer<Record>) -> Answer<Record> {
+    pub(crate) fn step(&mut self, call: &Call, heard: &Reply<Record>) -> Reply<Record> {
         match call {
             Call::Create { id, draft } => {
                 if self.refuses(*id, heard) {
-                    return Answer::Exists;
+                    return Reply::Exists;
                 }
                 match self.inserted(*id, &draft.record, None) {
-                    Some(record) => Answer::Created(record),
+                    Some(record) => Reply::Created(record),
                     None => too_large(),
                 }
             }
             Call::Load { id, .. } => match (self.live(*id), self.ended.get(id)) {
-                (Some(record), _) => Answer::Live(record.clone()),
+                (Some(record), _) => Reply::Live(record.clone()),
                 (None, Some(ended)) if self.now < ended.at + REMEMBERED => {
-                    Answer::Ended(Grave::of(ended))
+                    Reply::Ended(Tombstone::of(ended))
                 }
-                _ => Answer::Absent,
+                _ => Reply::Absent,
             },
             Call::Apply { id, plan, .. } => {
                 let Some(previous) = self.live(*id).cloned() else {
-                    return Answer::Absent;
+                    return Reply::Absent;
                 };
                 match previous.apply(&plan.change, self.now, &self.facts.bounds) {
                     Ok(record) => {
                         self.records.insert(*id, record.clone());
-                        Answer::Applied { previous, record }
+                        Reply::Applied { previous, record }
                     }
-                    Err(Refusal::Absent) => Answer::Absent,
-                    Err(Refusal::Conflict) => Answer::Conflict,
+                    Err(Refusal::Absent) => Reply::Absent,
+                    Err(Refusal::Conflict) => Reply::Conflict,
                     Err(Refusal::TooLarge(_)) => too_large(),
                 }
             }
-            Call::Delete { id, remember } => Answer::Deleted(self.end(*id, *remember)),
+            Call::Delete { id, remember } => Reply::Deleted(self.end(*id, *remember)),
             Call::Ticket { subject } => {
-                let Answer::Ticket(ticket) = heard else {
-                    return Answer::Never("a ticket is never refused");
+                let Reply::Ticket(ticket) = heard else {
+                    return Reply::Never("a ticket is never refused");
                 };
                 let fences = self.fences.entry(subject.clone()).or_default();
                 if !fences.contains(ticket.fence()) {
                     fences.push(ticket.fence().clone());
                 }
-                Answer::Ticket(ticket.clone())
+                Reply::Ticket(ticket.clone())
             }
             Call::SignIn {
                 ticket,
@@ -87,17 +87,17 @@ impl Functions {
             } => self.sign_in(ticket, *id, &draft.record, *limit, heard),
             Call::SessionsOf { subject } => {
                 let live = self.live_of(subject).into_iter();
-                Answer::Sessions(live.map(|(id, record)| (id, record.summary())).collect())
+                Reply::Sessions(live.map(|(id, record)| (id, record.summary())).collect())
             }
             Call::Revoke { subject, except } => {
                 self.fences.remove(subject);
                 let mut ended: Vec<_> = self.live_of(subject).iter().map(|(id, _)| *id).collect();
                 ended.retain(|id| Some(*id) != *except && self.end(*id, Remember::Id));
-                Answer::EndedAll(ended)
+                Reply::EndedAll(ended)
             }
             Call::Advance(duration) => {
                 self.now = self.now + *duration;
-                Answer::Advanced
+                Reply::Advanced
             }
         }
     }
@@ -108,32 +108,32 @@ impl Functions {
         id: SessionId,
         record: &NewRecord,
         limit: Option<SignInLimit>,
-        heard: &Answer<Record>,
-    ) -> Answer<Record> {
+        heard: &Reply<Record>,
+    ) -> Reply<Record> {
         if id.shard() != self.facts.sharding.shard_of(ticket.subject()) {
-            return Answer::Failed(ErrorKind::Config, Applied::No);
+            return Reply::Failed(ErrorKind::Config, Applied::No);
         }
         let fences = self.fences.get(ticket.subject());
         let stands = fences.is_some_and(|fences| fences.contains(ticket.fence()));
         let stale = ticket.is_stale(self.now, self.facts.ticket_life);
         let live = self.live_of(ticket.subject());
-        let room = admit(ticket, record.predecessor(), &live, limit, self.now);
+        let evicted = admit(ticket, record.predecessor(), &live, limit, self.now);
         match heard {
             // Refusals for which there is a reason, whichever the store looked for first.
-            Answer::Exists if self.refuses(id, heard) => return Answer::Exists,
-            Answer::LimitReached if room == Err(SignInRefusal::LimitReached) => {
-                return Answer::LimitReached;
+            Reply::Exists if self.refuses(id, heard) => return Reply::Exists,
+            Reply::LimitReached if evicted == Err(SignInRefusal::LimitReached) => {
+                return Reply::LimitReached;
             }
             _ => {}
         }
-        if stale || !stands || room == Err(SignInRefusal::Revoked) {
-            return Answer::Revoked;
+        if stale || !stands || evicted == Err(SignInRefusal::Revoked) {
+            return Reply::Revoked;
         }
         if self.refuses(id, heard) {
-            return Answer::Exists;
+            return Reply::Exists;
         }
-        let Ok(mut ended) = room else {
-            return Answer::LimitReached;
+        let Ok(mut ended) = evicted else {
+            return Reply::LimitReached;
         };
         if record.check(&self.facts.bounds).is_err() {
             return too_large();
@@ -143,7 +143,7 @@ impl Functions {
             self.end(*id, Remember::Id);
         }
         match self.inserted(id, record, Some(ticket)) {
-            Some(record) => Answer::Admitted { record, ended },
+            Some(record) => Reply::Admitted { record, ended },
             None => too_large(),
         }
     }
@@ -163,12 +163,12 @@ impl Functions {
             .collect()
     }
 
-    fn refuses(&self, id: SessionId, heard: &Answer<Record>) -> bool {
+    fn refuses(&self, id: SessionId, heard: &Reply<Record>) -> bool {
         let expired = |record: &Record| self.now < record.expires_at() + REMEMBERED;
         let ended = |ended: &Ended| self.now < ended.at + REMEMBERED;
         self.live(id).is_some()
             || self.ended.get(&id).is_some_and(ended)
-            || *heard == Answer::Exists && self.records.get(&id).is_some_and(expired)
+            || *heard == Reply::Exists && self.records.get(&id).is_some_and(expired)
     }
 
     fn inserted(
@@ -195,6 +195,6 @@ impl Functions {
     }
 }
 
-fn too_large() -> Answer<Record> {
-    Answer::Failed(ErrorKind::TooLarge, Applied::No)
+fn too_large() -> Reply<Record> {
+    Reply::Failed(ErrorKind::TooLarge, Applied::No)
 }

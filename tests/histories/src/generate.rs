@@ -1,5 +1,5 @@
 //! The generator: calls that follow from a seed and from what the oracle knows, so that every
-//! answer comes up often. (Calls drawn blindly find dead sessions nearly always.)
+//! reply comes up often. (Calls drawn blindly find dead sessions nearly always.)
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -8,12 +8,12 @@ use std::time::Duration;
 use session_core::store::{Freshness, Record, SessionId, SignInLimit, Subject, Ticket};
 use session_core::{LimitPolicy, Timeouts};
 
-use crate::answer::Answer;
 use crate::call::{Call, Draft, Edit};
 use crate::oracle::Oracle;
+use crate::reply::Reply;
 use crate::world::{World, place};
 
-/// The goal of a call. The oracle says which answer comes.
+/// The goal of a call. The oracle says which reply comes.
 #[derive(Clone, Copy, Debug)]
 enum Goal {
     Create,
@@ -112,16 +112,16 @@ impl Generator {
         }
     }
 
-    /// Takes note of what the store answered.
-    pub(crate) fn hear(&mut self, call: &Call, answer: &Answer<Record>) {
-        if let Answer::Ticket(ticket) = answer {
+    /// Records what the store answered.
+    pub(crate) fn hear(&mut self, call: &Call, reply: &Reply<Record>) {
+        if let Reply::Ticket(ticket) = reply {
             self.tickets.push(ticket.clone());
         }
-        let record = match answer {
-            Answer::Created(record)
-            | Answer::Live(record)
-            | Answer::Applied { record, .. }
-            | Answer::Admitted { record, .. } => record,
+        let record = match reply {
+            Reply::Created(record)
+            | Reply::Live(record)
+            | Reply::Applied { record, .. }
+            | Reply::Admitted { record, .. } => record,
             _ => return,
         };
         if let Some(id) = call.id() {
@@ -342,7 +342,7 @@ impl Generator {
         self.world.any_of(&ids)
     }
 
-    /// An id that is not there, and was not ended of late.
+    /// An id that is absent, and was not ended recently.
     fn absent(&mut self, oracle: &Oracle) -> SessionId {
         match self.among(&oracle.gone_ids()) {
             Some(id) if self.world.rng.usize(..4) > 0 => id,

@@ -10,9 +10,9 @@ use session_core::store::{
     Ticket,
 };
 
-use crate::answer::Answer;
 use crate::call::{Call, Draft, Edit, Plan};
 use crate::plain::{Owner, Secret, Session, Stands, millis};
+use crate::reply::Reply;
 use crate::secrets::{promote, renew};
 use crate::state::{FOREVER, Issued, State, Taken, after};
 
@@ -52,22 +52,22 @@ impl Oracle {
             state: State {
                 now,
                 sessions: BTreeMap::new(),
-                graves: BTreeMap::new(),
+                tombstones: BTreeMap::new(),
                 revokes: BTreeMap::new(),
                 tickets: BTreeMap::new(),
             },
         }
     }
 
-    /// Takes a step and returns the answer that the contract asks for. Where it leaves a choice,
+    /// Takes a step and returns the reply that the contract asks for. Where it leaves a choice,
     /// `heard` makes it.
-    pub(crate) fn step(&mut self, call: &Call, heard: Option<&Answer<Record>>) -> Answer<Session> {
+    pub(crate) fn step(&mut self, call: &Call, heard: Option<&Reply<Record>>) -> Reply<Session> {
         match call {
             Call::Create { id, draft } => self.create(*id, draft, heard),
             Call::Load { id, .. } => self.load(*id),
             Call::Apply { id, plan, .. } => self.apply(*id, plan),
             Call::Delete { id, remember } => {
-                Answer::Deleted(self.state.end(*id, *remember == Remember::Secrets))
+                Reply::Deleted(self.state.end(*id, *remember == Remember::Secrets))
             }
             Call::Ticket { subject } => self.ticket(subject, heard),
             Call::SignIn {
@@ -76,7 +76,7 @@ impl Oracle {
                 draft,
                 limit,
             } => self.sign_in(ticket, *id, draft, *limit, heard),
-            Call::SessionsOf { subject } => Answer::Sessions(
+            Call::SessionsOf { subject } => Reply::Sessions(
                 self.state
                     .live_of(subject)
                     .map(|(id, session)| (*id, session.listed()))
@@ -85,7 +85,7 @@ impl Oracle {
             Call::Revoke { subject, except } => self.revoke(subject, *except),
             Call::Advance(duration) => {
                 self.state.now = after(self.state.now, millis(*duration));
-                Answer::Advanced
+                Reply::Advanced
             }
         }
     }
@@ -94,42 +94,42 @@ impl Oracle {
         &mut self,
         id: SessionId,
         draft: &Draft,
-        heard: Option<&Answer<Record>>,
-    ) -> Answer<Session> {
+        heard: Option<&Reply<Record>>,
+    ) -> Reply<Session> {
         let taken = self.state.is_taken(id);
         if taken == Taken::Yes
-            || taken == Taken::PerhapsStill && matches!(heard, Some(Answer::Exists))
+            || taken == Taken::PerhapsStill && matches!(heard, Some(Reply::Exists))
         {
-            return Answer::Exists;
+            return Reply::Exists;
         }
         let session = self.begun(draft, None);
         if !self.fits(session.entries.values(), &session.entries) {
             return too_large();
         }
         self.state.insert(id, session.clone());
-        Answer::Created(session)
+        Reply::Created(session)
     }
 
-    fn load(&self, id: SessionId) -> Answer<Session> {
+    fn load(&self, id: SessionId) -> Reply<Session> {
         if let Some(session) = self.state.live(id) {
-            return Answer::Live(session.clone());
+            return Reply::Live(session.clone());
         }
-        match self.state.grave(id) {
-            Some(grave) => Answer::Ended(grave.clone()),
-            None => Answer::Absent,
+        match self.state.tombstone(id) {
+            Some(tombstone) => Reply::Ended(tombstone.clone()),
+            None => Reply::Absent,
         }
     }
 
-    fn apply(&mut self, id: SessionId, plan: &Plan) -> Answer<Session> {
+    fn apply(&mut self, id: SessionId, plan: &Plan) -> Reply<Session> {
         let now = self.state.now;
         let Some(previous) = self.state.live(id).cloned() else {
-            return Answer::Absent;
+            return Reply::Absent;
         };
         if plan
             .guard
             .is_some_and(|guard| guard.to_u64() != previous.revision)
         {
-            return Answer::Conflict;
+            return Reply::Conflict;
         }
         let mut next = previous.clone();
         if let Some(secret) = &plan.promote {
@@ -138,7 +138,7 @@ impl Oracle {
         if let Some(renewal) = &plan.renew
             && !renew(&mut next.secrets, renewal, now)
         {
-            return Answer::Conflict;
+            return Reply::Conflict;
         }
         for edit in &plan.edits {
             match edit {
@@ -182,33 +182,33 @@ impl Oracle {
             next.revision = plan.change.revision().to_u64();
         }
         self.state.sessions.insert(id, next.clone());
-        Answer::Applied {
+        Reply::Applied {
             previous,
             record: next,
         }
     }
 
-    fn ticket(&mut self, subject: &Subject, heard: Option<&Answer<Record>>) -> Answer<Session> {
-        let Some(Answer::Ticket(ticket)) = heard else {
-            return Answer::Never("a ticket is never refused");
+    fn ticket(&mut self, subject: &Subject, heard: Option<&Reply<Record>>) -> Reply<Session> {
+        let Some(Reply::Ticket(ticket)) = heard else {
+            return Reply::Never("a ticket is never refused");
         };
         if ticket.subject() != subject {
-            return Answer::Never("the ticket is another subject's");
+            return Reply::Never("the ticket is another subject's");
         }
         if ticket.issued_at().as_millis() != self.state.now {
-            return Answer::Never("the ticket was not issued now");
+            return Reply::Never("the ticket was not issued now");
         }
         if ticket.attempt() != 1 {
-            return Answer::Never("the first try is counted 1");
+            return Reply::Never("the first try is counted 1");
         }
         let issued = Issued {
             at: self.state.now,
             revokes: self.state.revokes_of(subject),
         };
         if self.state.tickets.insert(ticket.nonce(), issued).is_some() {
-            return Answer::Never("the nonce was given out before");
+            return Reply::Never("the nonce was given out before");
         }
-        Answer::Ticket(ticket.clone())
+        Reply::Ticket(ticket.clone())
     }
 
     fn sign_in(
@@ -217,73 +217,73 @@ impl Oracle {
         id: SessionId,
         draft: &Draft,
         limit: Option<SignInLimit>,
-        heard: Option<&Answer<Record>>,
-    ) -> Answer<Session> {
+        heard: Option<&Reply<Record>>,
+    ) -> Reply<Session> {
         let subject = ticket.subject();
         if id.shard() != self.rules.sharding.shard_of(subject) {
-            return Answer::Failed(ErrorKind::Config, Applied::No);
+            return Reply::Failed(ErrorKind::Config, Applied::No);
         }
         let now = self.state.now;
         let revokes = self.state.revokes_of(subject);
         let Some(issued) = self.state.tickets.get(&ticket.nonce()).cloned() else {
-            return Answer::Never("nobody gave out this ticket");
+            return Reply::Never("nobody gave out this ticket");
         };
         let owner = Owner {
             subject: subject.as_str().to_owned(),
             nonce: ticket.nonce(),
             attempt: ticket.attempt(),
         };
-        let room = self
+        let evicted = self
             .state
-            .make_room(&owner, subject, draft.predecessor, limit);
+            .evictions(&owner, subject, draft.predecessor, limit);
         // Of several reasons to refuse the contract names no first one.
-        let heard_this = |answer| heard == Some(&answer);
+        let heard_this = |reply| heard == Some(&reply);
         let stale = now >= after(issued.at, self.rules.ticket_life);
         let is_revoked = stale
             || revokes != issued.revokes
             || (limit.is_some() || ticket.attempt() > 1) && self.is_overtaken(ticket);
         let taken = self.state.is_taken(id);
         let may_be_refused = [
-            (is_revoked, Answer::Revoked),
-            (taken == Taken::Yes, Answer::Exists),
-            (room.is_none(), Answer::LimitReached),
+            (is_revoked, Reply::Revoked),
+            (taken == Taken::Yes, Reply::Exists),
+            (evicted.is_none(), Reply::LimitReached),
         ];
         let reasons: Vec<_> = may_be_refused.iter().filter(|(holds, _)| *holds).collect();
         if let Some((_, first)) = reasons.first() {
             let said = reasons.iter().find(|(_, reason)| heard == Some(reason));
             let reason = said.map_or(first, |(_, reason)| reason);
             return match reason {
-                Answer::Revoked => Answer::Revoked,
-                Answer::Exists => Answer::Exists,
-                _ => Answer::LimitReached,
+                Reply::Revoked => Reply::Revoked,
+                Reply::Exists => Reply::Exists,
+                _ => Reply::LimitReached,
             };
         }
-        if taken == Taken::PerhapsStill && heard_this(Answer::Exists) {
-            return Answer::Exists;
+        if taken == Taken::PerhapsStill && heard_this(Reply::Exists) {
+            return Reply::Exists;
         }
         let session = self.begun(draft, Some(owner));
         if !self.fits(session.entries.values(), &session.entries) {
             return too_large();
         }
-        let ended = room.unwrap_or_default();
+        let ended = evicted.unwrap_or_default();
         for id in &ended {
             self.state.end(*id, false);
         }
         self.state.insert(id, session.clone());
-        Answer::Admitted {
+        Reply::Admitted {
             record: session,
             ended,
         }
     }
 
-    fn revoke(&mut self, subject: &Subject, except: Option<SessionId>) -> Answer<Session> {
+    fn revoke(&mut self, subject: &Subject, except: Option<SessionId>) -> Reply<Session> {
         *self.state.revokes.entry(subject.clone()).or_default() += 1;
         let live: Vec<_> = self.state.live_of(subject).map(|(id, _)| *id).collect();
         let ended: Vec<_> = live.into_iter().filter(|id| Some(*id) != except).collect();
         for id in &ended {
             self.state.end(*id, false);
         }
-        Answer::EndedAll(ended)
+        Reply::EndedAll(ended)
     }
 
     fn begun(&self, draft: &Draft, owner: Option<Owner>) -> Session {
@@ -333,6 +333,6 @@ impl Oracle {
     }
 }
 
-fn too_large() -> Answer<Session> {
-    Answer::Failed(ErrorKind::TooLarge, Applied::No)
+fn too_large() -> Reply<Session> {
+    Reply::Failed(ErrorKind::TooLarge, Applied::No)
 }

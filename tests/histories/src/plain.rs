@@ -1,4 +1,4 @@
-//! Sessions as plain data: what the naive oracle knows, and how an answer's record is read into it.
+//! Sessions as plain data: what the naive oracle knows, and how a reply's record is read into it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -47,9 +47,9 @@ pub(crate) enum Stands {
     Withdrawn,
 }
 
-/// The remains of a session that was ended.
+/// The tombstone of a session that was ended.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Grave {
+pub(crate) struct Tombstone {
     pub(crate) at: u64,
     pub(crate) hashes: Vec<[u8; 32]>,
 }
@@ -106,7 +106,7 @@ impl Session {
     }
 }
 
-impl Grave {
+impl Tombstone {
     pub(crate) fn new(at: u64, hashes: impl IntoIterator<Item = [u8; 32]>) -> Self {
         let mut hashes: Vec<_> = hashes.into_iter().collect();
         hashes.sort_unstable();
@@ -126,7 +126,7 @@ pub(crate) fn millis(duration: std::time::Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Enough of a made-up hash to tell it from the others of a history.
+/// Enough of a generated hash to distinguish it from the others of a history.
 pub(crate) fn short(hash: &[u8; 32]) -> String {
     format!(
         "s{}",
@@ -149,7 +149,7 @@ pub(crate) fn short_text(text: &str) -> String {
     }
 }
 
-/// Enough of a made-up id to tell it from the others of a history.
+/// Enough of a generated id to distinguish it from the others of a history.
 pub(crate) fn short_id(id: &[u8; 16]) -> String {
     let tail: String = id[4..6].iter().map(|byte| format!("{byte:02x}")).collect();
     format!("#{tail}")
@@ -185,7 +185,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-impl fmt::Debug for Grave {
+impl fmt::Debug for Tombstone {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let hashes: Vec<_> = self.hashes.iter().map(short).collect();
         write!(f, "{{at {} {hashes:?}}}", self.at)

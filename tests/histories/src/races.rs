@@ -2,10 +2,10 @@
 
 use session_core::{LimitPolicy, Record, SessionId};
 
-use crate::answer::Answer;
 use crate::call::Call;
 use crate::counts::Counts;
-use crate::linear::Event;
+use crate::linearizability::Event;
+use crate::reply::Reply;
 
 /// The races that a run must have seen, won by each side. Where both sides are of one kind, the
 /// sides are the tasks that made the calls.
@@ -20,17 +20,17 @@ pub const RACES: [&str; 12] = [
     "a revoke : a sign-in with an older ticket",
     "a revoke : a change of a session that it ends",
     "a sign-in : another, with one place left",
-    "a sign-in : a change of the session that makes room",
+    "a sign-in : a change of the session that is evicted",
     "a try to sign in : a later one",
 ];
 
-/// Counts what overlaps in a history, and who won. Task 0 sets the stage and looks at the end:
-/// nothing runs at the same time.
+/// Counts what overlaps in a history, and who won. Task 0 does the setup and the final reads, while
+/// nothing else runs.
 pub(crate) fn count(events: &[Event], counts: &mut Counts) {
     let events: Vec<_> = events.iter().filter(|event| event.task > 0).collect();
     for (at, event) in events.iter().enumerate() {
-        let Some(answer) = event.said() else { continue };
-        counts.answer(&event.call, answer);
+        let Some(reply) = event.said() else { continue };
+        counts.reply(&event.call, reply);
         let meets = |other: &Event| {
             event.overlaps(other) && event.call.id().is_some() && event.call.id() == other.call.id()
         };
@@ -65,54 +65,54 @@ fn one_against_other(one: &Event, other: &Event) -> Option<(usize, bool)> {
     let same_id = one.call.id().is_some() && one.call.id() == other.call.id();
     match (&one.call, one.said()?, &other.call) {
         (Call::Create { .. }, created, Call::SignIn { .. }) if same_id => match (created, said) {
-            (Answer::Created(_), Answer::Exists) => Some((1, true)),
-            (Answer::Exists, Answer::Admitted { .. }) => Some((1, false)),
+            (Reply::Created(_), Reply::Exists) => Some((1, true)),
+            (Reply::Exists, Reply::Admitted { .. }) => Some((1, false)),
             _ => None,
         },
-        (Call::Delete { .. }, Answer::Deleted(true), Call::Apply { .. }) if same_id => {
+        (Call::Delete { .. }, Reply::Deleted(true), Call::Apply { .. }) if same_id => {
             Some((3, is_refused(said)?))
         }
-        (Call::Delete { .. }, Answer::Deleted(true), Call::Load { .. }) if same_id => match said {
-            Answer::Ended(_) => Some((4, true)),
-            Answer::Live(_) => Some((4, false)),
+        (Call::Delete { .. }, Reply::Deleted(true), Call::Load { .. }) if same_id => match said {
+            Reply::Ended(_) => Some((4, true)),
+            Reply::Live(_) => Some((4, false)),
             _ => None,
         },
-        (Call::Apply { plan: guarded, .. }, answer, Call::Apply { plan, .. })
+        (Call::Apply { plan: guarded, .. }, reply, Call::Apply { plan, .. })
             if same_id && guarded.guard.is_some() && plan.guard.is_none() =>
         {
             // A pure touch is no race: it leaves the revision alone.
-            match (answer, said) {
+            match (reply, said) {
                 _ if plan.is_pure_touch() => None,
-                (Answer::Applied { .. }, Answer::Applied { .. }) => Some((6, true)),
-                (Answer::Conflict, Answer::Applied { .. }) => Some((6, false)),
+                (Reply::Applied { .. }, Reply::Applied { .. }) => Some((6, true)),
+                (Reply::Conflict, Reply::Applied { .. }) => Some((6, false)),
                 _ => None,
             }
         }
-        (Call::Revoke { subject, .. }, Answer::EndedAll(_), Call::SignIn { ticket, .. })
+        (Call::Revoke { subject, .. }, Reply::EndedAll(_), Call::SignIn { ticket, .. })
             if ticket.subject() == subject =>
         {
             match said {
-                Answer::Revoked => Some((7, true)),
-                Answer::Admitted { .. } => Some((7, false)),
+                Reply::Revoked => Some((7, true)),
+                Reply::Admitted { .. } => Some((7, false)),
                 _ => None,
             }
         }
-        (Call::Revoke { .. }, Answer::EndedAll(ended), Call::Apply { id, .. })
+        (Call::Revoke { .. }, Reply::EndedAll(ended), Call::Apply { id, .. })
             if ended.contains(id) =>
         {
             Some((8, is_refused(said)?))
         }
-        (Call::SignIn { .. }, Answer::Admitted { ended, .. }, Call::Apply { id, .. })
+        (Call::SignIn { .. }, Reply::Admitted { ended, .. }, Call::Apply { id, .. })
             if ended.contains(id) =>
         {
             Some((10, is_refused(said)?))
         }
-        (Call::SignIn { ticket, .. }, answer, Call::SignIn { ticket: later, .. })
+        (Call::SignIn { ticket, .. }, reply, Call::SignIn { ticket: later, .. })
             if ticket.nonce() == later.nonce() && ticket.attempt() < later.attempt() =>
         {
-            match (answer, said) {
-                (Answer::Admitted { .. }, Answer::Admitted { .. }) => Some((11, true)),
-                (Answer::Revoked, Answer::Admitted { .. }) => Some((11, false)),
+            match (reply, said) {
+                (Reply::Admitted { .. }, Reply::Admitted { .. }) => Some((11, true)),
+                (Reply::Revoked, Reply::Admitted { .. }) => Some((11, false)),
                 _ => None,
             }
         }
@@ -126,20 +126,20 @@ fn won(low: &Event, high: &Event) -> Option<(usize, bool)> {
     match (&low.call, low.said()?, &high.call, high.said()?) {
         (Call::Create { .. }, low, Call::Create { .. }, high) if same_id.is_some() => {
             match (low, high) {
-                (Answer::Created(_), Answer::Exists) => Some((0, true)),
-                (Answer::Exists, Answer::Created(_)) => Some((0, false)),
+                (Reply::Created(_), Reply::Exists) => Some((0, true)),
+                (Reply::Exists, Reply::Created(_)) => Some((0, false)),
                 _ => None,
             }
         }
-        (_, Answer::Deleted(low), _, Answer::Deleted(high)) if same_id.is_some() && low != high => {
+        (_, Reply::Deleted(low), _, Reply::Deleted(high)) if same_id.is_some() && low != high => {
             Some((2, *low))
         }
         (Call::Apply { plan: ours, .. }, low, Call::Apply { plan: theirs, .. }, high)
             if same_id.is_some() && ours.guard.is_some() && ours.guard == theirs.guard =>
         {
             match (low, high) {
-                (Answer::Applied { .. }, Answer::Conflict) => Some((5, true)),
-                (Answer::Conflict, Answer::Applied { .. }) => Some((5, false)),
+                (Reply::Applied { .. }, Reply::Conflict) => Some((5, true)),
+                (Reply::Conflict, Reply::Applied { .. }) => Some((5, false)),
                 _ => None,
             }
         }
@@ -149,8 +149,8 @@ fn won(low: &Event, high: &Event) -> Option<(usize, bool)> {
                 .all(|limit| limit.is_some_and(|limit| limit.policy == LimitPolicy::Refuse)) =>
         {
             match (low, high) {
-                (Answer::Admitted { .. }, Answer::LimitReached) => Some((9, true)),
-                (Answer::LimitReached, Answer::Admitted { .. }) => Some((9, false)),
+                (Reply::Admitted { .. }, Reply::LimitReached) => Some((9, true)),
+                (Reply::LimitReached, Reply::Admitted { .. }) => Some((9, false)),
                 _ => None,
             }
         }
@@ -159,10 +159,10 @@ fn won(low: &Event, high: &Event) -> Option<(usize, bool)> {
 }
 
 /// Returns whether a change found its session gone; `None` if it was refused for another reason.
-fn is_refused(said: &Answer<Record>) -> Option<bool> {
+fn is_refused(said: &Reply<Record>) -> Option<bool> {
     match said {
-        Answer::Absent => Some(true),
-        Answer::Applied { .. } => Some(false),
+        Reply::Absent => Some(true),
+        Reply::Applied { .. } => Some(false),
         _ => None,
     }
 }

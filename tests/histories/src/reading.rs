@@ -1,12 +1,13 @@
-//! The time, for a model: exact by a test clock; by a server's clock, as far as the answers tell.
+//! The time for a model: exact with a test clock, and inferred from the replies with a server's
+//! clock.
 
 use session_core::{ManualClock, Record, Timestamp};
 
-use crate::answer::Answer;
 use crate::call::{Call, now};
 use crate::functions::Functions;
 use crate::oracle::Oracle;
 use crate::plain::{Session, millis};
+use crate::reply::Reply;
 use crate::state::{FOREVER, OVERLAP};
 
 /// The longest step of a running clock from the last instant that was seen.
@@ -17,7 +18,7 @@ const PLAUSIBLE: u64 = 60_000;
 pub(crate) enum Reading {
     /// The clock stands still between two calls.
     Exact,
-    /// The clock runs. The last instant that an answer told, if any did.
+    /// The clock runs. Holds the last instant that occurred in a reply, if any did.
     Running(Option<u64>),
 }
 
@@ -29,13 +30,13 @@ impl Reading {
         }
     }
 
-    /// The instants at which the store may have taken its step, if it gave `answer`.
-    pub(crate) fn instants(&self, model: u64, call: &Call, answer: &Answer<Record>) -> Vec<u64> {
+    /// The instants at which the store may have taken its step, if it gave `reply`.
+    pub(crate) fn instants(&self, model: u64, call: &Call, reply: &Reply<Record>) -> Vec<u64> {
         let Self::Running(last) = self else {
             return vec![model];
         };
         let mut instants = vec![last.unwrap_or(model)];
-        instants.extend(stamped(call, answer));
+        instants.extend(stamped(call, reply));
         if let Some(last) = last {
             instants.retain(|instant| instant.abs_diff(*last) <= PLAUSIBLE);
         }
@@ -43,37 +44,37 @@ impl Reading {
         instants
     }
 
-    /// Takes note that the store took a step at `instant`.
-    pub(crate) fn learn(&mut self, instant: u64, answer: &Answer<Record>) {
+    /// Records that the store took a step at `instant`.
+    pub(crate) fn learn(&mut self, instant: u64, reply: &Reply<Record>) {
         if let Self::Running(last) = self
-            && (last.is_some() || !answer.records().is_empty())
+            && (last.is_some() || !reply.records().is_empty())
         {
             *last = Some(last.map_or(instant, |last| last.max(instant)));
         }
     }
 
-    /// Compares the expectation of a model with an answer. By a running clock the instant of an end
-    /// is not known: no answer told it.
-    pub(crate) fn same(&self, expected: &Answer<Session>, answer: &Answer<Session>) -> bool {
-        match (self, expected, answer) {
-            (Self::Running(_), Answer::Ended(expected), Answer::Ended(answer)) => {
-                expected.hashes == answer.hashes
+    /// Compares the expectation of a model with a reply. With a running clock the instant of an end
+    /// is unknown: no reply contains it.
+    pub(crate) fn same(&self, expected: &Reply<Session>, reply: &Reply<Session>) -> bool {
+        match (self, expected, reply) {
+            (Self::Running(_), Reply::Ended(expected), Reply::Ended(reply)) => {
+                expected.hashes == reply.hashes
             }
-            _ => expected == answer,
+            _ => expected == reply,
         }
     }
 
-    /// Returns `Ok` if the oracle can have given `answer`; it then has taken the step. Otherwise
+    /// Returns `Ok` if the oracle can have given `reply`; it then has taken the step. Otherwise
     /// returns its expectation.
     pub(crate) fn explain(
         &mut self,
         oracle: &mut Oracle,
         call: &Call,
-        answer: &Answer<Record>,
-        plain: &Answer<Session>,
-    ) -> Result<(), Box<Answer<Session>>> {
+        reply: &Reply<Record>,
+        plain: &Reply<Session>,
+    ) -> Result<(), Box<Reply<Session>>> {
         if matches!(self, Self::Exact) {
-            let says = oracle.step(call, Some(answer));
+            let says = oracle.step(call, Some(reply));
             return if says == *plain {
                 Ok(())
             } else {
@@ -81,19 +82,19 @@ impl Reading {
             };
         }
         let mut expected = None;
-        for instant in self.instants(oracle.state.now, call, answer) {
+        for instant in self.instants(oracle.state.now, call, reply) {
             let mut next = oracle.clone();
             next.state.now = instant;
-            let says = next.step(call, Some(answer));
+            let says = next.step(call, Some(reply));
             if self.same(&says, plain) {
-                self.learn(instant, answer);
+                self.learn(instant, reply);
                 *oracle = next;
                 return Ok(());
             }
             expected.get_or_insert(says);
         }
         Err(Box::new(
-            expected.unwrap_or(Answer::Never("no instant is plausible")),
+            expected.unwrap_or(Reply::Never("no instant is plausible")),
         ))
     }
 
@@ -103,14 +104,14 @@ impl Reading {
         functions: &mut Functions,
         oracle: &Oracle,
         call: &Call,
-        answer: &Answer<Record>,
-    ) -> Result<(), Box<Answer<Record>>> {
+        reply: &Reply<Record>,
+    ) -> Result<(), Box<Reply<Record>>> {
         if matches!(self, Self::Running(_)) {
             functions.now = Timestamp::from_millis(oracle.state.now);
         }
-        let says = functions.step(call, answer);
-        let both_ended = matches!((&says, answer), (Answer::Ended(_), Answer::Ended(_)));
-        if says == *answer || both_ended && self.same(&says.plain(), &answer.plain()) {
+        let says = functions.step(call, reply);
+        let both_ended = matches!((&says, reply), (Reply::Ended(_), Reply::Ended(_)));
+        if says == *reply || both_ended && self.same(&says.plain(), &reply.plain()) {
             Ok(())
         } else {
             Err(Box::new(says))
@@ -118,13 +119,13 @@ impl Reading {
     }
 }
 
-/// The instants that an answer tells of its own step.
-fn stamped(call: &Call, answer: &Answer<Record>) -> Vec<u64> {
-    let record = match answer {
-        Answer::Ticket(ticket) => return vec![ticket.issued_at().as_millis()],
-        Answer::Created(record)
-        | Answer::Applied { record, .. }
-        | Answer::Admitted { record, .. } => Session::of(record),
+/// The instants that a reply gives for its own step.
+fn stamped(call: &Call, reply: &Reply<Record>) -> Vec<u64> {
+    let record = match reply {
+        Reply::Ticket(ticket) => return vec![ticket.issued_at().as_millis()],
+        Reply::Created(record) | Reply::Applied { record, .. } | Reply::Admitted { record, .. } => {
+            Session::of(record)
+        }
         _ => return Vec::new(),
     };
     let mut instants = in_record(&record);
@@ -139,9 +140,9 @@ fn stamped(call: &Call, answer: &Answer<Record>) -> Vec<u64> {
     instants
 }
 
-/// All instants that an answer tells, also those of calls before it.
-pub(crate) fn told(answer: &Answer<Record>) -> Vec<u64> {
-    let records = answer.records().into_iter();
+/// All instants in a reply, also those of calls before it.
+pub(crate) fn instants_in(reply: &Reply<Record>) -> Vec<u64> {
+    let records = reply.records().into_iter();
     records
         .flat_map(|record| in_record(&Session::of(record)))
         .collect()

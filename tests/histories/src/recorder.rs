@@ -6,9 +6,9 @@ use parking_lot::Mutex;
 use session_core::ManualClock;
 use session_core::store::{Applied, Record, SessionStore};
 
-use crate::answer::Answer;
 use crate::call::Call;
-use crate::linear::Event;
+use crate::linearizability::Event;
+use crate::reply::Reply;
 
 /// A history while it happens.
 #[derive(Debug, Default)]
@@ -20,33 +20,33 @@ pub(crate) struct Recorder {
 
 impl Recorder {
     /// Performs a call and records it. One that is dropped on the way stays on record without an
-    /// answer.
+    /// reply.
     pub(crate) async fn perform(
         &self,
         task: usize,
         call: Call,
         store: &dyn SessionStore,
         clock: Option<&ManualClock>,
-    ) -> Answer<Record> {
+    ) -> Reply<Record> {
         let at = {
             let mut events = self.events.lock();
             events.push(Event {
                 task,
                 call: call.clone(),
-                answer: None,
+                reply: None,
                 began: self.tick(),
                 ended: u64::MAX,
             });
             events.len() - 1
         };
-        let answer = call.perform(store, clock).await;
-        if !matches!(answer, Answer::Failed(_, Applied::Unknown)) {
-            let plain = answer.plain();
+        let reply = call.perform(store, clock).await;
+        if !matches!(reply, Reply::Failed(_, Applied::Unknown)) {
+            let plain = reply.plain();
             let event = &mut self.events.lock()[at];
             event.ended = self.tick();
-            event.answer = Some((answer.clone(), plain));
+            event.reply = Some((reply.clone(), plain));
         }
-        answer
+        reply
     }
 
     fn tick(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! A store as plain as can be: one lock around maps. What the suite itself is tested with.
+//! The reference store, with which the suite itself is tested.
 
 use std::sync::Arc;
 
@@ -14,10 +14,11 @@ use session_core::store::{
 
 const NAME: &str = "reference";
 
-/// A store as plain as can be: one lock around maps, every verb one look at the clock and one step.
+/// The simplest possible store: one lock around maps. Every operation reads the clock once and
+/// takes one step.
 ///
-/// It passes the suite, and nothing in it is made to be fast. Clones share their sessions. Of what
-/// ended it forgets only what [`PurgeExpired`] is asked to remove.
+/// It passes the suite, and is not optimized. Clones share their sessions. It drops tombstones only
+/// when [`PurgeExpired`] is called.
 #[derive(Clone, Debug)]
 pub struct ReferenceStore {
     facts: Arc<StoreFacts>,
@@ -59,7 +60,7 @@ impl ReferenceStore {
         self.clock.now()
     }
 
-    fn tell_ended(&self, ended: &[SessionId]) {
+    fn publish_ended(&self, ended: &[SessionId]) {
         for id in ended {
             self.feed.send(FeedItem::Ended(*id));
         }
@@ -111,7 +112,7 @@ impl SessionStore for ReferenceStore {
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         let ended = self.step(|state, now| state.delete(id, remember, now));
         if ended {
-            self.tell_ended(&[id]);
+            self.publish_ended(&[id]);
         }
         Ok(ended)
     }
@@ -130,7 +131,7 @@ impl SessionStore for ReferenceStore {
         let outcome =
             self.step(|state, now| state.sign_in(ticket, id, record, limit, &self.facts, now));
         if let Ok(SignInOutcome::Admitted { ended, .. }) = &outcome {
-            self.tell_ended(ended);
+            self.publish_ended(ended);
         }
         outcome
     }
@@ -145,7 +146,7 @@ impl SessionStore for ReferenceStore {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         let ended = self.step(|state, now| state.revoke(subject, except, now));
-        self.tell_ended(&ended);
+        self.publish_ended(&ended);
         Ok(ended)
     }
 }

@@ -1,4 +1,4 @@
-//! The naive oracle's words on secrets: which one is current, and how one follows another.
+//! The naive oracle's rules for secrets: which one is current, and how one follows another.
 
 use session_core::store::record::Renewal;
 

@@ -1,4 +1,4 @@
-//! Random histories, one call after another, each answer compared with two models.
+//! Random histories, one call after another, each reply compared with two models.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,13 +7,13 @@ use fastrand::Rng;
 use session_core::ManualClock;
 use session_core::store::{Record, Remember, SessionId, SharedStore, Subject};
 
-use crate::answer::Answer;
 use crate::call::{Call, now};
 use crate::counts::{Counts, EARLIER_TRY, STALE_TICKET};
 use crate::functions::Functions;
 use crate::generate::Generator;
 use crate::oracle::Oracle;
 use crate::reading::Reading;
+use crate::reply::Reply;
 use crate::world::{Oversized, World};
 
 /// The store under test, as a history meets it.
@@ -45,9 +45,9 @@ pub struct Amount {
 pub struct Violation {
     /// The seed of the history.
     pub seed: u64,
-    steps: Vec<(Call, Answer<Record>)>,
+    steps: Vec<(Call, Reply<Record>)>,
     expected: String,
-    by: &'static str,
+    model: &'static str,
 }
 
 /// Checks random histories. The seed of each follows from `seed`, the first being `seed` itself.
@@ -83,7 +83,7 @@ struct History<'a> {
     oracle: Oracle,
     functions: Functions,
     reading: Reading,
-    steps: Vec<(Call, Answer<Record>)>,
+    steps: Vec<(Call, Reply<Record>)>,
 }
 
 impl<'a> History<'a> {
@@ -113,20 +113,20 @@ impl<'a> History<'a> {
                     counts.detail(EARLIER_TRY);
                 }
             }
-            let answer = self.ask(&call).await;
-            counts.answer(&call, &answer);
+            let reply = self.perform(&call).await;
+            counts.reply(&call, &reply);
             if call.id().is_some_and(|id| self.is_recent(id)) {
                 counts.overlapping += 1;
             }
-            self.steps.push((call.clone(), answer.clone()));
-            self.compare(&call, &answer)?;
-            self.generator.hear(&call, &answer);
+            self.steps.push((call.clone(), reply.clone()));
+            self.compare(&call, &reply)?;
+            self.generator.hear(&call, &reply);
         }
         self.tidy_up().await;
         Ok(())
     }
 
-    async fn ask(&mut self, call: &Call) -> Answer<Record> {
+    async fn perform(&mut self, call: &Call) -> Reply<Record> {
         let at = self.generator.world.rng.usize(..self.under.handles.len());
         call.perform(&*self.under.handles[at], self.under.clock.as_ref())
             .await
@@ -137,21 +137,21 @@ impl<'a> History<'a> {
         recent.any(|(call, _)| call.id() == Some(id))
     }
 
-    fn compare(&mut self, call: &Call, answer: &Answer<Record>) -> Result<(), Box<Violation>> {
-        if let (Call::Load { id, .. }, Answer::Live(record)) = (call, answer)
+    fn compare(&mut self, call: &Call, reply: &Reply<Record>) -> Result<(), Box<Violation>> {
+        if let (Call::Load { id, .. }, Reply::Live(record)) = (call, reply)
             && self.under.reads_copies
             && self.may_be_a_copy(call)
             && self.generator.heard(*id, record)
         {
             return Ok(());
         }
-        let plain = answer.plain();
-        if let Err(says) = self.reading.explain(&mut self.oracle, call, answer, &plain) {
+        let plain = reply.plain();
+        if let Err(says) = self.reading.explain(&mut self.oracle, call, reply, &plain) {
             return Err(self.violation(format!("{says:?}"), "the naive oracle"));
         }
         let agreed = self
             .reading
-            .agree(&mut self.functions, &self.oracle, call, answer);
+            .agree(&mut self.functions, &self.oracle, call, reply);
         agreed.map_err(|says| {
             self.violation(
                 format!("{:?}", says.plain()),
@@ -170,12 +170,12 @@ impl<'a> History<'a> {
         )
     }
 
-    fn violation(&self, expected: String, by: &'static str) -> Box<Violation> {
+    fn violation(&self, expected: String, model: &'static str) -> Box<Violation> {
         Box::new(Violation {
             seed: self.seed,
             steps: self.steps.clone(),
             expected,
-            by,
+            model,
         })
     }
 
@@ -183,13 +183,13 @@ impl<'a> History<'a> {
     async fn tidy_up(&mut self) {
         for id in self.oracle.live_ids() {
             let remember = Remember::Id;
-            self.ask(&Call::Delete { id, remember }).await;
+            self.perform(&Call::Delete { id, remember }).await;
         }
     }
 }
 
 /// The steps that have to do with the last one.
-fn related(steps: &[(Call, Answer<Record>)]) -> Vec<&(Call, Answer<Record>)> {
+fn related(steps: &[(Call, Reply<Record>)]) -> Vec<&(Call, Reply<Record>)> {
     let Some((last, _)) = steps.last() else {
         return Vec::new();
     };
@@ -224,12 +224,12 @@ impl fmt::Display for Violation {
             self.steps.len(),
             self.steps.len() - related.len()
         )?;
-        for (call, answer) in &related {
-            writeln!(f, "  {call:?}\n      -> {}", answer.outcome(call))?;
+        for (call, reply) in &related {
+            writeln!(f, "  {call:?}\n      -> {}", reply.outcome(call))?;
         }
-        let answer = self.steps.last().map(|(_, answer)| answer.plain());
-        writeln!(f, "answered: {answer:?}")?;
-        writeln!(f, "expected: {} (by {})", self.expected, self.by)
+        let reply = self.steps.last().map(|(_, reply)| reply.plain());
+        writeln!(f, "answered: {reply:?}")?;
+        writeln!(f, "expected: {} (by {})", self.expected, self.model)
     }
 }
 

@@ -20,10 +20,10 @@ pub enum Split {
     Header,
     /// A creation: look, then insert.
     Create,
-    /// A sign-in: decide who makes room, then insert.
+    /// A sign-in: decide which sessions to evict, then insert.
     SignIn,
-    /// A sign-in: insert, then end the sessions that make room.
-    MakingRoom,
+    /// A sign-in: insert, then evict.
+    Eviction,
     /// A revoke: end the sessions, then raise the fence.
     Revoke,
     /// A change: look at the clock, then take the step.
@@ -105,12 +105,12 @@ impl Interceptor<ReferenceStore> for Split {
         record: &NewRecord,
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
-        if ![Self::SignIn, Self::MakingRoom].contains(self) {
+        if ![Self::SignIn, Self::Eviction].contains(self) {
             return sound.sign_in(ticket, id, record, limit).await;
         }
         let live = sound.sessions_of(ticket.subject()).await?;
-        let room = admit(ticket, record.predecessor(), &live, limit, sound.now());
-        let Ok(room) = room else {
+        let evicted = admit(ticket, record.predecessor(), &live, limit, sound.now());
+        let Ok(evicted) = evicted else {
             return Ok(SignInOutcome::LimitReached);
         };
         if *self == Self::SignIn {
@@ -118,11 +118,11 @@ impl Interceptor<ReferenceStore> for Split {
         }
         // All but the limit is judged in the step that inserts, as it should be.
         let mut outcome = sound.sign_in(ticket, id, record, None).await?;
-        if *self == Self::MakingRoom {
+        if *self == Self::Eviction {
             yield_now().await;
         }
         if let SignInOutcome::Admitted { ended, .. } = &mut outcome {
-            ended.extend(room.into_iter().filter(|id| end(sound, *id)));
+            ended.extend(evicted.into_iter().filter(|id| end(sound, *id)));
         }
         Ok(outcome)
     }

@@ -1,10 +1,10 @@
-//! The memory of the naive oracle, and the choice of sessions that make room for a sign-in.
+//! The state of the naive oracle, and the choice of sessions that a sign-in evicts.
 
 use std::collections::BTreeMap;
 
 use session_core::{LimitPolicy, SessionId, SignInLimit, Subject};
 
-use crate::plain::{Grave, Owner, Session, Stands};
+use crate::plain::{Owner, Session, Stands, Tombstone};
 
 /// 2^53 − 1 ms: the last instant there is.
 pub(crate) const FOREVER: u64 = (1 << 53) - 1;
@@ -20,7 +20,7 @@ pub(crate) struct State {
     pub(crate) now: u64,
     /// With those that expired.
     pub(crate) sessions: BTreeMap<SessionId, Session>,
-    pub(crate) graves: BTreeMap<SessionId, Grave>,
+    pub(crate) tombstones: BTreeMap<SessionId, Tombstone>,
     /// The number of revokes of each subject.
     pub(crate) revokes: BTreeMap<Subject, u64>,
     pub(crate) tickets: BTreeMap<u64, Issued>,
@@ -32,12 +32,12 @@ pub(crate) struct Issued {
     pub(crate) at: u64,
     pub(crate) revokes: u64,
 }
-/// The answer to the question whether a new session may have an id.
+/// The availability of an id for a new session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Taken {
     Yes,
-    /// Its session expired, less than 60 s ago: a store whose server drops what expires may have
-    /// forgotten it, another may still refuse it.
+    /// Its session expired, less than 60 s ago: a store whose server drops what expires may accept
+    /// the id, another may still refuse it.
     PerhapsStill,
     No,
 }
@@ -60,9 +60,9 @@ impl State {
         })
     }
 
-    pub(crate) fn grave(&self, id: SessionId) -> Option<&Grave> {
-        let grave = self.graves.get(&id)?;
-        (self.now < after(grave.at, REMEMBERED)).then_some(grave)
+    pub(crate) fn tombstone(&self, id: SessionId) -> Option<&Tombstone> {
+        let tombstone = self.tombstones.get(&id)?;
+        (self.now < after(tombstone.at, REMEMBERED)).then_some(tombstone)
     }
 
     pub(crate) fn revokes_of(&self, subject: &Subject) -> u64 {
@@ -70,7 +70,7 @@ impl State {
     }
 
     pub(crate) fn is_taken(&self, id: SessionId) -> Taken {
-        if self.live(id).is_some() || self.grave(id).is_some() {
+        if self.live(id).is_some() || self.tombstone(id).is_some() {
             return Taken::Yes;
         }
         match self.sessions.get(&id) {
@@ -80,7 +80,7 @@ impl State {
     }
 
     pub(crate) fn insert(&mut self, id: SessionId, session: Session) {
-        self.graves.remove(&id);
+        self.tombstones.remove(&id);
         self.sessions.insert(id, session);
     }
 
@@ -92,14 +92,14 @@ impl State {
         if let Some(session) = self.sessions.remove(&id) {
             let remembered = session.secrets.iter().filter(|_| is_replaced);
             let hashes = remembered.map(|secret| secret.hash);
-            self.graves.insert(id, Grave::new(self.now, hashes));
+            self.tombstones.insert(id, Tombstone::new(self.now, hashes));
         }
         true
     }
 
-    /// The sessions that a sign-in ends, in the order of their ids; `None` if there is no room to
-    /// make.
-    pub(crate) fn make_room(
+    /// The sessions that a sign-in evicts, in the order of their ids; `None` if the limit refuses
+    /// it.
+    pub(crate) fn evictions(
         &self,
         owner: &Owner,
         subject: &Subject,

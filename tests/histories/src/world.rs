@@ -1,5 +1,5 @@
-//! The material of a history: ids, subjects, secrets and values that follow from its seed, but that
-//! no other history on the same server has.
+//! The test data of a history: ids, subjects, secrets and values that follow from its seed, but
+//! that no other history on the same server has.
 
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ impl Oversized {
     }
 }
 
-/// The place of an id made by a [`World`] among those of its shard, by its seed alone.
+/// The sort key of an id made by a [`World`] within its shard. It depends on the seed alone.
 pub(crate) fn place(id: &SessionId) -> [u8; 4] {
     let bytes = id.as_bytes();
     [bytes[2], bytes[3], bytes[4], bytes[5]]

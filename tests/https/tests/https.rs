@@ -57,14 +57,14 @@ async fn starts_with(store: impl SessionStore + 'static) {
         .layer(SessionLayer::new(Sessions::new(store)));
     let server = from_tcp_rustls(listener, RustlsConfig::from_config(Arc::new(tls))).unwrap();
     let serving = tokio::spawn(server.serve(app.into_make_service()));
-    let answer = ask(address, root).await;
+    let answer = request(address, root).await;
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     assert!(answer.contains("set-cookie: __Host-"), "{answer}");
     serving.abort();
 }
 
 /// Returns the answer to one request. The client relies on the default cryptography, too.
-async fn ask(server: SocketAddr, root: CertificateDer<'static>) -> String {
+async fn request(server: SocketAddr, root: CertificateDer<'static>) -> String {
     let mut roots = RootCertStore::empty();
     roots.add(root).unwrap();
     let client = ClientConfig::builder()

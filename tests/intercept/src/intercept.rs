@@ -1,4 +1,4 @@
-//! The store in front.
+//! The wrapper store.
 
 use std::ops::Deref;
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use session_core::store::{
     Ticket,
 };
 
-/// A method of [`SessionStore`] that calls the backend.
+/// An operation of a store: a method of [`SessionStore`] that calls the backend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each is documented in the contract")]
 pub enum Verb {
@@ -25,7 +25,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// All verbs.
+    /// All operations.
     pub const ALL: [Self; 8] = [
         Self::Create,
         Self::Load,
@@ -36,7 +36,7 @@ impl Verb {
         Self::SessionsOf,
         Self::Revoke,
     ];
-    /// The verbs that change sessions.
+    /// The operations that change sessions.
     pub const WRITES: [Self; 5] = [
         Self::Create,
         Self::Apply,
@@ -50,7 +50,7 @@ impl Verb {
 /// passed on.
 #[async_trait]
 pub trait Interceptor<S: SessionStore>: fmt::Debug + Send + Sync + 'static {
-    /// Runs around every verb. `call` is the call itself, which may also be dropped.
+    /// Runs around every operation. `call` is the call itself, which may also be dropped.
     async fn around<T, C>(&self, _verb: Verb, call: C) -> Result<T, StoreError>
     where
         T: Send,
@@ -69,7 +69,7 @@ pub trait Interceptor<S: SessionStore>: fmt::Debug + Send + Sync + 'static {
         store.facts()
     }
 
-    /// Takes abilities away from those that the store has.
+    /// Removes capabilities from those that the store has.
     fn abilities<'a>(&self, all: Abilities<'a>) -> Abilities<'a> {
         all
     }

@@ -1,4 +1,4 @@
-//! The interceptor that does as a test tells it.
+//! The interceptor that a test controls.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub enum Fault {
     CallLost,
 }
 
-/// An [`Interceptor`] that does as a test tells it. By default it only records the verbs.
+/// An [`Interceptor`] that a test controls. By default it only records the calls.
 #[derive(Debug, Default)]
 pub struct Script(Mutex<State>);
 
@@ -115,7 +115,7 @@ impl Script {
         self.plan(&Verb::ALL, fault, false);
     }
 
-    /// Fails all calls of these verbs until [`Script::heal`].
+    /// Fails all calls of these operations until [`Script::heal`].
     pub fn fail_all(&self, verbs: &[Verb], fault: Fault) {
         self.plan(verbs, fault, true);
     }
@@ -126,7 +126,7 @@ impl Script {
         self.0.lock().failing = share;
     }
 
-    /// Forgets all planned faults.
+    /// Clears all planned faults.
     pub fn heal(&self) {
         self.0.lock().faults.clear();
     }
@@ -141,12 +141,12 @@ impl Script {
         self.0.lock().faults.push(planned);
     }
 
-    /// Takes the verbs called since the last time, in their order.
+    /// Takes the operations called since the last time, in their order.
     pub fn calls(&self) -> Vec<Verb> {
         std::mem::take(&mut self.0.lock().calls)
     }
 
-    /// Holds back calls of these verbs from now on.
+    /// Holds back calls of these operations from now on.
     pub fn pause(&self, verbs: &[Verb]) -> Pause {
         let (arrivals, arrived) = mpsc::unbounded_channel();
         let (permit, permits) = mpsc::unbounded_channel();

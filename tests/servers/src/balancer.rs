@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 use crate::debian;
 use crate::process::{Directory, Process, until};
 
-/// A load balancer of one's own on this machine. Dropped, it ends and its files are removed.
+/// A load balancer for one test, on this machine. Dropped, it ends and its files are removed.
 #[derive(Debug)]
 pub struct Balancer {
     process: Process,
@@ -92,8 +92,8 @@ impl Balancer {
         }
     }
 
-    /// Gives HAProxy an order of its runtime API, such as `set server app/b state drain`, and
-    /// returns the answer.
+    /// Sends HAProxy a command of its runtime API, such as `set server app/b state drain`, and
+    /// returns the reply.
     ///
     /// # Panics
     ///
@@ -111,9 +111,9 @@ impl Balancer {
     ///
     /// # Panics
     ///
-    /// If it cannot be told.
+    /// If the reload cannot be started.
     pub fn reload(&mut self, site: &str) {
         std::fs::write(self.process.path("site.conf"), site).unwrap();
-        self.process.order("reload").unwrap();
+        self.process.control("reload").unwrap();
     }
 }

@@ -53,15 +53,15 @@ impl SmallDisk {
         );
     }
 
-    /// Leaves no room on it.
+    /// Fills it up.
     pub fn fill(&self) {
         let mut writer = BufWriter::new(File::create(self.path("filler")).unwrap());
         assert!(copy(&mut repeat(0), &mut writer).is_err());
-        // What is left in the buffer has no room, either.
+        // What is left in the buffer does not fit, either.
         let _ = writer.into_parts();
     }
 
-    /// Makes room again.
+    /// Frees the space again.
     pub fn empty(&self) {
         std::fs::remove_file(self.path("filler")).unwrap();
     }

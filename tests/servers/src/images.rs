@@ -27,7 +27,7 @@ pub const POSTGRES: &[&str] = &[
 /// The first of these images that an engine has, if one answers.
 #[must_use]
 pub fn first_there(names: &[&str]) -> Option<String> {
-    let mut asked = Command::new("docker")
+    let mut query = Command::new("docker")
         .args(["image", "inspect", "--format", "{{json .RepoTags}}"])
         .args(names)
         .stdin(Stdio::null())
@@ -35,11 +35,11 @@ pub fn first_there(names: &[&str]) -> Option<String> {
         .stderr(Stdio::null())
         .spawn()
         .ok()?;
-    if !until(|| !matches!(asked.try_wait(), Ok(None))) {
-        let _ = asked.kill();
+    if !until(|| !matches!(query.try_wait(), Ok(None))) {
+        let _ = query.kill();
     }
     // It fails if one of them is missing, and prints the others all the same.
-    let tags = String::from_utf8(asked.wait_with_output().ok()?.stdout).ok()?;
+    let tags = String::from_utf8(query.wait_with_output().ok()?.stdout).ok()?;
     let is_there = |name: &&&str| tags.contains(&format!("\"{name}\""));
     names.iter().find(is_there).map(|&name| name.to_owned())
 }

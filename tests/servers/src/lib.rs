@@ -16,8 +16,7 @@
 //!
 //! A [`Balancer`], a [`Pooler`] and [`mysql`] are always this machine's programs. An [`Authority`]
 //! issues certificates, for these servers and for the nodes of a cluster, and a [`Provider`] signs
-//! people out. A [`SmallDisk`] can be full, and [`nodes`] are processes that do what a test tells
-//! them.
+//! users out. A [`SmallDisk`] can be full, and [`nodes`] are processes that a test controls.
 //!
 //! [`redis`], [`redis_cluster`], [`redis_sentinel`], [`postgres`] and [`mysql`] are one each for
 //! all tests of a process, which keep apart by prefix or schema. Whatever was started here ends

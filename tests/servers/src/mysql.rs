@@ -24,7 +24,7 @@ const KIND: Kind = Kind {
 };
 
 /// The server that all tests of this process share, as its superuser. Found or started when it is
-/// first asked for, which may take seconds and keeps the caller's thread.
+/// first asked for, which may take seconds and blocks the caller's thread.
 ///
 /// # Panics
 ///
@@ -59,7 +59,7 @@ fi
 exec "$server" --no-defaults --datadir="$PWD/data" --socket="$PWD/socket" --init-file="$PWD/init.sql" "$@"
 "#;
 
-/// A server of one's own on this machine, for tests that pause, kill and restart it. Dropped, it
+/// A server for one test, on this machine, for tests that pause, kill and restart it. Dropped, it
 /// ends and its data are removed.
 #[derive(Debug)]
 pub struct MySqlServer {
@@ -160,19 +160,19 @@ impl MySqlServer {
         self.port
     }
 
-    /// Stops it where it is: connections are taken, and nothing is answered.
+    /// Freezes it: it accepts connections and answers nothing.
     pub fn pause(&mut self) {
-        self.process.order("pause").unwrap();
+        self.process.control("pause").unwrap();
     }
 
-    /// Lets it go on.
+    /// Resumes it.
     pub fn resume(&mut self) {
-        self.process.order("resume").unwrap();
+        self.process.control("resume").unwrap();
     }
 
     /// Kills it.
     pub fn kill(&mut self) {
-        self.process.order("kill").unwrap();
+        self.process.control("kill").unwrap();
     }
 
     /// Starts it again on its data, after [`MySqlServer::kill`], and waits until it is ready.
@@ -181,7 +181,7 @@ impl MySqlServer {
     ///
     /// If it does not start.
     pub fn restart(&mut self) {
-        self.process.order("start").unwrap();
+        self.process.control("start").unwrap();
         assert!(
             until(|| self.is_ready()),
             "MariaDB does not start again: {}",
@@ -191,16 +191,17 @@ impl MySqlServer {
 
     /// Returns whether a node of Galera takes statements.
     fn has_joined(&self) -> bool {
-        let mut ask = Command::new("mariadb");
-        ask.args([
+        let mut query = Command::new("mariadb");
+        query.args([
             "--no-defaults",
             "--connect-timeout=5",
             "-h127.0.0.1",
             "-uroot",
         ]);
-        ask.arg(format!("-P{}", self.port));
-        ask.args(["-e", "SHOW STATUS LIKE 'wsrep_local_state_comment'"]);
-        ask.output()
+        query.arg(format!("-P{}", self.port));
+        query.args(["-e", "SHOW STATUS LIKE 'wsrep_local_state_comment'"]);
+        query
+            .output()
             .is_ok_and(|it| it.stdout.ends_with(b"Synced\n"))
     }
 

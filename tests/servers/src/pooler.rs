@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::debian;
 use crate::process::{Directory, Process, on_free_port, until};
 
-/// A PgBouncer of one's own on this machine, in front of a Postgres of this machine. Dropped, it
+/// A PgBouncer for one test, on this machine, in front of a Postgres of this machine. Dropped, it
 /// ends and its files are removed.
 #[derive(Debug)]
 pub struct Pooler {
@@ -32,13 +32,13 @@ impl Pooler {
     ///
     /// # Panics
     ///
-    /// If it does not tell.
+    /// If it prints no version.
     #[must_use]
     pub fn version() -> (u32, u32) {
         let program = debian::program("pgbouncer", "pgbouncer", &[]).unwrap();
         let output = Command::new(program).arg("--version").output().unwrap();
-        let told = String::from_utf8_lossy(&output.stdout);
-        let version = told.split_whitespace().nth(1).unwrap_or_default();
+        let printed = String::from_utf8_lossy(&output.stdout);
+        let version = printed.split_whitespace().nth(1).unwrap_or_default();
         let mut numbers = version.split('.').map(|number| number.parse().unwrap());
         (numbers.next().unwrap(), numbers.next().unwrap())
     }

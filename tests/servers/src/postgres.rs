@@ -23,7 +23,7 @@ const KIND: Kind = Kind {
 };
 
 /// The Postgres that all tests of this process share, as its superuser. Found or started when it is
-/// first asked for, which may take seconds and keeps the caller's thread.
+/// first asked for, which may take seconds and blocks the caller's thread.
 ///
 /// It may be started with `fsync=off`: whoever tests what a crash leaves starts a
 /// [`PostgresServer`].
@@ -53,7 +53,7 @@ fi
 exec "$postgres" -D data "$@"
 "#;
 
-/// A Postgres of one's own on this machine, for tests that pause, kill and restart it, as its
+/// A Postgres for one test, on this machine, for tests that pause, kill and restart it, as its
 /// superuser. Dropped, it ends and its data are removed.
 #[derive(Debug)]
 pub struct PostgresServer {
@@ -128,20 +128,19 @@ impl PostgresServer {
         self.port
     }
 
-    /// Stops it where it is (`SIGSTOP` to all its processes): connections are taken, and nothing is
-    /// answered.
+    /// Freezes it (`SIGSTOP` to all its processes): it accepts connections and answers nothing.
     pub fn pause(&mut self) {
-        self.order("pause");
+        self.control("pause");
     }
 
-    /// Lets it go on.
+    /// Resumes it.
     pub fn resume(&mut self) {
-        self.order("resume");
+        self.control("resume");
     }
 
     /// Kills it (`SIGKILL` to all its processes).
     pub fn kill(&mut self) {
-        self.order("kill");
+        self.control("kill");
     }
 
     /// Starts it again on its data, after [`PostgresServer::kill`], and waits until it is ready.
@@ -151,7 +150,7 @@ impl PostgresServer {
     /// If it does not start.
     pub fn restart(&mut self) {
         let is_up = until(|| {
-            self.order("start");
+            self.control("start");
             // It refuses to start while what is left of the one before goes on.
             (0..50).any(|_| {
                 std::thread::sleep(std::time::Duration::from_millis(20));
@@ -197,8 +196,8 @@ impl PostgresServer {
         self.restart();
     }
 
-    fn order(&mut self, order: &str) {
-        self.process.order(order).unwrap();
+    fn control(&mut self, action: &str) {
+        self.process.control(action).unwrap();
     }
 
     fn is_ready(&self) -> bool {

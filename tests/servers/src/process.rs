@@ -11,15 +11,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
-/// Runs the program and obeys orders, one a line. When there are no more to come, because the pipe
-/// was closed or whoever held it is gone, it ends the program and removes the directory.
+/// Runs the program and executes commands, one a line. When the pipe is closed, or its holder is
+/// gone, it ends the program and removes the directory.
 ///
-/// A paused program has stopped when the order is done: on a busy machine its threads can still
+/// A paused program has stopped when the command is done: on a busy machine its threads can still
 /// answer a moment after the signal.
 ///
-/// What is killed has closed its sockets when the order is done: a stopped program makes no
-/// children that nobody knows of, and they are waited for, too. What still runs is not started a
-/// second time, however long it takes to be ready.
+/// A killed program has closed its sockets when the command is done: a stopped program makes no
+/// unknown children, and they are waited for, too. What still runs is not started a second time,
+/// however long it takes to be ready.
 ///
 /// Everything that would end this shell with a terminal's whole process group does not reach it: it
 /// has a group of its own.
@@ -49,8 +49,8 @@ gone() {
 }
 start "$@"
 echo done
-while read -r order; do
-    case $order in
+while read -r action; do
+    case $action in
         pause) kill -STOP $(all); stopped $(all) ;;
         resume) kill -CONT $(all) ;;
         reload) kill -HUP $pid ;;
@@ -73,11 +73,11 @@ rm -rf "$directory" || { sleep 1; rm -rf "$directory"; }
 pub(crate) struct Process {
     directory: Directory,
     supervisor: Child,
-    orders: Option<ChildStdin>,
+    input: Option<ChildStdin>,
     answers: BufReader<ChildStdout>,
 }
 
-/// A directory that is removed, but by whoever took it over.
+/// A directory that is removed on drop, unless a supervisor took it over.
 #[derive(Debug)]
 pub(crate) struct Directory {
     path: PathBuf,
@@ -101,12 +101,12 @@ impl Directory {
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
         let path =
             std::env::temp_dir().join(format!("session-test-{}-{count}", std::process::id()));
-        let told = |what: std::io::Error| format!("{}: {what}", path.display());
-        fs::create_dir(&path).map_err(told)?;
-        let is_root = fs::metadata(&path).map_err(told)?.uid() == 0;
+        let describe = |what: std::io::Error| format!("{}: {what}", path.display());
+        fs::create_dir(&path).map_err(describe)?;
+        let is_root = fs::metadata(&path).map_err(describe)?.uid() == 0;
         let user = user.filter(|_| is_root).and_then(User::of);
         if let Some(user) = user {
-            std::os::unix::fs::chown(&path, Some(user.uid), Some(user.gid)).map_err(told)?;
+            std::os::unix::fs::chown(&path, Some(user.uid), Some(user.gid)).map_err(describe)?;
         }
         Ok(Self {
             path,
@@ -174,25 +174,25 @@ impl Process {
             .spawn()
             .map_err(|error| format!("sh: {error}"))?;
         directory.is_taken = true;
-        let orders = supervisor.stdin.take();
+        let input = supervisor.stdin.take();
         let answers = BufReader::new(supervisor.stdout.take().ok_or("sh has no output")?);
         let mut process = Self {
             directory,
             supervisor,
-            orders,
+            input,
             answers,
         };
         process.wait_for_answer()?;
         Ok(process)
     }
 
-    /// Gives the supervisor one of its orders, and waits until it is done.
-    pub(crate) fn order(&mut self, order: &str) -> Result<(), String> {
-        let orders = self
-            .orders
+    /// Sends the supervisor one of its commands, and waits until it is done.
+    pub(crate) fn control(&mut self, action: &str) -> Result<(), String> {
+        let input = self
+            .input
             .as_mut()
-            .ok_or("the supervisor takes no orders")?;
-        writeln!(orders, "{order}").map_err(|error| format!("{order}: {error}"))?;
+            .ok_or("the supervisor takes no commands")?;
+        writeln!(input, "{action}").map_err(|error| format!("{action}: {error}"))?;
         self.wait_for_answer()
     }
 
@@ -219,7 +219,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.orders = None;
+        self.input = None;
         let _ = self.supervisor.wait();
     }
 }
@@ -261,7 +261,7 @@ pub(crate) fn on_free_port<T>(start: impl Fn(u16) -> Result<T, String>) -> Resul
     Err(last)
 }
 
-/// Waits until something is so, for at most 30 s, and returns whether it came to be.
+/// Waits until a condition holds, for at most 30 s, and returns whether it does.
 pub fn until(mut is_so: impl FnMut() -> bool) -> bool {
     const PAUSE: Duration = Duration::from_millis(20);
     for _ in 0..30_000 / 20 {
@@ -273,12 +273,12 @@ pub fn until(mut is_so: impl FnMut() -> bool) -> bool {
     false
 }
 
-/// Waits until something is so, without keeping the thread.
+/// Waits until a condition holds, without blocking the thread.
 ///
 /// # Panics
 ///
-/// If it is not so within 90 s, also if `is_so` hangs. That is real time, so the caller may move
-/// tokio's clock meanwhile.
+/// If it does not hold within 90 s, also if `is_so` hangs. That is real time, so the caller may
+/// move tokio's clock meanwhile.
 pub async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     let (_waiting, done) = mpsc::channel::<()>();
     let (alarm, mut rings) = tokio::sync::oneshot::channel();

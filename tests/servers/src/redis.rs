@@ -27,7 +27,7 @@ const KIND: Kind = Kind {
 };
 
 /// The Redis that all tests of this process share. Found or started when it is first asked for,
-/// which may take seconds and keeps the caller's thread.
+/// which may take seconds and blocks the caller's thread.
 ///
 /// # Panics
 ///
@@ -37,7 +37,7 @@ pub fn redis() -> &'static Server {
     SHARED.get_or_init(|| Server::find(&KIND))
 }
 
-/// A Redis of one's own on this machine, for tests that pause, kill and restart it. Dropped, it
+/// A Redis for one test, on this machine, for tests that pause, kill and restart it. Dropped, it
 /// ends and its data are removed.
 #[derive(Debug)]
 pub struct RedisServer {
@@ -134,19 +134,19 @@ impl RedisServer {
         answer.is_ok_and(|answer| answer == "PONG" || answer.starts_with("-NOAUTH"))
     }
 
-    /// Stops it where it is (`SIGSTOP`): connections are taken, and nothing is answered.
+    /// Freezes it (`SIGSTOP`): it accepts connections and answers nothing.
     pub fn pause(&mut self) {
-        self.order("pause");
+        self.control("pause");
     }
 
-    /// Lets it go on.
+    /// Resumes it.
     pub fn resume(&mut self) {
-        self.order("resume");
+        self.control("resume");
     }
 
     /// Kills it (`SIGKILL`).
     pub fn kill(&mut self) {
-        self.order("kill");
+        self.control("kill");
     }
 
     /// Starts it again, after [`RedisServer::kill`], with what its arguments made it keep.
@@ -155,12 +155,12 @@ impl RedisServer {
     ///
     /// If it does not start.
     pub fn restart(&mut self) {
-        self.order("start");
+        self.control("start");
         self.wait_until_ready().unwrap();
     }
 
-    fn order(&mut self, order: &str) {
-        self.process.order(order).unwrap();
+    fn control(&mut self, action: &str) {
+        self.process.control(action).unwrap();
     }
 
     fn wait_until_ready(&self) -> Result<(), String> {

@@ -22,7 +22,7 @@ const KIND: Kind = Kind {
 };
 
 /// The cluster of three masters that all tests of this process share. Found or started when it is
-/// first asked for, which may take seconds and keeps the caller's thread.
+/// first asked for, which may take seconds and blocks the caller's thread.
 ///
 /// # Panics
 ///
@@ -32,7 +32,7 @@ pub fn redis_cluster() -> &'static Server {
     SHARED.get_or_init(|| Server::find(&KIND))
 }
 
-/// A cluster of one's own on this machine. Dropped, it ends.
+/// A cluster for one test, on this machine. Dropped, it ends.
 #[derive(Debug)]
 pub struct RedisCluster {
     masters: Vec<RedisServer>,

@@ -22,7 +22,7 @@ const KIND: Kind = Kind {
 };
 
 /// The master with two replicas and three sentinels that all tests of this process share. Found or
-/// started when it is first asked for, which may take seconds and keeps the caller's thread.
+/// started when it is first asked for, which may take seconds and blocks the caller's thread.
 ///
 /// # Panics
 ///
@@ -32,7 +32,7 @@ pub fn redis_sentinel() -> &'static Server {
     SHARED.get_or_init(|| Server::find(&KIND))
 }
 
-/// A master, two replicas and three sentinels of one's own on this machine. Dropped, they end.
+/// A master, two replicas and three sentinels for one test, on this machine. Dropped, they end.
 ///
 /// A master that is gone is replaced by a replica within about 3 s.
 #[derive(Debug)]
@@ -94,14 +94,14 @@ impl RedisSentinel {
         url(&addresses(&self.sentinels))
     }
 
-    /// The server that is the master now, as the first sentinel that can be asked says.
+    /// The current master, according to the first sentinel that is reachable.
     ///
     /// # Panics
     ///
     /// If it is none of those that were started.
     pub fn master(&mut self) -> &mut RedisServer {
-        let question = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME];
-        let answer = self.sentinels.first().map(|first| first.ask(&question));
+        let query = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME];
+        let answer = self.sentinels.first().map(|first| first.ask(&query));
         let port = answer.and_then(|answer| answer.lines().nth(1)?.parse().ok());
         let mut servers = self.servers.iter_mut();
         servers.find(|server| Some(server.port()) == port).unwrap()

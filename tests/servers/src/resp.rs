@@ -1,4 +1,4 @@
-//! A question to a Redis server, without a client: one connection, one command, one answer.
+//! A minimal Redis client: one connection, one command, one reply.
 
 use std::io::{BufRead, BufReader, Error, Result, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -6,8 +6,8 @@ use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// Asks the server at this address. What is text is given as it is, one line for each element; an
-/// error begins with `-`, as on the wire.
+/// Sends a command to the server at this address. Text is returned as it is, one line for each
+/// element; an error begins with `-`, as on the wire.
 pub(crate) fn ask(address: SocketAddr, words: &[&str]) -> Result<String> {
     let mut stream = TcpStream::connect_timeout(&address, LIMIT)?;
     stream.set_read_timeout(Some(LIMIT))?;
@@ -21,7 +21,7 @@ pub(crate) fn ask(address: SocketAddr, words: &[&str]) -> Result<String> {
     Ok(lines.join("\n"))
 }
 
-/// As [`ask`], of a server that is there.
+/// As [`ask`], and panics if the server is unreachable.
 pub(crate) fn asked(address: SocketAddr, words: &[&str]) -> String {
     ask(address, words).unwrap_or_else(|error| panic!("{address}: {words:?}: {error}"))
 }

@@ -114,7 +114,7 @@ struct Containers(Child);
 
 impl Containers {
     fn start(kind: &str) -> Result<(String, Guard), String> {
-        let told = |error: Error| format!("test-containers: {error}");
+        let describe = |error: Error| format!("test-containers: {error}");
         let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         let mut child = Command::new(cargo)
             .args(["run", "--quiet", "--package", "test-containers", "--", kind])
@@ -122,11 +122,13 @@ impl Containers {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .map_err(told)?;
+            .map_err(describe)?;
         let output = child.stdout.take().ok_or("test-containers has no output")?;
         let containers = Self(child);
         let mut url = String::new();
-        BufReader::new(output).read_line(&mut url).map_err(told)?;
+        BufReader::new(output)
+            .read_line(&mut url)
+            .map_err(describe)?;
         if url.is_empty() {
             return Err("its container does not start: see above".to_owned());
         }

@@ -73,7 +73,7 @@ fn addressed(configuration: &str) -> (String, String) {
     (front, site)
 }
 
-fn ask(address: &str, headers: &str) -> TcpStream {
+fn request(address: &str, headers: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(LIMIT)).unwrap();
     let request = format!("GET /live HTTP/1.1\r\nHost: example.com\r\n{headers}\r\n\r\n");
@@ -82,7 +82,7 @@ fn ask(address: &str, headers: &str) -> TcpStream {
 }
 
 fn events_arrive_when_they_are_sent(address: &str) {
-    let mut stream = ask(address, "Accept: text/event-stream");
+    let mut stream = request(address, "Accept: text/event-stream");
     let first = read_until(&mut stream, "data: 1\n\n");
     assert!(first.starts_with("HTTP/1.1 200"), "{first}");
     stream.set_read_timeout(Some(SILENCE / 4)).unwrap();
@@ -94,7 +94,7 @@ fn events_arrive_when_they_are_sent(address: &str) {
 }
 
 fn a_socket_stays_open_in_silence(address: &str) {
-    let mut stream = ask(
+    let mut stream = request(
         address,
         "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
          Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==",

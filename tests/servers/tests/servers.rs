@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use test_servers::{PostgresServer, RedisCluster, RedisSentinel, RedisServer};
 
-fn asks(port: u16, what: &str) -> Option<String> {
+fn query(port: u16, what: &str) -> Option<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     stream
         .set_read_timeout(Some(Duration::from_millis(500)))
@@ -61,15 +61,15 @@ fn a_program_on_this_machine_is_preferred_to_a_container() {
 fn a_redis_of_ones_own_is_paused_killed_and_started_again() {
     let mut server = RedisServer::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let port = server.port();
-    assert_eq!(asks(port, "SET key value").as_deref(), Some("+OK"));
+    assert_eq!(query(port, "SET key value").as_deref(), Some("+OK"));
     server.pause();
-    assert_eq!(asks(port, "GET key"), None);
+    assert_eq!(query(port, "GET key"), None);
     server.resume();
-    assert_eq!(asks(port, "EXISTS key").as_deref(), Some(":1"));
+    assert_eq!(query(port, "EXISTS key").as_deref(), Some(":1"));
     server.kill();
     assert!(!is_there(port));
     server.restart();
-    assert_eq!(asks(port, "EXISTS key").as_deref(), Some(":1"));
+    assert_eq!(query(port, "EXISTS key").as_deref(), Some(":1"));
     drop(server);
     assert!(!is_there(port));
 }

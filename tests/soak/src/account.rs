@@ -106,7 +106,7 @@ impl Account {
             });
             if is_acknowledged {
                 // What another node wrote counts as later if this one did not know it, and so may
-                // what this one was told and has not answered.
+                // what this one has received and has not answered.
                 possible.retain(|write| {
                     let may_be_later = write.view != view || !write.is_acknowledged;
                     let is_known = overwritten.is_some() && write.number == overwritten;
@@ -172,12 +172,12 @@ impl Account {
         self.count = sight.entries.get(COUNT).copied().unwrap_or_default();
     }
 
-    /// Tells each way in which promises about this session were broken.
+    /// Reports each guarantee about this session that was violated.
     pub(crate) fn judge(
         &self,
         id: SessionId,
         owner: Option<&Owner>,
-        mut tell: impl FnMut(Finding, String),
+        mut report: impl FnMut(Finding, String),
     ) {
         let mut views = self.views.clone();
         let expires = self.expires.map(|span| span.begun);
@@ -203,7 +203,7 @@ impl Account {
             }
             if begun.begun > ended && self.ticket_at.is_some_and(|at| at < span.begun) {
                 let what = "signed in by a ticket from before a revocation".to_owned();
-                tell(Finding::Revived, what);
+                report(Finding::Revived, what);
             }
         }
         let expired = self.expires.and_then(|span| span.ended);
@@ -212,7 +212,7 @@ impl Account {
             Some((over, seen.live_at.filter(|live| *live > over)?))
         });
         if let Some((over, live)) = revived {
-            tell(
+            report(
                 Finding::Revived,
                 format!("over at {over:?}, live at {live:?}"),
             );
@@ -224,21 +224,21 @@ impl Account {
         if let Some(dead) = self.dead_at
             && may_end_from.is_none_or(|from| dead < from)
         {
-            tell(
+            report(
                 Finding::Lost,
                 format!("not there at {dead:?}, and nothing ended it"),
             );
         } else if let Some(what) = &self.is_lost {
-            tell(Finding::Lost, what.clone());
+            report(Finding::Lost, what.clone());
         }
         // One that is not there any more is lost or ended, and the number with it.
         let most = self.counted + self.counted_perhaps;
         if most > 0 && self.dead_at.is_none() && self.count < self.counted {
             let what = format!("{} counted, {} are there", self.counted, self.count);
-            tell(Finding::Lost, what);
+            report(Finding::Lost, what);
         } else if most > 0 && self.count > most {
             let what = format!("at most {most} counted, {} are there", self.count);
-            tell(Finding::Doubled, what);
+            report(Finding::Doubled, what);
         }
     }
 }

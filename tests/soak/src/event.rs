@@ -39,7 +39,7 @@ pub struct Span {
     pub ended: Option<Timestamp>,
 }
 
-/// The result of a look at a session.
+/// The result of a read of a session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Found {
     /// It is not there.
@@ -115,7 +115,7 @@ pub enum Event {
         span: Span,
     },
     /// A sign-in under a limit may have ended any of a subject's sessions.
-    MadeRoom {
+    Evicted {
         /// The subject.
         subject: Subject,
         /// The beginning.
@@ -139,9 +139,9 @@ pub enum Event {
         /// The most sessions that the subject may have.
         limit: usize,
     },
-    /// A call went on past its time limit.
+    /// A call went on past its timeout.
     Hung {
-        /// The verb.
-        verb: String,
+        /// The operation.
+        operation: String,
     },
 }

@@ -1,8 +1,8 @@
-//! Broken promises.
+//! Violated guarantees.
 
 use std::fmt;
 
-/// A way in which a store breaks its promise.
+/// A way in which a store violates a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Finding {
     /// Something acknowledged is not there.
@@ -17,16 +17,16 @@ pub enum Finding {
     Differs,
     /// A subject has more sessions than it may.
     OverLimit,
-    /// A call went on past its time limit.
+    /// A call went on past its timeout.
     Hung,
     /// A node of a cluster reports a fault of its own.
     Alarm,
 }
 
-/// The broken promises of a run, and the amount of work behind them.
+/// The violations of a run, and the amount of work behind them.
 #[derive(Clone, Debug, Default)]
 pub struct Findings {
-    /// The promises that were broken, each with the session and the reason.
+    /// The violations, each with the session and the reason.
     pub broken: Vec<(Finding, String)>,
     /// The number of changes that were acknowledged.
     pub acknowledged: u64,

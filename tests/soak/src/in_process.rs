@@ -17,7 +17,7 @@ use crate::ledger::Ledger;
 use crate::recorded::Recorded;
 use crate::servers::{Durability, Kind, Machine, open, prepare};
 use crate::target::Plan;
-use crate::time_limit::TimeLimit;
+use crate::timeout::CallTimeout;
 use crate::worker::{self, Load};
 
 const LIMIT: Duration = Duration::from_secs(5);
@@ -44,7 +44,7 @@ pub async fn under_load(
     let stop = Arc::new(AtomicBool::new(false));
     let mut workers = Vec::new();
     for (number, store) in (0..).zip(handles) {
-        let store = TimeLimit::on(store, limit, limit, Arc::clone(&journal));
+        let store = CallTimeout::on(store, limit, limit, Arc::clone(&journal));
         let store = Recorded::new(Arc::new(store), Arc::clone(&journal));
         let load = Load {
             seed: load.seed + number,
@@ -64,7 +64,7 @@ pub async fn under_load(
     Ok(findings)
 }
 
-fn told(error: impl std::fmt::Debug) -> String {
+fn describe(error: impl std::fmt::Debug) -> String {
     format!("{error:?}")
 }
 
@@ -80,7 +80,7 @@ pub(crate) async fn memory(plan: Plan) -> Result<Findings, String> {
     let sound = Arc::new(memory.clone());
     let load = Load::new(plan.seed);
     let findings = under_load(handles, sound, load, LIMIT, sleep(plan.length)).await;
-    findings.map_err(told)
+    findings.map_err(describe)
 }
 
 type Move = Draining<SharedStore, SharedStore>;
@@ -91,16 +91,16 @@ pub(crate) async fn draining(plan: Plan) -> Result<Findings, String> {
     let machines =
         [Kind::Redis, Kind::Postgres].map(|kind| Machine::start(kind, Durability::Lossless));
     let urls = machines.each_ref().map(Machine::url);
-    prepare(&urls[1]).await.map_err(told)?;
+    prepare(&urls[1]).await.map_err(describe)?;
     let memory: SharedStore = Arc::new(MemoryStore::new());
     let (mut to_redis, mut to_postgres) = (Vec::new(), Vec::new());
     for _ in 0..2 {
-        let redis = open(&urls[0], LIMIT).await.map_err(told)?;
-        let postgres = open(&urls[1], LIMIT).await.map_err(told)?;
-        let first = Draining::new(redis, SharedStore::clone(&memory)).map_err(told)?;
+        let redis = open(&urls[0], LIMIT).await.map_err(describe)?;
+        let postgres = open(&urls[1], LIMIT).await.map_err(describe)?;
+        let first = Draining::new(redis, SharedStore::clone(&memory)).map_err(describe)?;
         let second = Draining::new(postgres, Arc::new(first.clone()) as SharedStore);
         to_redis.push(first);
-        to_postgres.push(second.map_err(told)?);
+        to_postgres.push(second.map_err(describe)?);
     }
     let step = plan.length / 12;
     let load = Load {
@@ -120,7 +120,7 @@ pub(crate) async fn draining(plan: Plan) -> Result<Findings, String> {
     };
     let findings = under_load(handles, sound, load, LIMIT, moving).await;
     moved?;
-    findings.map_err(told)
+    findings.map_err(describe)
 }
 
 /// Switches one server after the other, and waits until the old store is empty.
@@ -130,7 +130,7 @@ async fn drain(moves: &[Move], step: Duration, longest: Duration) -> Result<(), 
         sleep(step).await;
     }
     let empties = async {
-        while moves[0].left(1).await.map_err(told)? != Some(0) {
+        while moves[0].left(1).await.map_err(describe)? != Some(0) {
             sleep(Duration::from_millis(50)).await;
         }
         Ok(())

@@ -1,8 +1,8 @@
-//! Stores that have a bad day: what was acknowledged is there, what ended stays ended, and every
-//! call ends in time.
+//! Soak tests, which inject faults under load: what was acknowledged is there, what ended stays
+//! ended, and every call ends in time.
 //!
 //! [`worker`] is a mixed load, as from the users of one server of an application. It calls a store
-//! through [`Recorded`], which writes down what was acknowledged, what was not, and what is
+//! through [`Recorded`], which records what was acknowledged, what was not, and what is
 //! unknown. A [`Ledger`] adds that up, looks at the store when all is over, and gives its
 //! [`Findings`].
 //!
@@ -11,9 +11,9 @@
 //! | target | meanwhile |
 //! |---|---|
 //! | memory | calls fail, and answers are lost |
-//! | redis, postgres | the server is stopped, killed, cut off and filled, under two processes |
+//! | redis, postgres | the server is frozen, killed, made unreachable and filled, under two processes |
 //! | draining | sessions move from memory to Redis, and on to Postgres |
-//! | cluster | five nodes are killed, stopped, slowed down and cut off from each other: [`cluster`] |
+//! | cluster | five nodes are killed, frozen, throttled and partitioned: [`cluster`] |
 //!
 //! Faults of servers are of two kinds. *Lossless* ones leave the server with all that it
 //! acknowledged: then nothing may be lost and nothing may come back to life. After *lossy* ones (a
@@ -37,7 +37,7 @@ mod ledger;
 mod recorded;
 pub mod servers;
 mod target;
-mod time_limit;
+mod timeout;
 pub mod worker;
 
 pub use event::{Event, Found, Id, Journal, Sight, Span};
@@ -49,4 +49,4 @@ pub use servers::{
     Durability, Fault, Kind, Machine, Proxy, Traffic, open, prepare, sign_in_at_once,
 };
 pub use target::{Plan, Target};
-pub use time_limit::TimeLimit;
+pub use timeout::CallTimeout;

@@ -22,7 +22,7 @@ struct Cli {
     /// The seed of all random choices
     #[arg(long)]
     seed: Option<u64>,
-    /// Run the cluster for one promise alone
+    /// Run the cluster for one guarantee alone
     #[arg(long, value_enum)]
     show: Option<cluster::Aim>,
     /// Stop when the input ends, as it does when its holder is gone
@@ -35,7 +35,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Acts as one server of an application, as the input says
+    /// Runs one application server, as the input says
     #[command(hide = true)]
     Worker,
     /// Signs in many times at once, for each subject that the input names
@@ -44,7 +44,7 @@ enum Command {
         #[arg(long)]
         url: String,
     },
-    /// Acts as one node of the cluster, as the input says
+    /// Runs one node of the cluster, as the input says
     #[command(hide = true)]
     Node(cluster::node::Options),
 }
@@ -54,7 +54,7 @@ async fn main() -> ExitCode {
     let cli = Cli::parse();
     let done = match &cli.command {
         Some(Command::Worker) => servers::work().await.map(|()| true),
-        Some(Command::SignIn { url }) => servers::sign_in_as_told(url).await.map(|()| true),
+        Some(Command::SignIn { url }) => servers::sign_in_on_request(url).await.map(|()| true),
         Some(Command::Node(options)) => {
             tracing_subscriber::fmt()
                 .with_writer(std::io::stderr)

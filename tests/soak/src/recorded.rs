@@ -18,10 +18,10 @@ use crate::event::{Event, Found, Id, Journal, Sight, Span};
 
 /// The entry that a session counts in.
 pub(crate) const COUNT: &str = "count";
-/// Long enough for every run. None of these sessions is to expire unless it is asked to.
+/// Long enough for every run. These sessions expire only if they are given a shorter life.
 const LONG: Duration = Duration::from_secs(48 * 3600);
 
-/// A store, and the journal of all that is asked of it here.
+/// A store, and the journal of all calls to it from here.
 #[derive(Clone)]
 pub struct Recorded {
     store: SharedStore,
@@ -48,7 +48,7 @@ impl Own {
 }
 
 impl Recorded {
-    /// Writes down in `journal` what is asked of `store`.
+    /// Records the calls to `store` in `journal`.
     #[must_use]
     pub fn new(store: SharedStore, journal: Journal) -> Self {
         let sessions = Sessions::shared_builder(SharedStore::clone(&store)).build();
@@ -76,7 +76,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn create(&self, life: Option<Duration>) -> Result<Own, StoreError> {
         let life = life.or(self.life);
         let (token, record) = fresh(Shard::random(), life.unwrap_or(LONG));
@@ -100,7 +100,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn write(
         &self,
         own: &mut Own,
@@ -147,7 +147,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The lifecycle's.
+    /// If a call on the session fails.
     pub async fn save(&self, own: &Own, name: &str, number: u64) -> Result<bool, SessionError> {
         let begun = now();
         let session = self.open(&own.token);
@@ -183,7 +183,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The lifecycle's.
+    /// If a call on the session fails.
     pub async fn count(&self, token: &SessionToken) -> Result<(), SessionError> {
         let begun = now();
         let session = self.open(token);
@@ -206,7 +206,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn look(&self, id: SessionId) -> Result<bool, StoreError> {
         let begun = now();
         let found = match self.store.load(id, Freshness::Source).await? {
@@ -222,7 +222,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         let begun = now();
         let answer = self.store.delete(id, remember).await;
@@ -240,7 +240,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn ticket(&self, subject: &Subject) -> Result<(Ticket, Timestamp), StoreError> {
         let ticket = self.store.ticket(subject).await?;
         Ok((ticket, now()))
@@ -250,7 +250,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn sign_in(
         &self,
         (ticket, ticket_at): &(Ticket, Timestamp),
@@ -261,7 +261,7 @@ impl Recorded {
         let (token, record) = fresh(shard, self.life.unwrap_or(LONG));
         let begun = now();
         let answer = self.store.sign_in(ticket, token.id, &record, limit).await;
-        let room = |begun| Event::MadeRoom {
+        let evicted = |begun| Event::Evicted {
             subject: subject.clone(),
             begun,
         };
@@ -278,7 +278,7 @@ impl Recorded {
             Ok(_) => return Ok(None),
             Err(error) => {
                 if error.applied() == Applied::Unknown && limit.is_some() {
-                    (self.journal)(room(begun));
+                    (self.journal)(evicted(begun));
                 }
                 Err(error)
             }
@@ -298,7 +298,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn revoke(
         &self,
         subject: &Subject,
@@ -320,7 +320,7 @@ impl Recorded {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn list(
         &self,
         subject: &Subject,
@@ -343,7 +343,7 @@ impl Recorded {
         Ok(listed.into_iter().map(|(id, _)| id).collect())
     }
 
-    /// Writes down that a session that its maker knows of was in no list, by a call that began at
+    /// Records that a session that its maker knows of was in no list, by a call that began at
     /// `begun`.
     pub fn missed(&self, id: SessionId, begun: Timestamp) {
         self.saw(id, begun, Found::Nothing);
@@ -363,7 +363,7 @@ impl Recorded {
         });
     }
 
-    /// Writes down what was acknowledged, or may have happened.
+    /// Records what was acknowledged, or may have happened.
     fn note<T>(
         &self,
         begun: Timestamp,

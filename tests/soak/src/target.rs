@@ -43,11 +43,11 @@ impl Target {
         match self {
             Self::Memory => {
                 let findings = in_process::memory(plan).await?;
-                Ok(told(self, &findings, findings.broken.is_empty()))
+                Ok(print_report(self, &findings, findings.broken.is_empty()))
             }
             Self::Draining => {
                 let findings = in_process::draining(plan).await?;
-                Ok(told(self, &findings, findings.broken.is_empty()))
+                Ok(print_report(self, &findings, findings.broken.is_empty()))
             }
             Self::Redis => on_server(Kind::Redis, plan, program).await,
             Self::Postgres => on_server(Kind::Postgres, plan, program).await,
@@ -63,7 +63,7 @@ impl Target {
     }
 }
 
-/// Runs a cluster for one promise.
+/// Runs a cluster for one guarantee.
 ///
 /// # Errors
 ///
@@ -74,7 +74,7 @@ pub(crate) async fn on_cluster(
     program: &Path,
 ) -> Result<bool, String> {
     let report = cluster::run(aim, plan, program).await?;
-    Ok(told(Target::Cluster, &report, report.is_good()))
+    Ok(print_report(Target::Cluster, &report, report.is_good()))
 }
 
 /// Nine tenths of the time on a server that keeps what it acknowledged, one on a server that does
@@ -84,7 +84,7 @@ async fn on_server(kind: Kind, plan: Plan, program: &Path) -> Result<bool, Strin
     for (durability, tenths) in [(Durability::Lossless, 9), (Durability::Lossy, 1)] {
         let length = plan.length / 10 * tenths;
         let report = servers::run(kind, durability, Plan { length, ..plan }, program).await?;
-        is_good &= told(Target::from(kind), &report, report.is_good());
+        is_good &= print_report(Target::from(kind), &report, report.is_good());
     }
     Ok(is_good)
 }
@@ -98,7 +98,7 @@ impl From<Kind> for Target {
     }
 }
 
-fn told(target: Target, report: &impl fmt::Display, is_good: bool) -> bool {
+fn print_report(target: Target, report: &impl fmt::Display, is_good: bool) -> bool {
     let verdict = if is_good { "good" } else { "NOT GOOD" };
     println!("{target:?}: {verdict}\n{report}");
     is_good

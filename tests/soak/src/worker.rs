@@ -1,4 +1,4 @@
-//! A mixed load: what the users of one server of an application do, until they are told to stop.
+//! A mixed load, as from the users of one application server.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -98,7 +98,7 @@ impl Actor {
     /// Anonymous sessions: one after the other, each written to, looked at, ended or left alone.
     async fn visit(mut self) {
         let mut own: Option<Own> = None;
-        let mut graves: Vec<SessionId> = Vec::new();
+        let mut ended_ids: Vec<SessionId> = Vec::new();
         let mut number = 0;
         while self.rest().await {
             number += 1;
@@ -109,7 +109,7 @@ impl Actor {
             };
             let answer = match self.rng.usize(..40) {
                 0 | 1 => {
-                    graves.push(session.id());
+                    ended_ids.push(session.id());
                     match self.store.delete(session.id(), Remember::Secrets).await {
                         // Who cannot know whether it is gone leaves it alone.
                         Err(error) if error.applied() == Applied::No => Err(error),
@@ -124,8 +124,8 @@ impl Actor {
                     .save(&session, "saved", number)
                     .await
                     .or_else(|error| Ok(!matches!(error, SessionError::Ended))),
-                20 => match self.rng.choice(&graves).copied() {
-                    Some(grave) => self.store.look(grave).await.map(|_| true),
+                20 => match self.rng.choice(&ended_ids).copied() {
+                    Some(ended_id) => self.store.look(ended_id).await.map(|_| true),
                     None => Ok(true),
                 },
                 _ => {
@@ -143,8 +143,8 @@ impl Actor {
             if answer.unwrap_or(true) {
                 own = Some(session);
             }
-            let surplus = graves.len().saturating_sub(8);
-            graves.drain(..surplus);
+            let surplus = ended_ids.len().saturating_sub(8);
+            ended_ids.drain(..surplus);
         }
     }
 

@@ -127,7 +127,7 @@ async fn clause_13_of_concurrent_deletes_exactly_one_ends_the_session(given: Con
     }
 }
 
-/// With the secrets a late request of the same client is told from a stranger's.
+/// The secrets distinguish a late request of the same client from another client's.
 async fn clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to(given: Context) {
     for remember in [Remember::Id, Remember::Secrets] {
         let (_, user) = given.some_user().await;

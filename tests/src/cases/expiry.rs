@@ -29,7 +29,7 @@ pub(super) fn cases() -> Vec<Case> {
         clause_08_uses_keep_a_session_alive_by_a_clock_that_runs: RunningClock,
         clause_08_no_use_outlives_the_deadline_by_a_clock_that_runs: RunningClock,
         clause_08_a_clock_that_runs_tells_the_time: RunningClock,
-        purge_removes_what_expired_and_nothing_else: Purge + Quiet,
+        purge_removes_what_expired_and_nothing_else: Purge + Exclusive,
         purge_removes_at_most_a_batch: Purge + Clock,
         clause_18_an_expired_session_is_handed_over_once_with_what_it_held: Purge + Clock,
     ]

@@ -219,8 +219,8 @@ async fn clause_02_both_freshnesses_read_what_this_handle_wrote(given: Context) 
     }
 }
 
-/// Every verb finds no live session of this id.
-async fn is_dead_to_every_verb(given: &Context, id: SessionId, once: Option<&Session>) {
+/// Every operation finds no live session of this id.
+async fn is_dead_to_every_operation(given: &Context, id: SessionId, once: Option<&Session>) {
     let store = given.store();
     for freshness in [Freshness::Any, Freshness::Source] {
         store.load(id, freshness).await.dead();
@@ -242,7 +242,7 @@ async fn is_dead_to_every_verb(given: &Context, id: SessionId, once: Option<&Ses
 
 async fn clause_03_an_id_never_used_is_absent_to_every_verb(given: Context) {
     let id = fresh_id();
-    is_dead_to_every_verb(&given, id, None).await;
+    is_dead_to_every_operation(&given, id, None).await;
     given.load(id).await.absent();
     let subject = fresh_subject();
     assert_eq!(given.listed(&subject).await, []);
@@ -253,7 +253,7 @@ async fn clause_03_a_destroyed_session_is_not_there_to_any_verb(given: Context) 
     let (subject, user) = given.some_user().await;
     for session in [user, given.visitor().await] {
         assert!(given.delete(session.id).await);
-        is_dead_to_every_verb(&given, session.id, Some(&session)).await;
+        is_dead_to_every_operation(&given, session.id, Some(&session)).await;
     }
     assert_eq!(given.listed(&subject).await, []);
     assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
@@ -267,9 +267,9 @@ async fn clause_03_an_expired_session_reads_absent(given: Context) {
     given.advance(mins(10));
     for session in [user, visitor] {
         given.load(session.id).await.absent();
-        is_dead_to_every_verb(&given, session.id, Some(&session)).await;
+        is_dead_to_every_operation(&given, session.id, Some(&session)).await;
         given.advance(mins(60));
-        is_dead_to_every_verb(&given, session.id, Some(&session)).await;
+        is_dead_to_every_operation(&given, session.id, Some(&session)).await;
     }
     assert_eq!(given.listed(&subject).await, []);
     assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);

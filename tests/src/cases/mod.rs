@@ -1,28 +1,28 @@
-//! The cases: a file for each clause or two, and one for each ability.
+//! The cases: a file for each clause or two, and one for each optional capability.
 
-mod apart;
 mod apply;
+mod atomicity;
 mod bounded;
 mod bounds;
 mod create;
 mod delete;
+mod eviction;
 mod expiry;
+mod isolation;
 mod limit;
+mod linked;
 mod listing;
 mod load;
 mod merge;
-mod people;
-mod places;
+mod outages;
 mod renewal;
 mod renewal_races;
+mod retries;
 mod revoke;
 mod scan;
-mod situations;
 mod touch;
-mod tries;
 mod values;
 mod watch;
-mod whole;
 
 use crate::case::Case;
 
@@ -33,25 +33,25 @@ pub(crate) fn all() -> Vec<Case> {
         load::cases(),
         apply::cases(),
         merge::cases(),
-        whole::cases(),
+        atomicity::cases(),
         touch::cases(),
         expiry::cases(),
         renewal::cases(),
         renewal_races::cases(),
         listing::cases(),
         limit::cases(),
-        places::cases(),
-        tries::cases(),
+        eviction::cases(),
+        retries::cases(),
         revoke::cases(),
         delete::cases(),
         values::cases(),
         bounds::cases(),
-        apart::cases(),
+        isolation::cases(),
         watch::cases(),
         scan::cases(),
         bounded::cases(),
-        people::cases(),
-        situations::cases(),
+        linked::cases(),
+        outages::cases(),
     ]
     .concat()
 }

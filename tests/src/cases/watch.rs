@@ -18,23 +18,24 @@ use crate::sample::{
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
-        watch_tells_of_every_way_to_end_once: Watch + Quiet + OneLimit,
-        watch_tells_of_renewals_and_of_first_presentations: Watch + Quiet,
-        watch_tells_of_a_shortened_life: Watch + Quiet,
-        watch_tells_nothing_of_what_did_not_happen: Watch + Quiet + OneLimit,
+        watch_tells_of_every_way_to_end_once: Watch + Exclusive + OneLimit,
+        watch_tells_of_renewals_and_of_first_presentations: Watch + Exclusive,
+        watch_tells_of_a_shortened_life: Watch + Exclusive,
+        watch_tells_nothing_of_what_did_not_happen: Watch + Exclusive + OneLimit,
         watch_tells_of_no_expiry: Watch + Clock,
-        watch_tells_every_reader: Watch + Quiet,
-        watch_tells_of_what_other_handles_did: Watch + Quiet + SecondHandle,
+        watch_tells_every_reader: Watch + Exclusive,
+        watch_tells_of_what_other_handles_did: Watch + Exclusive + SecondHandle,
         watch_gives_a_nonce_back_after_the_ends_before_it: Watch,
     ]
 }
 
-/// The next item but those that a store may tell besides: a change, or a nonce of somebody else.
+/// The next item, except those that a store may publish besides: a change, or a nonce of somebody
+/// else.
 pub(super) async fn next(feed: &mut Feed) -> FeedItem {
     loop {
         let item = tokio::time::timeout(secs(10), feed.next()).await;
         match item
-            .expect("the feed tells within 10 s")
+            .expect("the feed delivers within 10 s")
             .expect("the store is open")
         {
             FeedItem::Changed(_) | FeedItem::Echo(_) => {}
@@ -43,8 +44,8 @@ pub(super) async fn next(feed: &mut Feed) -> FeedItem {
     }
 }
 
-/// Destroys a session and expects that the feed tells of that next: of nothing before it.
-async fn tells_nothing_more(given: &Context, feed: &mut Feed) {
+/// Destroys a session and expects that to be the next item of the feed.
+async fn expect_nothing_more(given: &Context, feed: &mut Feed) {
     let last = given.visitor().await.id;
     assert!(given.delete(last).await);
     assert_eq!(next(feed).await, FeedItem::Ended(last));
@@ -52,18 +53,17 @@ async fn tells_nothing_more(given: &Context, feed: &mut Feed) {
 
 async fn ends(feed: &mut Feed, ids: impl IntoIterator<Item = SessionId>) {
     let expected = sorted(ids);
-    let mut told = Vec::new();
+    let mut published = Vec::new();
     for _ in &expected {
         match next(feed).await {
-            FeedItem::Ended(id) => told.push(id),
-            other => panic!("expected an end, the feed told {other:?}"),
+            FeedItem::Ended(id) => published.push(id),
+            other => panic!("expected an end, the feed delivered {other:?}"),
         }
     }
-    assert_eq!(sorted(told), expected);
+    assert_eq!(sorted(published), expected);
 }
 
-/// A feed that has told everything that came before: what an earlier case did may still be on its
-/// way.
+/// A feed that has delivered all earlier items: those of an earlier case may still be on their way.
 pub(super) async fn watch(store: &SharedStore, rng: &mut Rng) -> Feed {
     let watch = store.abilities().watch.unwrap();
     let mut feed = watch.watch();
@@ -110,7 +110,7 @@ async fn watch_tells_of_every_way_to_end_once(given: Context) {
     let admission = given.sign_in(&ticket.next_attempt(), later, None).await;
     assert_eq!(admission.admitted().1, [id]);
     ends(&mut feed, [id]).await;
-    tells_nothing_more(&given, &mut feed).await;
+    expect_nothing_more(&given, &mut feed).await;
 }
 
 async fn watch_tells_of_renewals_and_of_first_presentations(given: Context) {
@@ -132,7 +132,7 @@ async fn watch_tells_of_renewals_and_of_first_presentations(given: Context) {
             .await;
         assert_eq!(next(&mut feed).await, FeedItem::Renewed(session.id));
     }
-    tells_nothing_more(&given, &mut feed).await;
+    expect_nothing_more(&given, &mut feed).await;
 }
 
 /// Otherwise a cache on another server would answer from its copy after the new deadline.
@@ -140,16 +140,16 @@ async fn watch_tells_of_a_shortened_life(given: Context) {
     let id = given.visitor().await.id;
     let mut feed = watch(given.store(), &mut given.rng()).await;
     given.change(id, Change::new().shorten(mins(5))).await;
-    let tells = async {
+    let receiving = async {
         loop {
             let item = feed.next().await.expect("the store is open");
-            if let FeedItem::Renewed(told) | FeedItem::Changed(told) = item {
-                return assert_eq!(told, id);
+            if let FeedItem::Renewed(published) | FeedItem::Changed(published) = item {
+                return assert_eq!(published, id);
             }
         }
     };
-    let told = tokio::time::timeout(secs(10), tells).await;
-    told.expect("the feed tells within 10 s");
+    let published = tokio::time::timeout(secs(10), receiving).await;
+    published.expect("the feed delivers within 10 s");
 }
 
 async fn watch_tells_nothing_of_what_did_not_happen(given: Context) {
@@ -183,7 +183,7 @@ async fn watch_tells_nothing_of_what_did_not_happen(given: Context) {
         .sign_in(&ticket, id, &new_record(), Some(limit))
         .await;
     refused.limit_reached();
-    tells_nothing_more(&given, &mut feed).await;
+    expect_nothing_more(&given, &mut feed).await;
 }
 
 async fn watch_tells_of_no_expiry(given: Context) {
@@ -265,7 +265,7 @@ async fn watch_gives_a_nonce_back_after_the_ends_before_it(given: Context) {
             let item = tokio::time::timeout(secs(10), feed.next()).await;
             match item.expect("a nonce comes back within 10 s").unwrap() {
                 FeedItem::Ended(id) => drop(ended.remove(&id)),
-                // What was told before may be missing, and it says so.
+                // Earlier items may be missing, and the feed says so.
                 FeedItem::Gap => ended.clear(),
                 FeedItem::Echo(back) if back == nonce => break,
                 _ => {}

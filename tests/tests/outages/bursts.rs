@@ -51,7 +51,7 @@ async fn on_mysql_200_changes_all_succeed() {
     burst(&server.url(), server.port(), open).await;
 }
 
-/// One after the other, these changes would take 8 seconds: more than the store's time limit.
+/// One after the other, these changes would take 8 seconds: more than the store's timeout.
 async fn burst(url: &str, port: u16, open: impl AsyncFn(String) -> SharedStore) {
     let proxy = Proxy::start(port).await;
     let url = url.replace(&format!(":{port}"), &format!(":{}", proxy.port()));

@@ -2,16 +2,16 @@
 //!
 //! | module | for |
 //! |---|---|
-//! | [`situations`] | every store in each situation of the published suite: `docs/outages.md` |
+//! | [`scenarios`] | every store in each outage scenario of the published suite: `docs/outages.md` |
 //! | [`switchovers`] | planned fail-overs under load, by the vendors' procedures |
-//! | [`verbs`] | each verb of Redis and PostgreSQL, in outages that are no such situation |
-//! | [`settling`] | changes that arrive after their caller has given up |
+//! | [`operations`] | each operation of Redis and PostgreSQL, in outages beyond those scenarios |
+//! | [`late_changes`] | changes that arrive after their caller has given up |
 //! | [`bursts`] | many changes of one session at once, far from the store |
 //! | [`sharded`] | several servers as one store, of which one stops or is new |
 //! | [`reasons`] | what the log says is wrong |
 //! | [`backups`] | the commands of `docs/on-call.md` |
 //!
-//! All gate on outcomes, and none is tried again. Only the ignored `timing::` tests judge waits.
+//! All gate on outcomes, and none is retried. Only the ignored `timing::` tests judge waits.
 
 #![allow(
     clippy::unwrap_used,
@@ -32,18 +32,18 @@ macro_rules! tests {
 
 mod backups;
 mod bursts;
+mod environments;
+mod late_changes;
 mod log;
+mod operations;
 mod reasons;
-mod settling;
+mod scenarios;
 mod sharded;
-mod situations;
 #[path = "../support/mod.rs"]
 mod support;
-mod surroundings;
 mod switchovers;
 mod table;
 mod user;
-mod verbs;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -68,11 +68,11 @@ fn main() -> ExitCode {
     let trials = [
         switchovers::trials(),
         reasons::trials(),
-        verbs::trials(),
+        operations::trials(),
         sharded::trials(),
-        situations::trials(),
+        scenarios::trials(),
         backups::trials(),
-        settling::trials(),
+        late_changes::trials(),
         bursts::trials(),
     ];
     libtest_mimic::run(&arguments, trials.into_iter().flatten().collect()).exit_code()
@@ -92,8 +92,8 @@ fn trial<T: Future<Output = ()>>(
     })
 }
 
-/// Opens a store on Redis or PostgreSQL, and waits for as long as the server is unavailable: on a
-/// busy machine, a short timeout is not enough for all that a store asks first.
+/// Opens a store on Redis or PostgreSQL, and retries for as long as the server is unavailable: on a
+/// busy machine, a short timeout is not enough for all the queries that open a store.
 async fn opened(url: &str, limit: Duration) -> SharedStore {
     loop {
         match test_soak::open(url, limit).await {

@@ -15,7 +15,7 @@ use crate::{GENEROUS, SHORT, log, opened};
 
 tests![
     a_postgres_that_hangs_is_read_only_or_is_full,
-    a_postgres_that_is_down_is_told_from_one_that_came_back_as_a_standby,
+    a_postgres_that_is_down_is_distinguished_from_one_that_came_back_as_a_standby,
     a_redis_that_is_down_or_wants_another_password,
     a_redis_that_may_evict_sessions_or_whose_snapshots_fail,
     a_failover_is_logged_with_both_addresses,
@@ -117,12 +117,12 @@ async fn run(postgres: &PostgresServer, statements: &'static str) {
     connection.execute(sqlx::raw_sql(statements)).await.unwrap();
 }
 
-fn order(redis: &RedisServer, words: &str) {
+fn command(redis: &RedisServer, words: &str) {
     let answer = redis.ask(&words.split(' ').collect::<Vec<_>>());
     assert!(!answer.starts_with('-'), "{words}: {answer}");
 }
 
-async fn a_postgres_that_is_down_is_told_from_one_that_came_back_as_a_standby() {
+async fn a_postgres_that_is_down_is_distinguished_from_one_that_came_back_as_a_standby() {
     let mut postgres = PostgresServer::start(&["fsync=off"]);
     let shop = Shop::on(&postgres.url()).await;
 
@@ -138,10 +138,10 @@ async fn a_postgres_that_is_down_is_told_from_one_that_came_back_as_a_standby() 
 
 /// Refuses new rows as a server does whose disk is full.
 const FILL: &str = "
-    CREATE FUNCTION no_room() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    CREATE FUNCTION disk_full() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
         RAISE disk_full USING MESSAGE = 'could not extend file: No space left on device';
     END $$;
-    CREATE TRIGGER no_room BEFORE INSERT ON session_records FOR EACH ROW EXECUTE FUNCTION no_room()";
+    CREATE TRIGGER disk_full BEFORE INSERT ON session_records FOR EACH ROW EXECUTE FUNCTION disk_full()";
 
 async fn a_postgres_that_hangs_is_read_only_or_is_full() {
     let mut postgres = PostgresServer::start(&["fsync=off"]);
@@ -172,28 +172,28 @@ async fn a_postgres_that_hangs_is_read_only_or_is_full() {
     let reason = "new visitors get no session: postgres store: full: could not extend file";
     shop.logs(reason, Shop::visit).await;
     shop.health_is(true, "postgres store: full").await;
-    run(&postgres, "DROP FUNCTION no_room CASCADE").await;
+    run(&postgres, "DROP FUNCTION disk_full CASCADE").await;
     shop.works_again().await;
 }
 
 async fn a_redis_that_is_down_or_wants_another_password() {
     let mut redis = RedisServer::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let make_user = "ACL SETUSER shop on >old ~* &* +@all";
-    order(&redis, make_user);
+    command(&redis, make_user);
     let shop = Shop::on(&redis.url().replace("//", "//shop:old@")).await;
 
     redis.kill();
     let reason = "sessions cannot be read: redis store: out of reach: Connection refused";
     shop.logs(reason, Shop::page).await;
     redis.restart();
-    order(&redis, make_user);
+    command(&redis, make_user);
     shop.works_again().await;
 
-    order(&redis, "ACL SETUSER shop resetpass >new");
-    order(&redis, "CLIENT KILL TYPE normal SKIPME yes");
+    command(&redis, "ACL SETUSER shop resetpass >new");
+    command(&redis, "CLIENT KILL TYPE normal SKIPME yes");
     shop.logs("WRONGPASS", Shop::page).await;
     shop.health_is(false, "WRONGPASS").await;
-    order(&redis, "ACL SETUSER shop >old");
+    command(&redis, "ACL SETUSER shop >old");
     shop.works_again().await;
 }
 
@@ -205,16 +205,16 @@ async fn a_redis_that_may_evict_sessions_or_whose_snapshots_fail() {
     // Not even root can replace a folder with a file.
     let snapshot = folder.path().join("dump.rdb");
     std::fs::create_dir(&snapshot).unwrap();
-    order(&redis, "BGSAVE");
+    command(&redis, "BGSAVE");
     shop.logs("MISCONF", Shop::change).await;
     shop.health_is(true, "MISCONF").await;
     std::fs::remove_dir(&snapshot).unwrap();
-    order(&redis, "SAVE");
+    command(&redis, "SAVE");
     shop.works_again().await;
 
     // A server that may evict sessions goes on serving.
-    order(&redis, "CONFIG SET maxmemory-policy allkeys-lru");
-    order(&redis, "CLIENT KILL TYPE normal SKIPME yes");
+    command(&redis, "CONFIG SET maxmemory-policy allkeys-lru");
+    command(&redis, "CLIENT KILL TYPE normal SKIPME yes");
     let risk = "maxmemory-policy is allkeys-lru";
     shop.health_is(true, risk).await;
     assert!(log::text().contains(risk));

@@ -1,4 +1,4 @@
-//! Planned fail-overs while people sign in and out on two application servers.
+//! Planned fail-overs while users sign in and out on two application servers.
 //!
 //! An ordinary run has one on each kind of server. `timing::` has five in a row, and prints the
 //! figures of `docs/outages.md`.
@@ -18,7 +18,7 @@ use session_core::{Clock as _, SessionError, Sessions, SystemClock, Timestamp};
 use test_servers::{RedisCluster, RedisSentinel, RedisServer, until};
 use tokio::time::sleep;
 
-use crate::surroundings::{mysql, postgres};
+use crate::environments::{mysql, postgres};
 use crate::user::User;
 use crate::{GENEROUS, opened, trial};
 
@@ -34,10 +34,10 @@ pub(crate) fn trials() -> Vec<Trial> {
         both("redis_cluster", redis_cluster),
         both("postgres", |run| async move {
             let store = postgres::ours(GENEROUS);
-            database(run, postgres::Surroundings::start(store).await).await;
+            database(run, postgres::Environment::start(store).await).await;
         }),
         both("mysql", |run| async move {
-            database(run, mysql::Surroundings::start(GENEROUS).await).await;
+            database(run, mysql::Environment::start(GENEROUS).await).await;
         }),
     ];
     trials.into_iter().flatten().collect()
@@ -68,7 +68,7 @@ async fn sentinel(run: Run, pauses_writes: bool) {
     for sentinel in servers.sentinels() {
         // Or a busy machine would cause fail-overs that nobody planned.
         for setting in ["down-after-milliseconds", "failover-timeout"] {
-            order(sentinel, &["SENTINEL", "SET", "main", setting, "60000"]);
+            retry_command(sentinel, &["SENTINEL", "SET", "main", setting, "60000"]);
         }
     }
     let url = servers.url();
@@ -81,12 +81,12 @@ async fn sentinel(run: Run, pauses_writes: bool) {
             .for_each(wait_until_it_has_settled);
         let old = servers.master().port();
         if pauses_writes {
-            order(servers.master(), &["CLIENT", "PAUSE", "60000", "WRITE"]);
+            retry_command(servers.master(), &["CLIENT", "PAUSE", "60000", "WRITE"]);
             servers.wait_for_replicas();
         }
         // Not always the sentinel that the stores ask.
         let leader = &servers.sentinels()[(round + 1) % 3];
-        order(leader, &["SENTINEL", "FAILOVER", "main"]);
+        retry_command(leader, &["SENTINEL", "FAILOVER", "main"]);
         let master = || leader.ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "main"]);
         assert!(until(|| !master().ends_with(&format!("\n{old}"))));
         announced.push(SystemClock.now());
@@ -94,7 +94,7 @@ async fn sentinel(run: Run, pauses_writes: bool) {
 
         sleep(run.grace).await;
         for server in servers.servers().iter().filter(|it| it.port() != new) {
-            order(server, &["CLIENT", "UNPAUSE"]);
+            retry_command(server, &["CLIENT", "UNPAUSE"]);
         }
         for server in servers.servers().iter().filter(|it| it.port() != new) {
             wait_until_it_follows(server, new);
@@ -114,15 +114,21 @@ async fn sentinel(run: Run, pauses_writes: bool) {
 /// `CLUSTER FAILOVER`, on one replica after the other.
 async fn redis_cluster(run: Run) {
     let mut cluster = RedisCluster::start(true);
-    let patient = ["CONFIG", "SET", "cluster-node-timeout", "60000"];
-    cluster.masters().iter().for_each(|it| order(it, &patient));
-    cluster.replicas().iter().for_each(|it| order(it, &patient));
+    let long_timeout = ["CONFIG", "SET", "cluster-node-timeout", "60000"];
+    cluster
+        .masters()
+        .iter()
+        .for_each(|it| retry_command(it, &long_timeout));
+    cluster
+        .replicas()
+        .iter()
+        .for_each(|it| retry_command(it, &long_timeout));
     let url = cluster.url();
     let load = Load::start(async || opened(&url, GENEROUS).await).await;
     for pair in (0..3).cycle().take(run.failovers) {
         let (old, new) = cluster.pair(pair);
         let has_taken_over = || {
-            // It gives up after five seconds, and is then told again.
+            // It gives up after five seconds, and the command is then repeated.
             let is_master = || new.ask(&["ROLE"]).starts_with("master");
             let _ = new.ask(&["CLUSTER", "FAILOVER"]);
             (0..600).any(|_| {
@@ -155,14 +161,14 @@ async fn database(run: Run, mut servers: impl Surroundings) {
 }
 
 /// Repeats a command that the server refuses while it is not ready for it.
-fn order(server: &RedisServer, words: &[&str]) {
-    let is_done = || try_ask(server, words).starts_with("+OK");
+fn retry_command(server: &RedisServer, words: &[&str]) {
+    let is_done = || try_command(server, words).starts_with("+OK");
     assert!(until(is_done), "{words:?}");
 }
 
 /// Returns the raw answer. It is empty if a sentinel has closed all connections just then, as it
 /// does when it gives a server another role.
-fn try_ask(server: &RedisServer, words: &[&str]) -> String {
+fn try_command(server: &RedisServer, words: &[&str]) -> String {
     let mut answer = [0; 4096];
     let length = TcpStream::connect(("127.0.0.1", server.port())).and_then(|mut stream| {
         stream.set_read_timeout(Some(GENEROUS))?;
@@ -188,21 +194,21 @@ fn wait_until_it_has_settled(sentinel: &RedisServer) {
 
 fn wait_until_it_follows(replica: &RedisServer, master: u16) {
     let follows = || {
-        let state = try_ask(replica, &["INFO", "replication"]);
+        let state = try_command(replica, &["INFO", "replication"]);
         state.contains(&format!("master_port:{master}\r"))
             && state.contains("master_link_status:up")
     };
     assert!(until(follows), "a replica does not follow the new master");
 }
 
-/// People who keep signing in and out.
+/// Users who keep signing in and out.
 struct Load {
-    people: Arc<People>,
+    users: Arc<Users>,
     tasks: Vec<tokio::task::JoinHandle<()>>,
 }
 
 #[derive(Default)]
-struct People {
+struct Users {
     is_over: AtomicBool,
     /// With the time at which the sign-in was confirmed, the oldest first.
     signed_in: Mutex<VecDeque<(User, Timestamp)>>,
@@ -213,25 +219,25 @@ struct People {
 
 impl Load {
     async fn start(open: impl AsyncFn() -> SharedStore) -> Self {
-        let people = Arc::new(People::default());
+        let users = Arc::new(Users::default());
         let mut tasks = Vec::new();
         for store in [open().await, open().await] {
             let sessions = Sessions::shared_builder(store).without_log().build();
             // Whoever signs out during a fail-over must have signed in before it.
             for _ in 0..50 {
-                people.sign_in(&sessions).await;
+                users.sign_in(&sessions).await;
             }
             for _ in 0..2 {
-                tasks.push(tokio::spawn(Arc::clone(&people).come(sessions.clone())));
+                tasks.push(tokio::spawn(Arc::clone(&users).come(sessions.clone())));
             }
         }
-        Self { people, tasks }
+        Self { users, tasks }
     }
 
     /// Returns the times at which something was confirmed that `store` does not have.
     async fn finish(self, store: SharedStore) -> Vec<Timestamp> {
-        let people = self.people;
-        people.is_over.store(true, Ordering::Relaxed);
+        let users = self.users;
+        users.is_over.store(true, Ordering::Relaxed);
         for task in self.tasks {
             task.await.unwrap();
         }
@@ -245,12 +251,12 @@ impl Load {
             }
             times
         };
-        let People {
+        let Users {
             signed_in,
             signed_out,
             requests,
             ..
-        } = Arc::into_inner(people).unwrap();
+        } = Arc::into_inner(users).unwrap();
         let (signed_in, signed_out) = (signed_in.into_inner(), signed_out.into_inner());
         let (sign_ins, sign_outs) = (signed_in.len(), signed_out.len());
         let lost = wrong(signed_in.into(), true).await;
@@ -274,7 +280,7 @@ impl Load {
     }
 }
 
-impl People {
+impl Users {
     async fn come(self: Arc<Self>, sessions: Sessions) {
         while !self.is_over.load(Ordering::Relaxed) {
             self.sign_in(&sessions).await;

@@ -1,4 +1,4 @@
-//! The table for users.
+//! The table in `docs/outages.md`.
 
 use std::fs;
 
@@ -35,7 +35,7 @@ pub(crate) fn compare(row: &str, column: usize, seen: &str, timed: bool) -> Resu
     if !timed || std::env::var_os("SESSION_TEST_WRITE").is_none() {
         let cell = cell.trim();
         return Err(format!(
-            "docs/outages.md says {cell:?}, and people see {seen:?}"
+            "docs/outages.md says {cell:?}, and users see {seen:?}"
         ));
     }
     *cell = seen;

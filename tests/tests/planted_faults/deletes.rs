@@ -71,7 +71,7 @@ pub(crate) fn planted() -> Vec<Planted> {
             &["clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to"],
         ),
         caught(
-            "DeletesForgetSecretsAnyway",
+            "DeletesDropSecretsAnyway",
             || suite(RemembersOfDeletes(Remember::Id)),
             &["clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to"],
         ),
@@ -146,7 +146,7 @@ impl Interceptor<ReferenceStore> for ChecksThenDeletes {
     }
 }
 
-/// Leaves the same behind whatever it is told.
+/// Leaves the same tombstone whatever the caller asks for.
 #[derive(Clone, Debug)]
 struct RemembersOfDeletes(Remember);
 

@@ -1,4 +1,4 @@
-//! Faults in how many sessions a subject may have, and in tries under one ticket: clause 11.
+//! Faults in how many sessions a subject may have, and in retries under one ticket: clause 11.
 
 use std::collections::HashMap;
 use std::num::NonZeroUsize;
@@ -17,7 +17,7 @@ use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
 use crate::fault::{pause, suite, with_header};
-use crate::rules::{Admit, Asked, Ended, Live, SOUND, SignsInBy};
+use crate::rules::{Admit, Attempt, Ended, Live, SOUND, SignsInBy};
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
@@ -71,7 +71,7 @@ fn limiting() -> Vec<Planted> {
         ),
         caught(
             "TenUnlessToldOtherwise",
-            || admitting(ten_unless_told_otherwise),
+            || admitting(ten_by_default),
             &["clause_11_without_a_limit_nothing_ends"],
         ),
         caught(
@@ -103,8 +103,8 @@ fn limiting() -> Vec<Planted> {
             ],
         ),
         caught(
-            "AnyPredecessorMakesRoom",
-            || admitting(any_predecessor_makes_room),
+            "AnyPredecessorRaisesTheLimit",
+            || admitting(any_predecessor_raises_the_limit),
             &["clause_11_a_session_and_its_anonymous_predecessor_count_as_one"],
         ),
         caught(
@@ -198,10 +198,10 @@ fn seen_otherwise(live: &Live, edit: impl Fn(&mut Header)) -> Vec<(SessionId, Re
         .collect()
 }
 
-fn ends_the_newest(asked: &Asked<'_>) -> Ended {
-    let mut newest: Vec<_> = asked.live.iter().collect();
+fn ends_the_newest(attempt: &Attempt<'_>) -> Ended {
+    let mut newest: Vec<_> = attempt.live.iter().collect();
     newest.sort_by_key(|(id, record)| (record.created_at(), *id));
-    let count = asked.soundly()?.len();
+    let count = attempt.soundly()?.len();
     Some(
         newest
             .into_iter()
@@ -212,56 +212,56 @@ fn ends_the_newest(asked: &Asked<'_>) -> Ended {
     )
 }
 
-fn ends_the_least_recently_used(asked: &Asked<'_>) -> Ended {
-    asked.seeing(&seen_otherwise(asked.live, |header| {
+fn ends_the_least_recently_used(attempt: &Attempt<'_>) -> Ended {
+    attempt.seeing(&seen_otherwise(attempt.live, |header| {
         header.created_at = header.last_seen_at;
     }))
 }
 
-fn never_refuses(asked: &Asked<'_>) -> Ended {
+fn never_refuses(attempt: &Attempt<'_>) -> Ended {
     let policy = LimitPolicy::EndOldest;
-    let limit = asked.limit.map(|limit| SignInLimit { policy, ..limit });
-    Asked { limit, ..*asked }.soundly()
+    let limit = attempt.limit.map(|limit| SignInLimit { policy, ..limit });
+    Attempt { limit, ..*attempt }.soundly()
 }
 
-fn ten_unless_told_otherwise(asked: &Asked<'_>) -> Ended {
+fn ten_by_default(attempt: &Attempt<'_>) -> Ended {
     let ten = NonZeroUsize::new(10).map(|max| SignInLimit {
         max,
         policy: LimitPolicy::EndOldest,
     });
-    let limit = asked.limit.or(ten);
-    Asked { limit, ..*asked }.soundly()
+    let limit = attempt.limit.or(ten);
+    Attempt { limit, ..*attempt }.soundly()
 }
 
-fn ends_one_at_most(asked: &Asked<'_>) -> Ended {
-    let mut ended = asked.soundly()?;
+fn ends_one_at_most(attempt: &Attempt<'_>) -> Ended {
+    let mut ended = attempt.soundly()?;
     ended.truncate(1);
     Some(ended)
 }
 
-fn counts_predecessors(asked: &Asked<'_>) -> Ended {
-    let unrelated = seen_otherwise(asked.live, |header| header.predecessor = None);
+fn counts_predecessors(attempt: &Attempt<'_>) -> Ended {
+    let unrelated = seen_otherwise(attempt.live, |header| header.predecessor = None);
     let predecessor = None;
-    Asked {
+    Attempt {
         predecessor,
-        ..*asked
+        ..*attempt
     }
     .seeing(&unrelated)
 }
 
-fn any_predecessor_makes_room(asked: &Asked<'_>) -> Ended {
-    let more = usize::from(asked.predecessor.is_some());
-    let limit = asked.limit.map(|limit| SignInLimit {
+fn any_predecessor_raises_the_limit(attempt: &Attempt<'_>) -> Ended {
+    let more = usize::from(attempt.predecessor.is_some());
+    let limit = attempt.limit.map(|limit| SignInLimit {
         max: limit.max.saturating_add(more),
         ..limit
     });
-    Asked { limit, ..*asked }.soundly()
+    Attempt { limit, ..*attempt }.soundly()
 }
 
-fn leaves_the_predecessor(asked: &Asked<'_>) -> Ended {
-    let mut ended = asked.soundly()?;
+fn leaves_the_predecessor(attempt: &Attempt<'_>) -> Ended {
+    let mut ended = attempt.soundly()?;
     let is_replaced = |id| {
-        asked
+        attempt
             .live
             .iter()
             .any(|(_, record)| record.predecessor() == Some(id))
@@ -278,12 +278,12 @@ fn stand(live: &Live, standing: SecretState) -> Vec<(SessionId, Record)> {
     })
 }
 
-fn the_lost_are_as_good_as_any(asked: &Asked<'_>) -> Ended {
-    asked.seeing(&stand(asked.live, SecretState::Current))
+fn the_lost_are_as_good_as_any(attempt: &Attempt<'_>) -> Ended {
+    attempt.seeing(&stand(attempt.live, SecretState::Current))
 }
 
-fn takes_the_withdrawn_for_used(asked: &Asked<'_>) -> Ended {
-    asked.seeing(&seen_otherwise(asked.live, |header| {
+fn takes_the_withdrawn_for_used(attempt: &Attempt<'_>) -> Ended {
+    attempt.seeing(&seen_otherwise(attempt.live, |header| {
         for slot in &mut header.slots {
             if slot.state == SecretState::Withdrawn {
                 slot.state = SecretState::Former;
@@ -292,44 +292,44 @@ fn takes_the_withdrawn_for_used(asked: &Asked<'_>) -> Ended {
     }))
 }
 
-fn once_late_always_lost(asked: &Asked<'_>) -> Ended {
-    asked.seeing(&stand(asked.live, SecretState::Unpresented))
+fn once_late_always_lost(attempt: &Attempt<'_>) -> Ended {
+    attempt.seeing(&stand(attempt.live, SecretState::Unpresented))
 }
 
-fn ends_all_the_lost(asked: &Asked<'_>) -> Ended {
+fn ends_all_the_lost(attempt: &Attempt<'_>) -> Ended {
     let is_lost = |record: &Record| {
-        !record.was_presented() && asked.now >= record.created_at() + UNPRESENTED_GRACE
+        !record.was_presented() && attempt.now >= record.created_at() + UNPRESENTED_GRACE
     };
-    let all = asked.live.iter().cloned();
+    let all = attempt.live.iter().cloned();
     let (lost, rest): (Vec<_>, Vec<_>) = all.partition(|(_, record)| is_lost(record));
-    let mut ended = asked.seeing(&rest)?;
+    let mut ended = attempt.seeing(&rest)?;
     ended.extend(lost.into_iter().map(|(id, _)| id));
     Some(ended)
 }
 
-fn lost_with_what_it_replaces(asked: &Asked<'_>) -> Ended {
+fn lost_with_what_it_replaces(attempt: &Attempt<'_>) -> Ended {
     let pair = |(_, record): &&(SessionId, Record)| {
-        let is_old = asked.now >= record.created_at() + UNPRESENTED_GRACE;
+        let is_old = attempt.now >= record.created_at() + UNPRESENTED_GRACE;
         is_old && !record.was_presented() && record.predecessor().is_some()
     };
-    asked.soundly().or_else(|| {
-        let (id, record) = asked.live.iter().find(pair)?;
+    attempt.soundly().or_else(|| {
+        let (id, record) = attempt.live.iter().find(pair)?;
         Some([*id].into_iter().chain(record.predecessor()).collect())
     })
 }
 
-fn keeps_what_an_earlier_try_made(asked: &Asked<'_>) -> Ended {
-    asked.seeing(&seen_otherwise(asked.live, |header| {
+fn keeps_what_an_earlier_try_made(attempt: &Attempt<'_>) -> Ended {
+    attempt.seeing(&seen_otherwise(attempt.live, |header| {
         if let Some(owner) = &mut header.owner {
             owner.nonce = !owner.nonce;
         }
     }))
 }
 
-fn tries_of_all_tickets_are_one(asked: &Asked<'_>) -> Ended {
-    asked.seeing(&seen_otherwise(asked.live, |header| {
+fn tries_of_all_tickets_are_one(attempt: &Attempt<'_>) -> Ended {
+    attempt.seeing(&seen_otherwise(attempt.live, |header| {
         if let Some(owner) = &mut header.owner {
-            owner.nonce = asked.ticket.nonce();
+            owner.nonce = attempt.ticket.nonce();
         }
     }))
 }

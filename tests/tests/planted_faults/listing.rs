@@ -220,7 +220,7 @@ impl Interceptor<ReferenceStore> for ListsInTheBackground {
     }
 }
 
-/// Forgets an id that expired only after a session has it again.
+/// Unlists an expired id only after a session has it again.
 #[derive(Clone, Debug, Default)]
 struct ListsAnIdOnce(Arc<Mutex<HashMap<SessionId, usize>>>);
 

@@ -7,25 +7,25 @@
     reason = "a test fails by panicking"
 )]
 
-mod abilities;
-mod apart;
-mod begins;
+mod atomicity;
+mod capabilities;
 mod changes;
+mod creation;
 mod deletes;
+mod expiry;
 mod fault;
 mod histories;
+mod isolation;
 mod ledger;
 mod limits;
 mod listing;
-mod lives;
+mod outages;
+mod reads;
 mod renewals;
 mod revoking;
 mod rules;
-mod situations;
-mod surroundings;
-mod times;
 mod values;
-mod whole;
+mod verdicts;
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -54,21 +54,21 @@ fn caught(
 
 fn planted() -> Vec<Planted> {
     let mut planted = Vec::new();
-    planted.extend(begins::planted());
-    planted.extend(lives::planted());
+    planted.extend(creation::planted());
+    planted.extend(reads::planted());
     planted.extend(changes::planted());
-    planted.extend(whole::planted());
-    planted.extend(times::planted());
+    planted.extend(atomicity::planted());
+    planted.extend(expiry::planted());
     planted.extend(renewals::planted());
     planted.extend(listing::planted());
     planted.extend(limits::planted());
     planted.extend(revoking::planted());
     planted.extend(deletes::planted());
     planted.extend(values::planted());
-    planted.extend(apart::planted());
-    planted.extend(abilities::planted());
+    planted.extend(isolation::planted());
+    planted.extend(capabilities::planted());
     planted.extend(histories::planted());
-    planted.extend(surroundings::planted());
+    planted.extend(outages::planted());
     planted
 }
 
@@ -134,7 +134,7 @@ fn main() -> ExitCode {
             trials.push(Trial::test(name, move || catches(case, fault.suite)));
         }
     }
-    trials.extend(situations::trials());
+    trials.extend(verdicts::trials());
     trials.extend(ledger::trials());
     // Their panics are what is wanted: only one that does not come is worth a line.
     std::panic::set_hook(Box::new(|_| {}));

@@ -35,8 +35,8 @@ pub(crate) fn planted() -> Vec<Planted> {
             &["clause_09_the_first_presentation_starts_an_overlap_of_30_s"],
         ),
         caught(
-            "ForgetsFormerSecrets",
-            || suite(AppliesBy(forgets_former_secrets)),
+            "DropsFormerSecrets",
+            || suite(AppliesBy(drops_former_secrets)),
             &["clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap"],
         ),
         caught(
@@ -187,7 +187,7 @@ fn overlap_of(step: &Step<'_>, overlap: std::time::Duration) -> Result<Record, R
     })
 }
 
-fn forgets_former_secrets(step: &Step<'_>) -> Result<Record, Refusal> {
+fn drops_former_secrets(step: &Step<'_>) -> Result<Record, Refusal> {
     if_presented(step, |header| {
         header
             .slots

@@ -86,14 +86,14 @@ pub(crate) fn planted() -> Vec<Planted> {
             &["clause_12_a_ticket_is_good_for_its_life_and_no_longer"],
         ),
         caught(
-            "ForgetsFencesEarly",
-            || suite(ForgetsFences::after(Duration::from_secs(5 * 60))),
+            "DropsFencesEarly",
+            || suite(DropsFences::after(Duration::from_secs(5 * 60))),
             &["clause_12_a_fence_outlives_every_ticket_older_than_it"],
         ),
         caught(
-            "ForgetsFencesWithTheirOlderTickets",
+            "DropsFencesWithTheirOlderTickets",
             || {
-                suite(ForgetsFences::after(
+                suite(DropsFences::after(
                     session_core::store::sign_in::TICKET_LIFE,
                 ))
             },
@@ -229,20 +229,20 @@ impl Interceptor<ReferenceStore> for OneFenceForAll {
     }
 }
 
-/// Forgets a fence a while after it was raised, and then begins at zero again.
+/// Drops a fence a while after it was raised, and then begins at zero again.
 #[derive(Clone, Debug)]
-struct ForgetsFences {
+struct DropsFences {
     after: Duration,
     raised: Arc<Mutex<HashMap<Subject, Timestamp>>>,
 }
 
-impl ForgetsFences {
+impl DropsFences {
     fn after(after: Duration) -> Self {
         let raised = Arc::default();
         Self { after, raised }
     }
 
-    fn forget(&self, sound: &ReferenceStore) {
+    fn drop_old(&self, sound: &ReferenceStore) {
         sound.step(|state, now| {
             self.raised.lock().retain(|subject, raised| {
                 let is_kept = now < *raised + self.after;
@@ -256,7 +256,7 @@ impl ForgetsFences {
 }
 
 #[async_trait]
-impl Interceptor<ReferenceStore> for ForgetsFences {
+impl Interceptor<ReferenceStore> for DropsFences {
     async fn sign_in(
         &self,
         sound: &ReferenceStore,
@@ -265,7 +265,7 @@ impl Interceptor<ReferenceStore> for ForgetsFences {
         new: &NewRecord,
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
-        self.forget(sound);
+        self.drop_old(sound);
         sound.sign_in(ticket, id, new, limit).await
     }
 
@@ -275,7 +275,7 @@ impl Interceptor<ReferenceStore> for ForgetsFences {
         subject: &Subject,
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
-        self.forget(sound);
+        self.drop_old(sound);
         self.raised.lock().insert(subject.clone(), sound.now());
         sound.revoke(subject, except).await
     }

@@ -11,12 +11,12 @@ use test_intercept::Interceptor;
 
 pub(crate) type Live = [(SessionId, Record)];
 pub(crate) type Ended = Option<Vec<SessionId>>;
-pub(crate) type Admit = fn(&Asked<'_>) -> Ended;
+pub(crate) type Admit = fn(&Attempt<'_>) -> Ended;
 pub(crate) type LiveOf = fn(&StateMachine, &Subject, Timestamp) -> Vec<(SessionId, Record)>;
 
 /// A sign-in to be admitted, and the sessions beside it.
 #[derive(Clone, Copy)]
-pub(crate) struct Asked<'a> {
+pub(crate) struct Attempt<'a> {
     pub(crate) ticket: &'a Ticket,
     pub(crate) predecessor: Option<SessionId>,
     pub(crate) live: &'a Live,
@@ -24,7 +24,7 @@ pub(crate) struct Asked<'a> {
     pub(crate) now: Timestamp,
 }
 
-impl Asked<'_> {
+impl Attempt<'_> {
     /// The result that the contract asks for.
     pub(crate) fn soundly(&self) -> Ended {
         self.seeing(self.live)
@@ -44,7 +44,7 @@ pub(crate) struct SignsInBy {
     pub(crate) checks_fence: bool,
     pub(crate) checks_tries: bool,
     pub(crate) checks_id: bool,
-    /// Ends what makes room before anything is refused.
+    /// Evicts sessions before anything is refused.
     pub(crate) ends_first: bool,
     /// Judges the size before anything else.
     pub(crate) sizes_first: bool,
@@ -62,7 +62,7 @@ pub(crate) const SOUND: SignsInBy = SignsInBy {
     ends_first: false,
     sizes_first: false,
     live_of: |state, subject, now| state.live_of(subject, now),
-    admit: |asked| asked.soundly(),
+    admit: |attempt| attempt.soundly(),
 };
 
 impl SignsInBy {
@@ -99,7 +99,7 @@ impl SignsInBy {
         while latest > Some(judged.attempt()) {
             judged = judged.next_attempt();
         }
-        let ended = (self.admit)(&Asked {
+        let ended = (self.admit)(&Attempt {
             ticket: &judged,
             predecessor: new.predecessor(),
             live: &live,

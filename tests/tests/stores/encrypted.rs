@@ -83,7 +83,7 @@ fn encrypted<S: SessionStore>(sources: [S; 2]) -> Opened {
     opened(sources.map(|source| Encrypted::builder(source, key()).hide_users().build()))
 }
 
-/// Keeps the list of keys in a store of its own: the cases of a full store count every place.
+/// Keeps the list of keys in a store of its own: the cases of a full store count every session.
 #[derive(Debug)]
 struct KeysApart(MemoryStore);
 

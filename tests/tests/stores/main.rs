@@ -37,9 +37,9 @@ use support::sqlite::File;
 use test_histories::{ReferenceStore, with_histories};
 use tier::Tier::{Ci, Quick, Release};
 
-/// The time limit of a case. Random histories make thousands of calls, here beside the cases of
+/// The timeout of a case. Random histories make thousands of calls, here beside the cases of
 /// other stores.
-const TIME_LIMIT: Duration = Duration::from_secs(600);
+const CASE_TIMEOUT: Duration = Duration::from_secs(600);
 
 fn main() -> ExitCode {
     let redis = || RedisStore::builder(test_servers::redis().url());
@@ -123,7 +123,7 @@ fn main() -> ExitCode {
     suites.extend(draining::suites());
     suites.retain(|(tier, name, _)| tier.runs(name));
     Suite::main_of(suites.into_iter().map(|(tier, name, suite)| {
-        let suite = suite.time_limit(TIME_LIMIT);
+        let suite = suite.time_limit(CASE_TIMEOUT);
         // Random histories take as long as all other cases together.
         let has_histories = tier == Quick || Release.runs(name);
         let suite = if has_histories {

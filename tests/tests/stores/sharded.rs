@@ -1,5 +1,5 @@
-//! Two stores of a kind as one: in memory, on two Redis, on two PostgreSQL, and in two places of
-//! one MySQL.
+//! Two stores of a kind as one: in memory, on two Redis, on two PostgreSQL, and in two sets of
+//! tables of one MySQL.
 
 use std::array::from_fn;
 use std::sync::OnceLock;

@@ -9,7 +9,7 @@ use session_core::store::{ErrorKind, StoreError};
 use test_servers::eventually;
 use tokio::time::{self, sleep, timeout};
 
-/// The time limit of stores, and of whatever else must not hang.
+/// The timeout of stores, and of whatever else must not hang.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 /// Moves tokio's clock forward.
@@ -31,10 +31,10 @@ pub(crate) async fn fast_forward<T>(future: impl Future<Output = T>) -> T {
     }
 }
 
-/// Awaits a call that gets no answer. Its store must end it by the time limit.
+/// Awaits a call that gets no answer. Its store must end it by the timeout.
 pub(crate) async fn times_out<T>(call: impl Future<Output = T>) -> T {
     let ended = fast_forward(timeout(TIME_LIMIT * 3 / 2, call)).await;
-    ended.expect("a call ends within its time limit")
+    ended.expect("a call ends within its timeout")
 }
 
 /// Awaits something that must not hang.

@@ -172,7 +172,7 @@ fn flags(program: &Path, subcommand: &[&str]) -> Value {
     flags.into()
 }
 
-/// The names of all samples, with their labels. A label that holds a node's address is cut off
+/// The names of all samples, with their labels. A label that holds a node's address is truncated
 /// before it.
 async fn metrics(server: &Server) -> Map<String, Value> {
     let text = server.client().get("/metrics").send().await.unwrap();
@@ -227,7 +227,7 @@ async fn answer(answer: Response, known: &mut BTreeMap<String, String>) -> Value
         let (name, _) = cookie.split_once('=').unwrap();
         (name.to_owned(), Value::Null)
     });
-    let mut told = json!({
+    let mut recording = json!({
         "status": answer.status().as_u16(),
         "type": kind,
         "location": location,
@@ -241,9 +241,9 @@ async fn answer(answer: Response, known: &mut BTreeMap<String, String>) -> Value
                 known.insert(name.clone(), text.to_owned());
             }
         }
-        told["body"] = shape(&body);
+        recording["body"] = shape(&body);
     }
-    told
+    recording
 }
 
 /// JSON with the kinds of its values in place of them. Of a list, only the first element counts.

@@ -1,4 +1,4 @@
-//! Releases beside today's code.
+//! Compatibility tests: recorded releases against the current code.
 //!
 //! | folder of a release | content |
 //! |---|---|

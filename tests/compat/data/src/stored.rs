@@ -1,4 +1,4 @@
-//! Sessions as they lie in a store: taken from a server or file, and put into one.
+//! Dumps and restores the stored sessions of a server or a file.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -24,7 +24,7 @@ use crate::recorded;
 use crate::release::output;
 use crate::stories::{self, Failure};
 
-/// A place in which a store keeps sessions.
+/// The storage of a store: a server, a database or a file.
 #[derive(Debug)]
 pub enum Place {
     /// A Redis of its own.
@@ -106,17 +106,17 @@ pub fn releases_with(store: &str, layer: Layer) -> Vec<PathBuf> {
 pub async fn record(stores: &[&str], layer: Layer, release: &Path) -> Result<(), Failure> {
     let folder = layer.folder(release);
     std::fs::create_dir_all(&folder)?;
-    let mut told = Map::new();
+    let mut recording = Map::new();
     for store in stores {
         let place = Place::new(store).await?;
         let clock = ManualClock::at(SystemClock.now());
         let opened = layer.over(place.open(clock.clone()).await?)?;
-        told.insert((*store).to_owned(), stories::tell(opened, &clock).await?);
+        recording.insert((*store).to_owned(), stories::play(opened, &clock).await?);
         place.save(&folder)?;
         place.remove().await?;
     }
-    let told = format!("{:#}\n", Value::from(told));
-    Ok(std::fs::write(folder.join("sessions.json"), told)?)
+    let recording = format!("{:#}\n", Value::from(recording));
+    Ok(std::fs::write(folder.join("sessions.json"), recording)?)
 }
 
 impl Place {
@@ -124,7 +124,7 @@ impl Place {
     ///
     /// # Errors
     ///
-    /// If its server does not make room.
+    /// If its database cannot be created.
     pub async fn new(store: &str) -> Result<Self, Failure> {
         Ok(match store {
             "redis" => Self::Redis(RedisServer::start(&[])),
@@ -163,7 +163,7 @@ impl Place {
     ///
     /// # Errors
     ///
-    /// The store's.
+    /// If the store fails.
     pub async fn open(&self, clock: ManualClock) -> Result<SharedStore, Failure> {
         Ok(match self {
             Self::Redis(_) => Arc::new(

@@ -1,4 +1,5 @@
-//! People who use an application: visitors, users on several devices, and some who have signed out.
+//! The recorded use of an application: visitors, users on several devices, and some who have signed
+//! out.
 
 use std::error::Error;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use session_core::{
 };
 use session_token::{Secret, Tokens};
 
-/// An error of any kind: a story that cannot be told to its end is not recorded.
+/// An error of any kind: a story that fails is not recorded.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -88,7 +89,7 @@ impl Browser {
     ///
     /// # Errors
     ///
-    /// The session's.
+    /// If a call on the session fails.
     pub async fn buy(&mut self, sessions: &Sessions, thing: &str) -> Result<(), SessionError> {
         let session = self.open(sessions);
         let mut cart = session.get(CART).await?.unwrap_or_default();
@@ -102,7 +103,7 @@ impl Browser {
     ///
     /// # Errors
     ///
-    /// The session's.
+    /// If a call on the session fails.
     pub async fn sign_in(
         &mut self,
         sessions: &Sessions,
@@ -147,7 +148,7 @@ impl Browser {
     ///
     /// # Errors
     ///
-    /// The session's.
+    /// If a call on the session fails.
     pub async fn sees(&self, sessions: &Sessions) -> Result<Value, SessionError> {
         let session = self.open(sessions);
         let (Some(id), Some(record)) = (session.id().await?, session.record().await?) else {
@@ -194,7 +195,7 @@ impl Browser {
 /// # Errors
 ///
 /// Those of the store and of the sessions.
-pub async fn tell(store: SharedStore, clock: &ManualClock) -> Result<Value, Failure> {
+pub async fn play(store: SharedStore, clock: &ManualClock) -> Result<Value, Failure> {
     let sessions = &sessions(store);
     let mut browsers: Vec<(&str, Browser)> = Vec::new();
 
@@ -243,11 +244,11 @@ pub async fn tell(store: SharedStore, clock: &ManualClock) -> Result<Value, Fail
     let former = browsers
         .iter()
         .find(|(name, _)| *name == "before the renewal");
-    let mut stranger = former
+    let mut visitor = former
         .map(|(_, browser)| browser.clone())
         .unwrap_or_default();
-    stranger.buy(sessions, "a mask").await?;
-    browsers.push(("stranger", stranger));
+    visitor.buy(sessions, "a mask").await?;
+    browsers.push(("stranger", visitor));
 
     // An application on a phone has no cookie, but a refresh token, here its second one.
     let tokens = tokens(sessions)?;
@@ -287,18 +288,18 @@ pub async fn tell(store: SharedStore, clock: &ManualClock) -> Result<Value, Fail
         .act(sessions, async |session| session.destroy().await)
         .await?;
 
-    let linked = tell_linked(sessions).await?;
+    let linked = play_linked(sessions).await?;
 
     clock.advance(Duration::from_secs(1));
-    let mut told = Map::new();
+    let mut recording = Map::new();
     for (name, browser) in browsers {
         let session = browser.sees(sessions).await?;
         let holds = json!({ "cookie": browser.cookie, "session": session });
-        told.insert(name.to_owned(), holds);
+        recording.insert(name.to_owned(), holds);
     }
     Ok(json!({
         "now": clock.now(),
-        "browsers": told,
+        "browsers": recording,
         "linked": linked,
         "used_refresh_token": first,
         "refresh_token": second,
@@ -314,7 +315,7 @@ pub fn at_provider(user: Option<&str>) -> ProviderSession {
 
 /// Makes the sessions that depend on other records, and returns their cookies: an impersonation,
 /// a web view, and a sign-in through an identity provider, which has a flash message waiting.
-async fn tell_linked(sessions: &Sessions) -> Result<Value, Failure> {
+async fn play_linked(sessions: &Sessions) -> Result<Value, Failure> {
     let mut staff = Browser::default();
     staff.sign_in(sessions, "sam", "desktop", false).await?;
     let impersonate = async |session: &SessionHandle| session.act_as("gina").await;

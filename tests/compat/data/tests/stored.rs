@@ -1,4 +1,4 @@
-//! Sessions that a release wrote open in today's stores, and go on; and so will those of today's
+//! Sessions that a release wrote still work in the current stores. So will those of the current
 //! code, once it is recorded.
 
 #![allow(
@@ -21,27 +21,27 @@ use tempfile::TempDir;
 
 /// The cookies that a release gave out when it was recorded, and its sessions as today's code opens
 /// them.
-struct Told {
-    told: Value,
+struct Recording {
+    recording: Value,
     sessions: Sessions,
     clock: ManualClock,
     /// The release and the store, for messages.
     place: String,
 }
 
-impl Told {
+impl Recording {
     fn browser(&self, name: &str) -> Browser {
-        let cookie = self.told["browsers"][name]["cookie"].as_str();
+        let cookie = self.recording["browsers"][name]["cookie"].as_str();
         Browser::holding(cookie.expect("somebody of this name"))
     }
 
-    async fn is_a_stranger(&self, browser: &Browser) -> bool {
+    async fn is_anonymous(&self, browser: &Browser) -> bool {
         browser.sees(&self.sessions).await.unwrap().is_null()
     }
 
     /// Every cookie opens the session that it opened, and no other.
     async fn all_see_what_they_saw(&self) {
-        for (name, held) in self.told["browsers"].as_object().unwrap() {
+        for (name, held) in self.recording["browsers"].as_object().unwrap() {
             let seen = self.browser(name).sees(&self.sessions).await;
             let seen = seen.unwrap_or_else(|error| panic!("{}, {name}: {error}", self.place));
             let Some(before) = held["session"].as_object() else {
@@ -66,7 +66,7 @@ impl Told {
         let renew = async |session: &SessionHandle| session.renew().await;
         phone.act(sessions, renew).await.unwrap();
         assert!(phone.is_remembered, "{}", self.place);
-        assert!(self.is_a_stranger(&copy).await);
+        assert!(self.is_anonymous(&copy).await);
         laptop.act(sessions, renew).await.unwrap();
         assert!(!laptop.is_remembered, "{}", self.place);
 
@@ -74,40 +74,41 @@ impl Told {
         let id: SessionId = id.as_str().unwrap().parse().unwrap();
         let sign_out = async |session: &SessionHandle| session.sign_out_device(id).await;
         assert!(laptop.act(sessions, sign_out).await.unwrap());
-        assert!(self.is_a_stranger(&phone).await);
+        assert!(self.is_anonymous(&phone).await);
         let copy = laptop.clone();
         let destroy = async |session: &SessionHandle| session.destroy().await;
         laptop.act(sessions, destroy).await.unwrap();
-        assert!(self.is_a_stranger(&copy).await);
+        assert!(self.is_anonymous(&copy).await);
     }
 
-    /// A session still knows its former cookies, and a stranger's session the one that its browser
-    /// had before.
+    /// A session still knows its former cookies, and an anonymous session knows the one that its
+    /// browser had before.
     async fn old_cookies_are_still_known(&self) {
         let renewed = self.browser("renewed often");
         let mut former = self.browser("before all renewals");
         let destroy = async |session: &SessionHandle| session.destroy().await;
         former.act(&self.sessions, destroy).await.unwrap();
-        assert!(self.is_a_stranger(&renewed).await, "{}", self.place);
+        assert!(self.is_anonymous(&renewed).await, "{}", self.place);
 
         let renewed = self.browser("renewed");
-        let mut stranger = self.browser("stranger");
-        let signed_in = stranger.sign_in(&self.sessions, "bob", "desktop", false);
+        let mut visitor = self.browser("stranger");
+        let signed_in = visitor.sign_in(&self.sessions, "bob", "desktop", false);
         signed_in.await.unwrap();
-        assert!(self.is_a_stranger(&renewed).await, "{}", self.place);
+        assert!(self.is_anonymous(&renewed).await, "{}", self.place);
     }
 
     async fn sign_ins_go_on_unless_they_were_revoked(&self) {
         let sessions = &self.sessions;
         let mut dora = self.browser("between two steps");
-        let second_step = async |session: &SessionHandle| {
+        let second_factor = async |session: &SessionHandle| {
             let ticket = session.kept_ticket().await?.expect("her ticket");
             session.sign_in(SignIn::new(ticket)).await
         };
-        dora.act(sessions, second_step).await.unwrap();
+        dora.act(sessions, second_factor).await.unwrap();
         assert_eq!(dora.sees(sessions).await.unwrap()["subject"], "dora");
 
-        let ticket: Ticket = serde_json::from_value(self.told["revoked_ticket"].clone()).unwrap();
+        let ticket: Ticket =
+            serde_json::from_value(self.recording["revoked_ticket"].clone()).unwrap();
         let sign_in = async |session: &SessionHandle| session.sign_in(SignIn::new(ticket)).await;
         let refused = Browser::default().act(sessions, sign_in).await;
         assert!(
@@ -123,12 +124,12 @@ impl Told {
         let copy = carol.clone();
         let revoke = async |session: &SessionHandle| session.sign_out_everywhere().await;
         assert_eq!(carol.act(sessions, revoke).await.unwrap(), 1);
-        assert!(self.is_a_stranger(&copy).await, "{}", self.place);
+        assert!(self.is_anonymous(&copy).await, "{}", self.place);
     }
 
     async fn a_refresh_token_is_good_for_one_use(&self) {
         let tokens = stories::tokens(&self.sessions).unwrap();
-        let token = |name: &str| self.told[name].as_str().unwrap();
+        let token = |name: &str| self.recording[name].as_str().unwrap();
         let used = tokens.introspect(token("used_refresh_token")).await;
         assert!(!used.unwrap().is_active(), "{}", self.place);
         let refreshed = tokens.refresh(token("refresh_token")).await;
@@ -139,7 +140,7 @@ impl Told {
 
     async fn linked_sessions_keep_their_links(&self) {
         // b105123 had none.
-        let Some(linked) = self.told.get("linked") else {
+        let Some(linked) = self.recording.get("linked") else {
             return assert!(self.place.starts_with("b105123"), "{}", self.place);
         };
         let sessions = &self.sessions;
@@ -197,27 +198,27 @@ async fn opens_behind(store: &str, layer: Layer) {
             release.file_name().unwrap().display()
         );
         let release = layer.folder(&release);
-        let told = std::fs::read(release.join("sessions.json")).unwrap();
-        let told = serde_json::from_slice::<Value>(&told).unwrap()[store].take();
+        let recording = std::fs::read(release.join("sessions.json")).unwrap();
+        let recording = serde_json::from_slice::<Value>(&recording).unwrap()[store].take();
         let place = Place::new(store).await.unwrap();
         place.load(&release).await.unwrap();
-        let now: Timestamp = serde_json::from_value(told["now"].clone()).unwrap();
+        let now: Timestamp = serde_json::from_value(recording["now"].clone()).unwrap();
         let clock = ManualClock::at(now);
         let opened = place.open(clock.clone()).await.unwrap();
-        let told = Told {
-            told,
+        let recording = Recording {
+            recording,
             sessions: stories::sessions(layer.over(opened).unwrap()),
             clock,
             place: name,
         };
-        told.all_see_what_they_saw().await;
-        told.sessions_can_be_edited_renewed_and_ended().await;
-        told.old_cookies_are_still_known().await;
-        told.sign_ins_go_on_unless_they_were_revoked().await;
-        told.a_refresh_token_is_good_for_one_use().await;
-        told.linked_sessions_keep_their_links().await;
-        told.expired_sessions_are_removed().await;
-        drop(told);
+        recording.all_see_what_they_saw().await;
+        recording.sessions_can_be_edited_renewed_and_ended().await;
+        recording.old_cookies_are_still_known().await;
+        recording.sign_ins_go_on_unless_they_were_revoked().await;
+        recording.a_refresh_token_is_good_for_one_use().await;
+        recording.linked_sessions_keep_their_links().await;
+        recording.expired_sessions_are_removed().await;
+        drop(recording);
         place.remove().await.unwrap();
     }
 }

@@ -28,8 +28,8 @@ use serde_json::json;
 use support::{Client, Server, eventually};
 use tokio::sync::RwLock;
 
-/// The people who use the application at the same time.
-const PEOPLE: usize = 10;
+/// The number of concurrent users.
+const USERS: usize = 10;
 
 /// An old server and a new one.
 struct Site {
@@ -96,8 +96,8 @@ impl Site {
                 health.status() == StatusCode::OK
             })
             .await;
-            for figure in ["up", "linked", "ready"] {
-                let metric = format!("session_cluster_member_{figure}{{node=\"{other}\"}}");
+            for suffix in ["up", "linked", "ready"] {
+                let metric = format!("session_cluster_member_{suffix}{{node=\"{other}\"}}");
                 eventually(&metric, async || {
                     !self.is_cluster || server.metric(&metric).await == 1
                 })
@@ -109,7 +109,7 @@ impl Site {
 
 /// A user with some devices. Every request must be answered, so it is known what each session
 /// holds.
-struct Person {
+struct User {
     site: Arc<Site>,
     name: String,
     devices: Vec<Device>,
@@ -123,7 +123,7 @@ struct Device {
     count: u64,
 }
 
-impl Person {
+impl User {
     async fn live(mut self) -> Self {
         self.sign_in().await;
         while !self.site.is_over.load(Ordering::Relaxed) {
@@ -240,27 +240,27 @@ impl Person {
             for is_old in [true, false] {
                 let look = async |at: Client| (at.session().await, at.devices().await);
                 let (session, devices) = self.site.at(is_old, &device.client, look).await;
-                let told = format!("{}, old: {is_old}: {session}", self.name);
-                assert_eq!(session["id"], device.id, "{told}");
-                assert_eq!(session["subject"], self.name, "{told}");
+                let text = format!("{}, old: {is_old}: {session}", self.name);
+                assert_eq!(session["id"], device.id, "{text}");
+                assert_eq!(session["subject"], self.name, "{text}");
                 assert_eq!(
                     session["entries"]["n"].as_u64().unwrap_or(0),
                     device.count,
-                    "{told}"
+                    "{text}"
                 );
                 let devices: BTreeSet<_> = devices
                     .iter()
                     .map(|it| it["id"].as_str().unwrap())
                     .collect();
-                assert_eq!(devices, ids, "{told}");
+                assert_eq!(devices, ids, "{text}");
             }
         }
     }
 }
 
 fn seconds() -> Duration {
-    let told = std::env::var("SESSION_TEST_SECONDS");
-    Duration::from_secs(told.map_or(20, |told| told.parse().expect("a number of seconds")))
+    let text = std::env::var("SESSION_TEST_SECONDS");
+    Duration::from_secs(text.map_or(20, |text| text.parse().expect("a number of seconds")))
 }
 
 /// The demo of a release, which the first of these tests builds for all.
@@ -274,7 +274,7 @@ fn demo_of(release: &str) -> PathBuf {
     demo.clone()
 }
 
-/// Lets people use both servers, of which the old one is restarted when half of the time is over.
+/// Lets users use both servers, of which the old one is restarted when half of the time is over.
 async fn share(release: &Path, urls: [String; 2]) {
     let name = release.file_name().unwrap().to_str().unwrap();
     let old = tokio::task::block_in_place(|| demo_of(name));
@@ -289,24 +289,24 @@ async fn share(release: &Path, urls: [String; 2]) {
     });
     site.is_whole(&*site.old.read().await).await;
 
-    let people = (0..PEOPLE).map(|number| {
-        let person = Person {
+    let users = (0..USERS).map(|number| {
+        let user = User {
             site: Arc::clone(&site),
             name: format!("user {number}"),
             devices: Vec::new(),
             gone: Vec::new(),
         };
-        tokio::spawn(person.live())
+        tokio::spawn(user.live())
     });
-    let people: Vec<_> = people.collect();
+    let users: Vec<_> = users.collect();
     tokio::time::sleep(seconds() / 2).await;
     site.restart(&start, seconds() / 8).await;
     tokio::time::sleep(seconds() * 3 / 8).await;
     site.is_over.store(true, Ordering::Relaxed);
-    for person in people {
-        let person = person.await.unwrap();
-        person.sees_all().await;
-        person.are_gone(0).await;
+    for user in users {
+        let user = user.await.unwrap();
+        user.sees_all().await;
+        user.are_gone(0).await;
     }
 }
 

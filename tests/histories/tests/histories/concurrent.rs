@@ -1,4 +1,4 @@
-//! Concurrent histories: some order of the calls explains every answer, and where a store takes two
+//! Concurrent histories: some order of the calls explains every reply, and where a store takes two
 //! steps for one, the check says so. Calls that are dropped happen whole or not at all.
 
 use session_core::store::record::Revision;
@@ -43,7 +43,7 @@ async fn parallel_histories_on_the_memory_store_are_linearizable() {
     assert_eq!(counts.histories, 1_000);
 }
 
-/// By the operating system's clock: instants are known only from the answers.
+/// By the operating system's clock: instants are known only from the replies.
 #[tokio::test]
 async fn concurrent_histories_by_a_running_clock_are_linearizable() {
     let store = MemoryStore::builder().clock(SystemClock).build();
@@ -95,8 +95,8 @@ async fn a_sign_in_that_decides_before_it_inserts_is_caught() {
 }
 
 #[tokio::test]
-async fn a_sign_in_that_makes_room_after_it_inserted_is_caught() {
-    is_caught(Split::MakingRoom).await;
+async fn a_sign_in_that_evicts_after_it_inserted_is_caught() {
+    is_caught(Split::Eviction).await;
 }
 
 #[tokio::test]
@@ -146,7 +146,7 @@ async fn half_a_change_is_caught() {
 
 #[tokio::test]
 async fn half_a_sign_in_is_caught() {
-    half_a_call_is_caught(Split::MakingRoom).await;
+    half_a_call_is_caught(Split::Eviction).await;
 }
 
 #[tokio::test]

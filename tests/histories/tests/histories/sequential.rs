@@ -1,5 +1,5 @@
 //! Random histories, one call after another: a store and two models of the contract agree on every
-//! answer.
+//! reply.
 //!
 //! `SESSION_TEST_HISTORIES=<number>` runs more or fewer of them.
 

@@ -1,18 +1,18 @@
-//! Processes that do what a test tells them, such as the nodes of a cluster.
+//! Processes that a test controls, such as the nodes of a cluster.
 //!
-//! [`Process`] starts one and gives it orders; the process itself calls [`obey`]. Orders travel
-//! over its standard input and answers over its standard output, a line of JSON each, so the way to
-//! a node is never what fails.
+//! [`Process`] starts one and sends it requests; the process itself calls [`serve_requests`].
+//! Requests travel over its standard input and replies over its standard output, a line of JSON
+//! each, so network faults do not affect them.
 
-mod obey;
 mod process;
+mod serve;
 
 use serde::{Deserialize, Serialize};
 
-pub use obey::obey;
 pub use process::{Failed, Process};
+pub use serve::serve_requests;
 
-/// An order or an answer, with the number that the two share.
+/// A request or a reply, with the number that the two share.
 #[derive(Debug, Serialize, Deserialize)]
 struct Numbered<T> {
     number: u64,

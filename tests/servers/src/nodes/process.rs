@@ -1,4 +1,4 @@
-//! The side that gives orders.
+//! The side that sends requests.
 
 use std::collections::HashMap;
 use std::io;
@@ -18,42 +18,43 @@ use tokio::time::timeout;
 
 use super::{BUFFER, Numbered, TOGETHER};
 
-/// The largest number of orders that wait to be written while a process stands still.
-const ORDERS: usize = 8192;
+/// The largest number of requests that wait to be written while a process is frozen.
+const MAX_REQUESTS: usize = 8192;
 
-/// The reason why there is no answer.
+/// The reason why there is no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failed {
-    /// The order never left.
+    /// The request was never sent.
     Unsent,
     /// The process ended, or did not answer in time.
     Unanswered,
 }
 
-/// A process that gets orders. It ends when this is dropped.
+/// A process that serves requests. It ends when this is dropped.
 #[derive(Debug)]
-pub struct Process<Order, Answer> {
+pub struct Process<Request, Reply> {
     number: u64,
     pid: u32,
     child: tokio::sync::Mutex<Child>,
-    calls: Arc<Calls<Answer>>,
-    orders: PhantomData<fn(Order)>,
+    calls: Arc<Calls<Reply>>,
+    requests: PhantomData<fn(Request)>,
 }
 
 #[derive(Debug)]
-struct Calls<Answer> {
+struct Calls<Reply> {
     lines: mpsc::Sender<Vec<u8>>,
-    waiting: Mutex<HashMap<u64, oneshot::Sender<Answer>>>,
+    waiting: Mutex<HashMap<u64, oneshot::Sender<Reply>>>,
     numbers: AtomicU64,
     is_over: AtomicBool,
 }
 
-impl<Order, Answer> Process<Order, Answer>
+impl<Request, Reply> Process<Request, Reply>
 where
-    Order: Serialize,
-    Answer: DeserializeOwned + Send + 'static,
+    Request: Serialize,
+    Reply: DeserializeOwned + Send + 'static,
 {
-    /// Starts a program that calls [`obey`](super::obey). The command says where its messages go.
+    /// Starts a program that calls [`serve_requests`](super::serve_requests). The command says
+    /// where its messages go.
     ///
     /// # Errors
     ///
@@ -70,7 +71,7 @@ where
         let (Some(input), Some(output), Some(pid)) = (input, output, child.id()) else {
             return Err(io::ErrorKind::BrokenPipe.into());
         };
-        let (lines, to_write) = mpsc::channel(ORDERS);
+        let (lines, to_write) = mpsc::channel(MAX_REQUESTS);
         let calls = Arc::new(Calls {
             lines,
             waiting: Mutex::default(),
@@ -84,21 +85,21 @@ where
             pid,
             child: tokio::sync::Mutex::new(child),
             calls,
-            orders: PhantomData,
+            requests: PhantomData,
         })
     }
 
-    /// Gives an order, and waits for the answer.
+    /// Sends a request, and waits for the reply.
     ///
     /// # Errors
     ///
     /// [`Failed`].
-    pub async fn call(&self, order: Order, limit: Duration) -> Result<Answer, Failed> {
-        self.calls.call(order, limit).await
+    pub async fn call(&self, request: Request, limit: Duration) -> Result<Reply, Failed> {
+        self.calls.call(request, limit).await
     }
 }
 
-impl<Order, Answer> Process<Order, Answer> {
+impl<Request, Reply> Process<Request, Reply> {
     /// The number of this process among those that this program has started, from one.
     #[must_use]
     pub fn number(&self) -> u64 {
@@ -158,21 +159,21 @@ impl<Order, Answer> Process<Order, Answer> {
     }
 }
 
-impl<Answer> Calls<Answer> {
-    async fn call(&self, what: impl Serialize, limit: Duration) -> Result<Answer, Failed> {
+impl<Reply> Calls<Reply> {
+    async fn call(&self, what: impl Serialize, limit: Duration) -> Result<Reply, Failed> {
         let number = self.numbers.fetch_add(1, Ordering::Relaxed);
         let line = serde_json::to_vec(&Numbered { number, what });
         let mut line = line.map_err(|_| Failed::Unsent)?;
         line.push(b'\n');
-        let (answer, answered) = oneshot::channel();
-        self.waiting.lock().insert(number, answer);
+        let (reply, answered) = oneshot::channel();
+        self.waiting.lock().insert(number, reply);
         if self.is_over.load(Ordering::Relaxed) || self.lines.try_send(line).is_err() {
             self.waiting.lock().remove(&number);
             return Err(Failed::Unsent);
         }
-        let answer = timeout(limit, answered).await;
+        let reply = timeout(limit, answered).await;
         self.waiting.lock().remove(&number);
-        answer.ok().and_then(Result::ok).ok_or(Failed::Unanswered)
+        reply.ok().and_then(Result::ok).ok_or(Failed::Unanswered)
     }
 }
 
@@ -187,7 +188,7 @@ async fn write(mut lines: mpsc::Receiver<Vec<u8>>, mut input: ChildStdin) {
     }
 }
 
-async fn read<Answer: DeserializeOwned>(output: ChildStdout, calls: Arc<Calls<Answer>>) {
+async fn read<Reply: DeserializeOwned>(output: ChildStdout, calls: Arc<Calls<Reply>>) {
     let mut lines = BufReader::with_capacity(BUFFER, output).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         // The last line of a process that was killed may be cut short.

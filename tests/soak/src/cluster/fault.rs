@@ -10,8 +10,8 @@ use crate::cluster::nodes::{Cluster, NODES};
 
 /// The step of a clock, in milliseconds.
 const STEP: i64 = 5_000;
-/// The time for which a node is cut off before it is killed, so that it holds changes that no other
-/// node has.
+/// The time for which a node is partitioned before it is killed, so that it holds changes that no
+/// other node has.
 const ALONE: Duration = Duration::from_secs(1);
 
 /// One kind of fault.
@@ -19,15 +19,15 @@ const ALONE: Duration = Duration::from_secs(1);
 pub(crate) enum Fault {
     /// A node is killed, and started again with an empty memory.
     Killed,
-    /// A node is cut off for a moment and then killed, with what no other node has.
+    /// A node is partitioned for a moment and then killed, with what no other node has.
     KilledAlone,
-    /// The network falls into two.
+    /// The network is partitioned into two.
     Parted,
     /// Messages of some nodes do not reach the others.
     HalfParted,
     /// One of 20 to one of 5 packets to some nodes is lost.
     Lossy,
-    /// A node stands still.
+    /// A node is frozen.
     Stopped,
     /// The clock of a node is stepped by five seconds.
     ClockStepped,
@@ -38,12 +38,12 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// One word or two for it.
+    /// Its name in the report.
     #[must_use]
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Killed => "killed",
-            Self::KilledAlone => "cut off and killed",
+            Self::KilledAlone => "partitioned and killed",
             Self::Parted => "parted",
             Self::HalfParted => "parted one way",
             Self::Lossy => "lossy",
@@ -54,12 +54,12 @@ impl Fault {
         }
     }
 
-    /// Brings it about, and ends it; says which nodes it happened to.
+    /// Injects the fault and ends it. Returns the nodes that it affected.
     ///
     /// # Errors
     ///
     /// If that fails, or a node does not come back.
-    pub(crate) async fn happen(
+    pub(crate) async fn inject(
         self,
         cluster: &Cluster,
         load: &Load,
@@ -130,7 +130,7 @@ impl Fault {
     }
 }
 
-/// Lets nothing that `some` send reach the others, and nothing reach `some` if it is `both` ways.
+/// Drops what `some` send to the others, and also what they are sent if it is `both` ways.
 async fn part(cluster: &Cluster, some: &[usize], both: bool) -> Result<(), String> {
     for &one in some {
         for other in (0..NODES).filter(|other| !some.contains(other)) {

@@ -1,4 +1,4 @@
-//! A network of its own for each node, and what goes wrong between them.
+//! A network namespace for each node, and the faults between them.
 //!
 //! Each node has a network namespace with one address; all are ports of one bridge, which is in a
 //! namespace as well, so that nothing of the machine's own network is touched. A namespace has no
@@ -82,7 +82,7 @@ fn search_path() -> OsString {
 impl Namespace {
     /// A new one. With the last of its processes goes `folder`.
     async fn make(folder: Option<&Path>) -> Result<Self, String> {
-        let told = |error: std::io::Error| format!("unshare: {error}");
+        let describe = |error: std::io::Error| format!("unshare: {error}");
         let mut keeper = Command::new("unshare")
             .env("PATH", search_path())
             .args(["--net", "sh", "-c", KEEPER, "keeper"])
@@ -93,12 +93,12 @@ impl Namespace {
             // What ends a terminal's whole process group does not reach it.
             .process_group(0)
             .spawn()
-            .map_err(told)?;
+            .map_err(describe)?;
         let pid = keeper.id().ok_or("unshare has ended")?;
         let mut said = String::new();
         let output = keeper.stdout.take().ok_or("no output")?;
         let mut output = BufReader::new(output);
-        output.read_line(&mut said).await.map_err(told)?;
+        output.read_line(&mut said).await.map_err(describe)?;
         match said.trim_end() {
             "kept" => Ok(Self {
                 pid,
@@ -171,13 +171,13 @@ impl Network {
         self.nodes[node].command(program)
     }
 
-    /// Lets nothing that `from` sends reach `to`.
+    /// Drops everything that `from` sends to `to`.
     pub(crate) async fn cut(&self, from: usize, to: usize) -> Result<(), String> {
         let rule = format!("iptables -w -A INPUT -s {} -j DROP", address(from));
         self.nodes[to].run(&rule).await
     }
 
-    /// Loses so many of a hundred packets that a node is sent.
+    /// Drops this percentage of the packets that a node is sent.
     pub(crate) async fn lose(&self, to: usize, percent: usize) -> Result<(), String> {
         let rule = format!(
             "iptables -w -A INPUT -i eth0 -m statistic --mode random --probability 0.{percent:02} -j DROP"

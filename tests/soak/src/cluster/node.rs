@@ -1,4 +1,4 @@
-//! A node of the cluster: it does what its input says, and ends with it.
+//! A node of the cluster: it serves the requests on its input, and ends with it.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -13,10 +13,10 @@ use session_core::store::{
 };
 use session_core::{LimitPolicy, SystemClock, Timeouts};
 use store_cluster::{ClusterStore, Credentials, WriteAck};
-use test_servers::nodes::obey;
+use test_servers::nodes::serve_requests;
 
 use crate::cluster::authority::CLUSTER;
-use crate::cluster::order::{Answer, Order, Progress, secret, shown};
+use crate::cluster::protocol::{Progress, Request, Response, secret, shown};
 use crate::event::Id;
 use crate::recorded::text;
 
@@ -79,31 +79,33 @@ pub async fn serve(options: &Options) -> Result<(), String> {
     if options.local {
         builder = builder.acknowledge(WriteAck::Local);
     }
-    let store = builder.start().await.map_err(|error| told(&error))?;
-    obey(
-        |order| {
+    let store = builder.start().await.map_err(|error| describe(&error))?;
+    serve_requests(
+        |request| {
             let (store, offset) = (store.clone(), Arc::clone(&offset));
-            async move { follow(&store, order, &offset).await }
+            async move { follow(&store, request, &offset).await }
         },
-        |order| matches!(order, Order::Leave),
+        |request| matches!(request, Request::Leave),
     )
     .await
 }
 
-async fn follow(store: &ClusterStore, order: Order, offset: &AtomicI64) -> Answer {
-    let done = match order {
-        Order::Progress => Ok(Answer::Progress(progress(store))),
-        Order::Digest { after } => Ok(Answer::Digest(store.digest(Timestamp::from_millis(after)))),
-        Order::Clock { offset: to } => {
+async fn follow(store: &ClusterStore, request: Request, offset: &AtomicI64) -> Response {
+    let done = match request {
+        Request::Progress => Ok(Response::Progress(progress(store))),
+        Request::Digest { after } => Ok(Response::Digest(
+            store.digest(Timestamp::from_millis(after)),
+        )),
+        Request::Clock { offset: to } => {
             offset.store(to, Ordering::Relaxed);
-            Ok(Answer::Done)
+            Ok(Response::Done)
         }
-        Order::Leave => store.clone().leave().await.map(|()| Answer::Done),
-        verb => call(store, verb).await,
+        Request::Leave => store.clone().leave().await.map(|()| Response::Done),
+        operation => call(store, operation).await,
     };
     done.unwrap_or_else(|error| match error.applied() {
-        Applied::No => Answer::Refused(told(&error)),
-        Applied::Unknown => Answer::Unknown(told(&error)),
+        Applied::No => Response::Refused(describe(&error)),
+        Applied::Unknown => Response::Unknown(describe(&error)),
     })
 }
 
@@ -115,16 +117,16 @@ fn progress(store: &ClusterStore) -> Progress {
     }
 }
 
-/// One of the contract's verbs.
-async fn call(store: &ClusterStore, order: Order) -> Result<Answer, StoreError> {
-    Ok(match order {
-        Order::Create { id, secret, life } => {
+/// One of the contract's operations.
+async fn call(store: &ClusterStore, request: Request) -> Result<Response, StoreError> {
+    Ok(match request {
+        Request::Create { id, secret, life } => {
             match store.create(id.0, &record(secret, life)).await? {
-                CreateOutcome::Created(record) => Answer::Live(shown(&record)),
-                CreateOutcome::Exists => Answer::Conflict,
+                CreateOutcome::Created(record) => Response::Live(shown(&record)),
+                CreateOutcome::Exists => Response::Conflict,
             }
         }
-        Order::SignIn {
+        Request::SignIn {
             id,
             subject,
             secret,
@@ -138,11 +140,11 @@ async fn call(store: &ClusterStore, order: Order) -> Result<Answer, StoreError> 
             });
             let new = record(secret, life);
             match store.sign_in(&ticket, id.0, &new, limit).await? {
-                SignInOutcome::Admitted { record, .. } => Answer::Live(shown(&record)),
-                _ => Answer::Conflict,
+                SignInOutcome::Admitted { record, .. } => Response::Live(shown(&record)),
+                _ => Response::Conflict,
             }
         }
-        Order::Write {
+        Request::Write {
             id,
             entries,
             padding,
@@ -155,8 +157,8 @@ async fn call(store: &ClusterStore, order: Order) -> Result<Answer, StoreError> 
                 });
             applied(store.apply(id.0, &change.touch(), None).await?)
         }
-        Order::Touch { id } => applied(store.apply(id.0, &Change::new().touch(), None).await?),
-        Order::Renew {
+        Request::Touch { id } => applied(store.apply(id.0, &Change::new().touch(), None).await?),
+        Request::Renew {
             id,
             issue,
             replaces,
@@ -168,31 +170,33 @@ async fn call(store: &ClusterStore, order: Order) -> Result<Answer, StoreError> 
             });
             applied(store.apply(id.0, &change, None).await?)
         }
-        Order::Load { id } => match store.load(id.0, Freshness::Any).await? {
-            LoadOutcome::Live(record) => Answer::Live(shown(&record)),
-            LoadOutcome::Ended(_) | LoadOutcome::Absent => Answer::Gone,
+        Request::Load { id } => match store.load(id.0, Freshness::Any).await? {
+            LoadOutcome::Live(record) => Response::Live(shown(&record)),
+            LoadOutcome::Ended(_) | LoadOutcome::Absent => Response::Gone,
         },
-        Order::Delete { id } => match store.delete(id.0, Remember::Secrets).await? {
-            true => Answer::Ended(vec![id]),
-            false => Answer::Gone,
+        Request::Delete { id } => match store.delete(id.0, Remember::Secrets).await? {
+            true => Response::Ended(vec![id]),
+            false => Response::Gone,
         },
-        Order::Revoke { subject, except } => {
+        Request::Revoke { subject, except } => {
             let except = except.map(|id| id.0);
             let ended = store.revoke(&subject, except).await?;
-            Answer::Ended(ended.into_iter().map(Id).collect())
+            Response::Ended(ended.into_iter().map(Id).collect())
         }
-        Order::Progress | Order::Digest { .. } | Order::Clock { .. } | Order::Leave => Answer::Done,
+        Request::Progress | Request::Digest { .. } | Request::Clock { .. } | Request::Leave => {
+            Response::Done
+        }
     })
 }
 
-fn applied(application: ApplyOutcome) -> Answer {
+fn applied(application: ApplyOutcome) -> Response {
     match application {
-        ApplyOutcome::Applied { previous, record } => Answer::Wrote {
+        ApplyOutcome::Applied { previous, record } => Response::Wrote {
             before: shown(&previous),
             after: shown(&record),
         },
-        ApplyOutcome::Absent => Answer::Gone,
-        ApplyOutcome::Conflict => Answer::Conflict,
+        ApplyOutcome::Absent => Response::Gone,
+        ApplyOutcome::Conflict => Response::Conflict,
     }
 }
 
@@ -202,7 +206,7 @@ fn record(number: u64, life: u64) -> NewRecord {
     NewRecord::new(secret(number), timeouts)
 }
 
-fn told(error: &StoreError) -> String {
+fn describe(error: &StoreError) -> String {
     let source = std::error::Error::source(error);
     source.map_or_else(|| error.to_string(), |source| format!("{error}: {source}"))
 }

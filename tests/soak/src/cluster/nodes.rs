@@ -16,10 +16,10 @@ use tokio::time::sleep;
 use crate::cluster::authority;
 use crate::cluster::moment::now;
 use crate::cluster::network::{Network, address};
-use crate::cluster::order::{Answer, Order, Progress};
+use crate::cluster::protocol::{Progress, Request, Response};
 
 /// A node's process.
-pub(crate) type Process = test_servers::nodes::Process<Order, Answer>;
+pub(crate) type Process = test_servers::nodes::Process<Request, Response>;
 
 /// The number of nodes.
 pub(crate) const NODES: usize = 5;
@@ -35,7 +35,7 @@ const ALARM: &str = "ERROR store_cluster::node::driver:";
 const STARTING: u64 = 1_000;
 const PORT: u16 = 7001;
 /// The time after which an answer is given up: the store ends every call within a second.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Five nodes on one network.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ pub(crate) struct Cluster {
     peak_memory: AtomicU64,
 }
 
-/// A node, through all its lives.
+/// A node, across its restarts.
 #[derive(Debug, Default)]
 struct Seat {
     process: Mutex<Option<Arc<Process>>>,
@@ -124,8 +124,8 @@ impl Cluster {
     /// Waits until a node holds what the others hold, and gives it work.
     async fn joined(&self, node: usize) -> Result<(), String> {
         let is_ready = async |process: &Process| {
-            let one = process.call(Order::Progress, PATIENCE).await;
-            matches!(one, Ok(Answer::Progress(one)) if one.is_ready)
+            let one = process.call(Request::Progress, CALL_TIMEOUT).await;
+            matches!(one, Ok(Response::Progress(one)) if one.is_ready)
         };
         let begun = now();
         let process = self.process(node).ok_or("it was not started")?;
@@ -177,7 +177,7 @@ impl Cluster {
         SystemClock.now().shifted(offset).as_millis()
     }
 
-    /// Lets a node leave in peace, and starts it again.
+    /// Shuts a node down gracefully, and starts it again.
     pub(crate) async fn renew(&self, node: usize) -> Result<(), String> {
         let seat = &self.seats[node];
         seat.is_served.store(false, Ordering::Relaxed);
@@ -186,12 +186,12 @@ impl Cluster {
         let process = seat.process.lock().take().ok_or("it does not run")?;
         self.note_memory(&process);
         // One that the others do not acknowledge in time has left all the same.
-        let _ = process.call(Order::Leave, PATIENCE).await;
+        let _ = process.call(Request::Leave, CALL_TIMEOUT).await;
         process.ended(RECOVERY).await?;
         self.start_again(node).await
     }
 
-    /// Lets a node stand still for so long.
+    /// Freezes a node for so long.
     pub(crate) async fn pause(&self, node: usize, time: Duration) -> Result<(), String> {
         let process = self.process(node).ok_or("it does not run")?;
         process.signal("STOP").await?;
@@ -205,7 +205,7 @@ impl Cluster {
             let offset = if other == node { offset } else { 0 };
             if seat.clock.swap(offset, Ordering::Relaxed) != offset {
                 let process = self.process(other).ok_or("it does not run")?;
-                let stepped = process.call(Order::Clock { offset }, PATIENCE).await;
+                let stepped = process.call(Request::Clock { offset }, CALL_TIMEOUT).await;
                 stepped.map_err(|error| format!("the clock of node {other}: {error:?}"))?;
             }
         }
@@ -216,8 +216,8 @@ impl Cluster {
     pub(crate) async fn progress(&self) -> Option<Vec<Progress>> {
         let asked = (0..NODES).map(async |node| {
             let process = self.process(node)?;
-            match process.call(Order::Progress, PATIENCE).await {
-                Ok(Answer::Progress(one)) if one.is_ready => Some(one),
+            match process.call(Request::Progress, CALL_TIMEOUT).await {
+                Ok(Response::Progress(one)) if one.is_ready => Some(one),
                 _ => None,
             }
         });
@@ -248,8 +248,8 @@ impl Cluster {
         ))
     }
 
-    /// Waits until all nodes hold the same, which they do once nobody asks anything of them; says
-    /// how long that took.
+    /// Waits until all nodes have converged, which they do once the load is off. Returns how long
+    /// that took.
     ///
     /// # Errors
     ///
@@ -262,8 +262,8 @@ impl Cluster {
             let after = (SystemClock.now() + margin).as_millis();
             let asked = (0..NODES).map(async |node| {
                 let process = self.process(node)?;
-                match process.call(Order::Digest { after }, SUMMING_UP).await {
-                    Ok(Answer::Digest(digest)) => Some(digest),
+                match process.call(Request::Digest { after }, SUMMING_UP).await {
+                    Ok(Response::Digest(digest)) => Some(digest),
                     _ => None,
                 }
             });

@@ -8,7 +8,7 @@ use session_core::{SessionId, Subject};
 
 use crate::cluster::moment::now;
 
-/// The number of ended sessions that may be asked for.
+/// The number of ended sessions that are kept for later reads.
 const OVER: usize = 4096;
 
 /// A session that seems to live.

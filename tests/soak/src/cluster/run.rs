@@ -20,7 +20,7 @@ use crate::target::{Plan, on_cluster};
 /// After so many faults the nodes are left at rest, to compare what they hold.
 const REST: usize = 8;
 
-/// The promise that a run is to show.
+/// The guarantee that a run tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Aim {
     /// One other node acknowledges changes, and nothing is lost.
@@ -99,7 +99,7 @@ impl Report {
             Aim::Kept => broken.is_empty(),
             Aim::Control => {
                 let lost = self.findings.count(Finding::Lost);
-                // A node that was cut off for long takes the others for dead, and acknowledges
+                // A node that was partitioned for long takes the others for dead, and acknowledges
                 // sign-outs alone. Those are lost with it, too.
                 lost > 0 && lost + self.findings.count(Finding::Revived) == broken.len()
             }
@@ -110,13 +110,13 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let aim = self.aim;
-        let figures = self.load.figures.lock();
-        let made = figures.made();
+        let metrics = self.load.metrics.lock();
+        let made = metrics.made();
         let each = made / self.lasted.as_secs().max(1);
         writeln!(f, "  {aim:?}, {NODES} nodes")?;
         writeln!(f, "  faults: {:?}", self.faults)?;
         writeln!(f, "  {made} calls, {each} a second of {RATE}")?;
-        writeln!(f, "{figures}")?;
+        writeln!(f, "{metrics}")?;
         writeln!(
             f,
             "  most memory of a node: {} MiB",
@@ -126,7 +126,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// Runs a cluster for one promise, and prints the report. Returns whether all is as it must be.
+/// Runs a cluster for one guarantee, and prints the report. Returns whether it passed.
 ///
 /// # Errors
 ///
@@ -148,7 +148,7 @@ pub async fn run(aim: Aim, plan: Plan, program: &Path) -> Result<Report, String>
     let running = tokio::spawn(Arc::clone(&load).run());
     let begun = now();
     load.turn_on();
-    let troubled = trouble(Run { aim, plan }, &cluster, &load).await;
+    let troubled = inject_faults(Run { aim, plan }, &cluster, &load).await;
     load.turn_off().await;
     let lasted = begun.elapsed();
     running.abort();
@@ -178,8 +178,8 @@ fn logs(cluster: &Cluster) -> String {
     cluster.alarms().join("\n")
 }
 
-/// Brings about one fault after the other until the time is over; then none is left.
-async fn trouble(
+/// Injects one fault after the other until the time is over; then none is left.
+async fn inject_faults(
     run: Run,
     cluster: &Cluster,
     load: &Load,
@@ -201,14 +201,14 @@ async fn trouble(
         };
         *faults.entry(fault.name()).or_insert(0) += 1;
         let started = begun.elapsed();
-        let whom = fault.happen(cluster, load, &mut rng, run.longest()).await?;
+        let whom = fault.inject(cluster, load, &mut rng, run.longest()).await?;
         // Whatever was answered by now; what is answered later may still have to spread.
         let (healed, until) = (recorded::now(), begun.elapsed());
         let took = cluster.spread().await?;
         let (from, until) = (started.as_secs_f64(), until.as_secs_f64());
         let name = fault.name();
         println!("{from:7.1} to {until:6.1} s: {name} {whom:?}, everywhere after {took:.1?}");
-        load.figures
+        load.metrics
             .lock()
             .spread
             .entry(fault.name())
@@ -225,10 +225,10 @@ async fn trouble(
     Ok(faults)
 }
 
-/// Waits until nodes that nobody asks anything hold the same.
+/// Waits until idle nodes have converged.
 async fn rest(cluster: &Cluster, load: &Load) -> Result<(), String> {
     cluster.spread().await?;
     let took = cluster.at_rest().await?;
-    load.figures.lock().rest.push(took);
+    load.metrics.lock().rest.push(took);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The record of acknowledged changes, and the promises that were broken.
+//! The record of acknowledged changes, and the guarantees that were violated.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use crate::event::{Event, Found, Id, Journal, Span};
 use crate::findings::{Finding, Findings};
 use crate::recorded::{Recorded, now};
 
-/// The part of a store that answers a call: [`WHOLE`], or one life of one node of a cluster. Nodes
-/// hear of changes one after the other, so each is held to what it has said itself.
+/// The part of a store that answers a call: [`WHOLE`], or one incarnation of one node of a cluster.
+/// Changes reach the nodes one after the other, so each is checked against its own replies.
 pub type View = u64;
 
 /// A store all of whose calls take effect in one order.
@@ -67,7 +67,7 @@ impl Ledger {
         Arc::new(move |event| ledger.lock().add(event))
     }
 
-    /// Takes note of what a caller wrote down.
+    /// Records what a caller wrote down.
     pub fn add(&mut self, event: Event) {
         self.add_from(WHOLE, event);
     }
@@ -133,7 +133,7 @@ impl Ledger {
                 let owner = self.subjects.entry(subject).or_default();
                 owner.revocations.push(Revocation { view, span, except });
             }
-            Event::MadeRoom { subject, begun } => {
+            Event::Evicted { subject, begun } => {
                 let owner = self.subjects.entry(subject).or_default();
                 owner.may_end_from = first(owner.may_end_from, begun);
             }
@@ -150,7 +150,7 @@ impl Ledger {
                 let owner = self.subjects.entry(subject).or_default();
                 owner.limit = Some(limit);
             }
-            Event::Hung { verb } => self.report(Finding::Hung, verb),
+            Event::Hung { operation } => self.report(Finding::Hung, operation),
         }
     }
 
@@ -165,7 +165,7 @@ impl Ledger {
                 self.reads += 1;
                 return;
             }
-            Event::MadeRoom { .. } | Event::Hung { .. } => return,
+            Event::Evicted { .. } | Event::Hung { .. } => return,
         };
         self.begun += usize::from(matches!(event, Event::Began { .. }));
         match is_certain {
@@ -174,7 +174,7 @@ impl Ledger {
         }
     }
 
-    /// Takes note of a promise that was seen to be broken.
+    /// Records a violation.
     pub fn report(&mut self, finding: Finding, what: String) {
         self.broken.push((finding, what));
     }
@@ -183,8 +183,8 @@ impl Ledger {
         self.sessions.entry(id.0).or_default()
     }
 
-    /// Takes note that everything done until `instant` is on all nodes. Judges the sessions that
-    /// expired a while ago, and forgets them.
+    /// Records that everything done until `instant` is on all nodes. Judges the sessions that
+    /// expired a while ago, and removes them.
     pub fn is_spread(&mut self, instant: Timestamp) {
         self.spread_until = Some(instant);
         let until = now() - KEPT;
@@ -201,7 +201,7 @@ impl Ledger {
         }
     }
 
-    /// The sessions that are not forgotten.
+    /// The sessions that are still in the ledger.
     #[must_use]
     pub fn ids(&self) -> Vec<SessionId> {
         self.sessions.keys().copied().collect()
@@ -213,7 +213,7 @@ impl Ledger {
         self.sessions.get(&id)?.subject.as_ref()
     }
 
-    /// Takes note of what each node of a cluster at rest shows of a session.
+    /// Records what each node of a cluster at rest shows of a session.
     pub fn settle(&mut self, id: SessionId, span: Span, shown: Vec<Found>) {
         let expires = self.sessions.get(&id).and_then(|account| account.expires);
         // One that expires meanwhile may be there for one node and not for another.
@@ -271,7 +271,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// The broken promises.
+    /// The violations.
     #[must_use]
     pub fn findings(&self) -> Findings {
         let mut broken = self.broken.clone();

@@ -1,4 +1,4 @@
-//! The ledger of a cluster sees each way in which a promise is broken, and nothing where none is.
+//! The ledger of a cluster detects each kind of violation, and reports no false ones.
 
 use std::collections::BTreeMap;
 
@@ -114,7 +114,7 @@ fn one_that_ended_must_not_be_served_by_who_knew_nor_by_anybody_in_the_end() {
     let mut calls = Calls::new();
     let id = calls.make(None);
     calls.end(2, id, true);
-    // It may have been cut off.
+    // It may have been partitioned.
     calls.look(1, id, shows(&[]));
     assert_eq!(calls.found(), []);
     calls.look(2, id, shows(&[]));
@@ -238,7 +238,7 @@ fn nodes_that_show_different_things_and_subjects_above_their_limit_are_seen() {
 }
 
 #[test]
-fn a_session_that_expired_is_judged_and_forgotten() {
+fn a_session_that_expired_is_judged_and_removed() {
     let mut calls = Calls::new();
     calls.now = now() - Duration::from_millis(LIFE) - KEPT * 2;
     let (lost, fine) = (calls.make(None), calls.make(None));

@@ -1,4 +1,4 @@
-//! Outages of a server, and of the way there.
+//! Outages of a server, and of the network to it.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::servers::{Proxy, Traffic};
 /// One outage, from its beginning to its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The server stands still for so long.
+    /// The server is frozen for so long.
     Stopped(Duration),
     /// The server is killed, and started again after so long.
     Killed(Duration),
@@ -20,16 +20,16 @@ pub enum Fault {
     Cut,
     /// The server closes all connections.
     Dismissed,
-    /// The traffic of all clients, or of one of them, suffers for so long.
-    Suffers(Traffic, Option<usize>, Duration),
+    /// The traffic of all clients, or of one of them, is disrupted for so long.
+    Network(Traffic, Option<usize>, Duration),
     /// The server takes no more data for so long.
     Full(Duration),
-    /// The server only lets itself be read for so long.
+    /// The server is read-only for so long.
     ReadOnly(Duration),
     /// Somebody else holds the lock on all sessions for so long.
     Locked(Duration),
-    /// The server forgets the scripts that it knew.
-    ForgetsScripts,
+    /// The server's script cache is flushed.
+    ScriptFlush,
     /// The server keeps a copy of its data, which the next crash brings back.
     Copied,
 }
@@ -52,7 +52,7 @@ impl Fault {
             5 => Self::Dismissed,
             6 if is_redis => Self::Full(pause),
             7 => Self::ReadOnly(pause),
-            8 if is_redis => Self::ForgetsScripts,
+            8 if is_redis => Self::ScriptFlush,
             8 => Self::Locked(pause),
             _ => {
                 let client = (rng.usize(..3) > 0).then(|| rng.usize(..2));
@@ -67,12 +67,12 @@ impl Fault {
                     Traffic::Refused,
                 ];
                 let traffic = rng.choice(&traffic).copied().unwrap_or(Traffic::Refused);
-                Self::Suffers(traffic, client, pause)
+                Self::Network(traffic, client, pause)
             }
         }
     }
 
-    /// One word for it.
+    /// Its name in the report.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -80,26 +80,26 @@ impl Fault {
             Self::Killed(_) => "killed",
             Self::Cut => "cut",
             Self::Dismissed => "dismissed",
-            Self::Suffers(Traffic::Delayed(_), ..) => "delayed",
-            Self::Suffers(Traffic::Unanswered, ..) => "unanswered",
-            Self::Suffers(Traffic::Swallowed, ..) => "swallowed",
-            Self::Suffers(Traffic::RequestCut(_), ..) => "request cut",
-            Self::Suffers(Traffic::AnswerCut(_), ..) => "answer cut",
-            Self::Suffers(..) => "refused",
+            Self::Network(Traffic::Delayed(_), ..) => "delayed",
+            Self::Network(Traffic::Unanswered, ..) => "unanswered",
+            Self::Network(Traffic::Swallowed, ..) => "swallowed",
+            Self::Network(Traffic::RequestCut(_), ..) => "request cut",
+            Self::Network(Traffic::AnswerCut(_), ..) => "answer cut",
+            Self::Network(..) => "refused",
             Self::Full(_) => "full",
             Self::ReadOnly(_) => "read-only",
             Self::Locked(_) => "locked",
-            Self::ForgetsScripts => "scripts forgotten",
+            Self::ScriptFlush => "scripts flushed",
             Self::Copied => "copied",
         }
     }
 
-    /// Brings it about, and ends it.
+    /// Injects the fault, and ends it.
     ///
     /// # Panics
     ///
-    /// If the server cannot be told to.
-    pub async fn happen(self, machine: &mut Machine, proxies: &[Proxy]) {
+    /// If the server refuses a command.
+    pub async fn inject(self, machine: &mut Machine, proxies: &[Proxy]) {
         match self {
             Self::Stopped(time) => {
                 machine.pause();
@@ -112,7 +112,7 @@ impl Fault {
                 machine.restart();
             }
             Self::Cut => proxies.iter().for_each(Proxy::cut),
-            Self::Suffers(traffic, client, time) => {
+            Self::Network(traffic, client, time) => {
                 let chosen = || {
                     let all = proxies.iter().enumerate();
                     all.filter(|(at, _)| client.is_none_or(|client| client == *at))
@@ -126,20 +126,20 @@ impl Fault {
                 }
             }
             _ => match machine {
-                Machine::Redis(_) => self.happen_to_redis(machine).await,
-                Machine::Postgres(_) => self.happen_to_postgres(&machine.url()).await,
+                Machine::Redis(_) => self.inject_into_redis(machine).await,
+                Machine::Postgres(_) => self.inject_into_postgres(&machine.url()).await,
             },
         }
     }
 
-    async fn happen_to_redis(self, machine: &Machine) {
+    async fn inject_into_redis(self, machine: &Machine) {
         let done = |words: &[&str]| {
             let answer = machine.ask(words);
             assert!(!answer.starts_with('-'), "{words:?}: {answer}");
         };
         match self {
             Self::Dismissed => done(&["CLIENT", "KILL", "TYPE", "normal"]),
-            Self::ForgetsScripts => done(&["SCRIPT", "FLUSH"]),
+            Self::ScriptFlush => done(&["SCRIPT", "FLUSH"]),
             Self::Copied => done(&["SAVE"]),
             Self::Full(time) => {
                 done(&["CONFIG", "SET", "maxmemory", "1"]);
@@ -158,7 +158,7 @@ impl Fault {
         }
     }
 
-    async fn happen_to_postgres(self, url: &str) {
+    async fn inject_into_postgres(self, url: &str) {
         let mut admin = PgConnection::connect(url).await.unwrap();
         let run = async |admin: &mut PgConnection, sql: &'static str| {
             admin.execute(raw_sql(sql)).await.unwrap();

@@ -1,4 +1,4 @@
-//! The servers that are made to suffer, and stores on them.
+//! The servers into which faults are injected, and stores on them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +92,7 @@ impl Machine {
         self.url_at(self.port())
     }
 
-    /// Stops it where it is.
+    /// Freezes it.
     pub fn pause(&mut self) {
         waiting(|| match self {
             Self::Redis(server) => server.pause(),
@@ -100,7 +100,7 @@ impl Machine {
         });
     }
 
-    /// Lets it go on.
+    /// Resumes it.
     pub fn resume(&mut self) {
         waiting(|| match self {
             Self::Redis(server) => server.resume(),
@@ -151,7 +151,7 @@ fn waiting<T>(function: impl FnOnce() -> T) -> T {
 ///
 /// # Errors
 ///
-/// The store's.
+/// If the store fails.
 pub async fn prepare(url: &str) -> Result<(), StoreError> {
     if url.starts_with("postgres") {
         PostgresStore::builder(url).migrate().await?;
@@ -164,7 +164,7 @@ pub async fn prepare(url: &str) -> Result<(), StoreError> {
 ///
 /// # Errors
 ///
-/// The store's.
+/// If the store fails.
 pub async fn open(url: &str, limit: Duration) -> Result<SharedStore, StoreError> {
     Ok(if url.starts_with("postgres") {
         // Enough for one change of each kind: a fifth is left to reads.

@@ -1,4 +1,4 @@
-//! Stores on one server, which is stopped, killed, cut off and filled under the load of two
+//! Stores on one server, which is frozen, killed, made unreachable and filled under the load of two
 //! processes.
 
 mod fault;
@@ -11,5 +11,5 @@ pub use fault::Fault;
 pub use machine::{Durability, Kind, Machine, open, prepare};
 pub use run::{Report, run};
 pub use session_conformance::{Proxy, Traffic};
-pub use sign_in::{sign_in_as_told, sign_in_at_once};
+pub use sign_in::{sign_in_at_once, sign_in_on_request};
 pub use worker::work;

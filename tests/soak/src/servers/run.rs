@@ -18,10 +18,10 @@ use crate::recorded::{Recorded, now};
 use crate::servers::Proxy;
 use crate::servers::fault::Fault;
 use crate::servers::machine::{Durability, Kind, Machine, open, prepare};
-use crate::servers::worker::{Orders, Worker};
+use crate::servers::worker::{Settings, Worker};
 use crate::target::Plan;
 
-/// The time limit of a call to a store.
+/// The timeout of a call to a store.
 pub(crate) const LIMIT: Duration = Duration::from_secs(1);
 /// The time that a busy machine may add before a call counts as hung.
 pub(crate) const GRACE: Duration = Duration::from_secs(4);
@@ -33,7 +33,7 @@ pub(crate) const RECOVERY: Duration = Duration::from_secs(30);
 pub struct Report {
     /// The data that the server keeps in a crash.
     pub durability: Durability,
-    /// The broken promises.
+    /// The violations.
     pub findings: Findings,
     /// The number of faults of each kind.
     pub faults: BTreeMap<&'static str, usize>,
@@ -73,13 +73,13 @@ pub async fn run(
     program: &Path,
 ) -> Result<Report, String> {
     let mut machine = Machine::start(kind, durability);
-    let told = |error: session_core::StoreError| format!("{error}: {:?}", error_source(&error));
-    prepare(&machine.url()).await.map_err(told)?;
+    let describe = |error: session_core::StoreError| format!("{error}: {:?}", error_source(&error));
+    prepare(&machine.url()).await.map_err(describe)?;
     if let Machine::Postgres(server) = &machine {
         checkpoint(&server.url()).await?;
     }
     let ledger = Arc::new(Mutex::new(Ledger::default()));
-    let store = open(&machine.url(), LIMIT).await.map_err(told)?;
+    let store = open(&machine.url(), LIMIT).await.map_err(describe)?;
     let counters = counters(SharedStore::clone(&store), &ledger).await?;
     let proxies = [
         Proxy::start(machine.port()).await,
@@ -87,7 +87,7 @@ pub async fn run(
     ];
     let mut workers = Vec::new();
     for (number, proxy) in proxies.iter().enumerate() {
-        let orders = Orders {
+        let settings = Settings {
             url: machine.url_at(proxy.port()),
             seed: plan
                 .seed
@@ -95,9 +95,9 @@ pub async fn run(
             name: format!("worker{number}"),
             counters: counters.clone(),
         };
-        workers.push(Worker::start(program, &orders, &ledger).await?);
+        workers.push(Worker::start(program, &settings, &ledger).await?);
     }
-    let faults = trouble(plan, durability, &mut machine, &proxies).await;
+    let faults = inject_faults(plan, durability, &mut machine, &proxies).await;
     for worker in &workers {
         worker.goes_on().await?;
     }
@@ -105,7 +105,7 @@ pub async fn run(
         worker.stop().await?;
     }
     recovered(&store).await?;
-    Ledger::audit(&ledger, store).await.map_err(told)?;
+    Ledger::audit(&ledger, store).await.map_err(describe)?;
     let findings = ledger.lock().findings();
     Ok(Report {
         durability,
@@ -114,8 +114,8 @@ pub async fn run(
     })
 }
 
-/// Brings about one fault after the other until the time is over; then none is left.
-async fn trouble(
+/// Injects one fault after the other until the time is over; then none is left.
+async fn inject_faults(
     plan: Plan,
     durability: Durability,
     machine: &mut Machine,
@@ -128,13 +128,13 @@ async fn trouble(
         sleep(Duration::from_millis(rng.u64(300..=2500))).await;
         let fault = Fault::random(&mut rng, machine.kind(), durability);
         *faults.entry(fault.name()).or_insert(0) += 1;
-        fault.happen(machine, proxies).await;
+        fault.inject(machine, proxies).await;
     }
     if durability == Durability::Lossy {
         sleep(Duration::from_secs(1)).await;
         let fault = Fault::Killed(Duration::ZERO);
         *faults.entry(fault.name()).or_insert(0) += 1;
-        fault.happen(machine, proxies).await;
+        fault.inject(machine, proxies).await;
     }
     faults
 }
@@ -152,10 +152,10 @@ async fn counters(store: SharedStore, ledger: &Arc<Mutex<Ledger>>) -> Result<Vec
 
 /// Writes the tables to disk, so that the first crash does not lose them.
 async fn checkpoint(url: &str) -> Result<(), String> {
-    let told = |error: store_postgres::sqlx::Error| error.to_string();
-    let mut admin = PgConnection::connect(url).await.map_err(told)?;
-    admin.execute("CHECKPOINT").await.map_err(told)?;
-    admin.close().await.map_err(told)
+    let describe = |error: store_postgres::sqlx::Error| error.to_string();
+    let mut admin = PgConnection::connect(url).await.map_err(describe)?;
+    admin.execute("CHECKPOINT").await.map_err(describe)?;
+    admin.close().await.map_err(describe)
 }
 
 /// Waits until the store works again, which it must by itself.

@@ -44,7 +44,7 @@ pub async fn sign_in_at_once(
 /// # Errors
 ///
 /// If a line cannot be followed.
-pub async fn sign_in_as_told(url: &str) -> Result<(), String> {
+pub async fn sign_in_on_request(url: &str) -> Result<(), String> {
     let store = open(url, Duration::from_secs(10))
         .await
         .map_err(|error| error.to_string())?;
@@ -53,7 +53,7 @@ pub async fn sign_in_as_told(url: &str) -> Result<(), String> {
     while let Ok(Some(line)) = lines.next_line().await {
         let words: Vec<_> = line.split(' ').collect();
         let &[subject, max, policy, count] = words.as_slice() else {
-            return Err(format!("{line:?} is no order"));
+            return Err(format!("{line:?} is not a request"));
         };
         let subject = Subject::new(subject).map_err(|error| error.to_string())?;
         let limit = SignInLimit {

@@ -19,12 +19,12 @@ use crate::ledger::Ledger;
 use crate::recorded::Recorded;
 use crate::servers::machine::open;
 use crate::servers::run::{GRACE, LIMIT, RECOVERY};
-use crate::time_limit::TimeLimit;
+use crate::timeout::CallTimeout;
 use crate::worker::{self, Load};
 
-/// The orders of a worker, in one line.
+/// The settings of a worker, in one line.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Orders {
+pub(crate) struct Settings {
     pub(crate) url: String,
     pub(crate) seed: u64,
     pub(crate) name: String,
@@ -35,7 +35,7 @@ pub(crate) struct Orders {
 pub(crate) struct Worker {
     name: String,
     process: Child,
-    orders: ChildStdin,
+    settings: ChildStdin,
     reading: JoinHandle<()>,
     acknowledged: Arc<AtomicU64>,
 }
@@ -43,30 +43,30 @@ pub(crate) struct Worker {
 impl Worker {
     pub(crate) async fn start(
         program: &Path,
-        orders: &Orders,
+        settings: &Settings,
         ledger: &Arc<Mutex<Ledger>>,
     ) -> Result<Self, String> {
-        let told = |error: std::io::Error| format!("{}: {error}", orders.name);
+        let describe = |error: std::io::Error| format!("{}: {error}", settings.name);
         let mut process = Command::new(program)
             .arg("worker")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .map_err(told)?;
+            .map_err(describe)?;
         let mut stdin = process.stdin.take().ok_or("no input")?;
         let stdout = process.stdout.take().ok_or("no output")?;
-        let line = serde_json::to_string(orders).map_err(|error| error.to_string())?;
+        let line = serde_json::to_string(settings).map_err(|error| error.to_string())?;
         stdin
             .write_all(format!("{line}\n").as_bytes())
             .await
-            .map_err(told)?;
+            .map_err(describe)?;
         let acknowledged = Arc::new(AtomicU64::new(0));
         let reading = tokio::spawn(read(stdout, Arc::clone(ledger), Arc::clone(&acknowledged)));
         let worker = Self {
-            name: orders.name.clone(),
+            name: settings.name.clone(),
             process,
-            orders: stdin,
+            settings: stdin,
             reading,
             acknowledged,
         };
@@ -87,7 +87,7 @@ impl Worker {
     }
 
     pub(crate) async fn stop(mut self) -> Result<(), String> {
-        drop(self.orders);
+        drop(self.settings);
         let ended = timeout(RECOVERY, self.process.wait()).await;
         let status = ended
             .map_err(|_| format!("{} does not stop", self.name))?
@@ -113,28 +113,32 @@ async fn read(from: ChildStdout, ledger: Arc<Mutex<Ledger>>, acknowledged: Arc<A
     }
 }
 
-/// Acts as a worker: reads its orders, prints its journal, and stops when its input ends.
+/// Runs a worker: reads its settings, prints its journal, and stops when its input ends.
 ///
 /// # Errors
 ///
-/// If the orders cannot be followed.
+/// If the settings are invalid, or the store does not open.
 pub async fn work() -> Result<(), String> {
     let mut input = BufReader::new(tokio::io::stdin()).lines();
-    let told = |error: std::io::Error| error.to_string();
-    let line = input.next_line().await.map_err(told)?.ok_or("no orders")?;
-    let orders: Orders = serde_json::from_str(&line).map_err(|error| error.to_string())?;
+    let describe = |error: std::io::Error| error.to_string();
+    let line = input
+        .next_line()
+        .await
+        .map_err(describe)?
+        .ok_or("no settings")?;
+    let settings: Settings = serde_json::from_str(&line).map_err(|error| error.to_string())?;
     let (journal, written) = printed();
-    let store = open(&orders.url, LIMIT)
+    let store = open(&settings.url, LIMIT)
         .await
         .map_err(|error| error.to_string())?;
-    let store = TimeLimit::on(store, LIMIT, GRACE, Arc::clone(&journal));
+    let store = CallTimeout::on(store, LIMIT, GRACE, Arc::clone(&journal));
     let recorded = Recorded::new(Arc::new(store), journal);
-    let counters = orders.counters.iter();
+    let counters = settings.counters.iter();
     let counters = counters.filter_map(|text| TokenFormat::default().decode(text.as_bytes()));
     let load = Load {
-        name: orders.name,
+        name: settings.name,
         counters: counters.collect(),
-        ..Load::new(orders.seed)
+        ..Load::new(settings.seed)
     };
     let stop = Arc::new(AtomicBool::new(false));
     let working = tokio::spawn(worker::run(recorded, load, Arc::clone(&stop)));

@@ -17,7 +17,7 @@ const TARGETS: [(&str, u32); 4] = [
     ("draining", 12),
 ];
 
-/// Each run of the cluster, with the promise that it shows and its seconds.
+/// Each run of the cluster, with the guarantee that it tests and its seconds.
 const ON_A_CLUSTER: [(&str, &str, u32); 2] = [
     (
         "five_nodes_go_through_a_minute_of_faults_and_lose_nothing",

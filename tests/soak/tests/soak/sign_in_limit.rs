@@ -14,10 +14,10 @@ const ROUNDS: usize = 100;
 const LIMIT: usize = 3;
 const EACH: usize = 25;
 
-/// Another process, which signs in as it is told.
+/// Another process, which signs in on request.
 struct Process {
     child: Child,
-    orders: Option<ChildStdin>,
+    input: Option<ChildStdin>,
     answers: BufReader<ChildStdout>,
 }
 
@@ -29,19 +29,19 @@ impl Process {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let orders = child.stdin.take();
+        let input = child.stdin.take();
         let answers = BufReader::new(child.stdout.take().unwrap());
         let mut process = Self {
             child,
-            orders,
+            input,
             answers,
         };
         assert_eq!(process.answer(), "ready");
         process
     }
 
-    fn order(&mut self, order: &str) {
-        writeln!(self.orders.as_mut().unwrap(), "{order}").unwrap();
+    fn send(&mut self, request: &str) {
+        writeln!(self.input.as_mut().unwrap(), "{request}").unwrap();
     }
 
     fn answer(&mut self) -> String {
@@ -53,7 +53,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.orders = None;
+        self.input = None;
         let _ = self.child.wait();
     }
 }
@@ -67,7 +67,7 @@ async fn three_are_left_each_time(url: &str) {
         let refuses = round % 2 == 1;
         let policy = if refuses { "refuse" } else { "oldest" };
         for process in &mut processes {
-            process.order(&format!("{name} {LIMIT} {policy} {EACH}"));
+            process.send(&format!("{name} {LIMIT} {policy} {EACH}"));
         }
         let admitted: usize = processes
             .iter_mut()

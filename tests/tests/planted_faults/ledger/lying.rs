@@ -18,7 +18,7 @@ use test_intercept::Interceptor;
 pub(crate) enum Lie {
     None,
     /// No lie: it says that it does not know.
-    LosesAnswers,
+    LosesReplies,
     LosesWrites,
     LosesTouches,
     ArrivesLate,
@@ -29,7 +29,7 @@ pub(crate) enum Lie {
     RevokesAllButOne,
     AdmitsStale,
     Doubles,
-    ForgetsLimits,
+    IgnoresLimits,
     Hangs,
 }
 
@@ -69,7 +69,7 @@ impl Interceptor<SharedStore> for Lying {
         record: &NewRecord,
     ) -> Result<CreateOutcome, StoreError> {
         let answer = store.create(id, record).await;
-        if self.tells(Lie::LosesAnswers, 10) {
+        if self.tells(Lie::LosesReplies, 10) {
             return Err(unknown());
         }
         answer
@@ -128,7 +128,7 @@ impl Interceptor<SharedStore> for Lying {
             };
         }
         let answer = store.apply(id, change, seen).await;
-        if self.tells(Lie::LosesAnswers, 10) {
+        if self.tells(Lie::LosesReplies, 10) {
             return Err(unknown());
         }
         if let Ok(ApplyOutcome::Applied { record, .. }) = &answer
@@ -154,7 +154,7 @@ impl Interceptor<SharedStore> for Lying {
             return Ok(true);
         }
         let answer = store.delete(id, remember).await;
-        if self.tells(Lie::LosesAnswers, 10) {
+        if self.tells(Lie::LosesReplies, 10) {
             return Err(unknown());
         }
         answer
@@ -172,9 +172,9 @@ impl Interceptor<SharedStore> for Lying {
             let fresh = store.ticket(ticket.subject()).await?;
             return store.sign_in(&fresh, id, record, limit).await;
         }
-        let limit = limit.filter(|_| self.lie != Lie::ForgetsLimits);
+        let limit = limit.filter(|_| self.lie != Lie::IgnoresLimits);
         let answer = store.sign_in(ticket, id, record, limit).await;
-        if self.tells(Lie::LosesAnswers, 10) {
+        if self.tells(Lie::LosesReplies, 10) {
             return Err(unknown());
         }
         answer
@@ -204,7 +204,7 @@ impl Interceptor<SharedStore> for Lying {
             return store.revoke(subject, spared).await;
         }
         let answer = store.revoke(subject, except).await;
-        if self.tells(Lie::LosesAnswers, 4) {
+        if self.tells(Lie::LosesReplies, 4) {
             return Err(unknown());
         }
         answer

@@ -28,7 +28,7 @@ const LIES: [(Lie, Finding); 12] = [
     (Lie::RevokesAllButOne, Finding::Revived),
     (Lie::AdmitsStale, Finding::Revived),
     (Lie::Doubles, Finding::Doubled),
-    (Lie::ForgetsLimits, Finding::OverLimit),
+    (Lie::IgnoresLimits, Finding::OverLimit),
     (Lie::Hangs, Finding::Hung),
 ];
 
@@ -100,7 +100,7 @@ fn nothing_is_found_where_nothing_is_wrong() {
 }
 
 fn nothing_is_found_where_answers_are_lost_and_the_store_says_so() {
-    let findings = findings(Lie::LosesAnswers, 7);
+    let findings = findings(Lie::LosesReplies, 7);
     assert!(findings.broken.is_empty(), "{findings}");
     assert!(findings.unknown > 10, "{findings}");
 }

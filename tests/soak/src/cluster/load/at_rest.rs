@@ -1,4 +1,4 @@
-//! The look at everything once nothing else is asked.
+//! The final reads, once the load is off.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,13 +8,13 @@ use futures_util::future::join_all;
 use session_core::store::{SessionId, Subject};
 
 use super::{LIMIT, Load, is_limited};
-use crate::cluster::nodes::{NODES, PATIENCE, Process};
-use crate::cluster::order::{Answer, Order};
+use crate::cluster::nodes::{CALL_TIMEOUT, NODES, Process};
+use crate::cluster::protocol::{Request, Response};
 use crate::event::{Event, Found, Id, Span};
 use crate::recorded;
 
 impl Load {
-    /// Looks at every session on every node, once nothing else is asked.
+    /// Reads every session on every node, once the load is off.
     pub(crate) async fn settle(&self) -> Result<(), String> {
         let ids = self.ledger.lock().ids();
         let mut counts = BTreeMap::<Subject, usize>::new();
@@ -57,12 +57,15 @@ impl Load {
     async fn look_at(&self, id: SessionId, node: usize) -> Result<Found, String> {
         let process: Arc<Process> = self.cluster.process(node).ok_or("a node is missing")?;
         let mut last = None;
-        // The machine may be busy with other things, and so may a node be: every "no" is asked of
-        // all.
+        // The machine may be busy with other things, and so may a node be: an absent session is
+        // looked up on all nodes.
         for _ in 0..60 {
-            match process.call(Order::Load { id: Id(id) }, PATIENCE).await {
-                Ok(Answer::Live(sight)) => return Ok(Found::Read(sight)),
-                Ok(Answer::Gone) => return Ok(Found::Nothing),
+            match process
+                .call(Request::Load { id: Id(id) }, CALL_TIMEOUT)
+                .await
+            {
+                Ok(Response::Live(sight)) => return Ok(Found::Read(sight)),
+                Ok(Response::Gone) => return Ok(Found::Nothing),
                 other => last = Some(other),
             }
             tokio::time::sleep(Duration::from_millis(100)).await;

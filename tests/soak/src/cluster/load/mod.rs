@@ -1,4 +1,4 @@
-//! Operations on all nodes, so many a second, whatever becomes of them.
+//! A steady rate of operations on all nodes, whatever their outcomes.
 //!
 //! The other methods of `Load` are in `operations`, `notes` and `at_rest`.
 
@@ -17,11 +17,11 @@ use test_servers::nodes::Failed;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::cluster::figures::{Figures, Sort};
+use crate::cluster::metrics::{Metrics, Sort};
 use crate::cluster::moment::now;
-use crate::cluster::nodes::{Cluster, NODES, PATIENCE};
-use crate::cluster::order::{Answer, Order};
+use crate::cluster::nodes::{CALL_TIMEOUT, Cluster, NODES};
 use crate::cluster::pool::Pool;
+use crate::cluster::protocol::{Request, Response};
 use crate::ledger::{Ledger, View};
 use crate::recorded;
 
@@ -33,7 +33,7 @@ const CALLS: usize = 128;
 /// The number of times that an operation is drawn anew when there is nothing to do: a revoke, say,
 /// where nobody signed in.
 const TRIES: u32 = 8;
-const BEAT: Duration = Duration::from_millis(5);
+const TICK: Duration = Duration::from_millis(5);
 /// The number of subjects that sign in at a time.
 const SUBJECTS: usize = 200;
 /// The beginning of the names of subjects with a limit: one of ten.
@@ -46,12 +46,12 @@ const SAVED: [&str; 4] = ["a", "b", "c", "d"];
 const CLOCK_ERROR: Duration = Duration::from_secs(15);
 
 /// The answer to a call, or the reason why there is none.
-type Reply = Result<Answer, Failed>;
+type Reply = Result<Response, Failed>;
 
 /// A call that is over.
 #[derive(Clone, Copy, Debug)]
 struct Call {
-    /// The life of the node that was asked.
+    /// The incarnation of the node that was called.
     life: View,
     begun: Timestamp,
     ended: Timestamp,
@@ -67,9 +67,9 @@ pub(crate) struct Load {
     pub(crate) ledger: Mutex<Ledger>,
     pool: Mutex<Pool>,
     /// The measurements.
-    pub(crate) figures: Mutex<Figures>,
+    pub(crate) metrics: Mutex<Metrics>,
     dice: Mutex<Dice>,
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     /// For calls to each node.
     rooms: [Semaphore; NODES],
     is_on: watch::Sender<bool>,
@@ -92,14 +92,14 @@ impl Load {
             rate,
             ledger: Mutex::new(Ledger::of_cluster(CLOCK_ERROR)),
             pool: Mutex::default(),
-            figures: Mutex::default(),
+            metrics: Mutex::default(),
             dice: Mutex::new(Dice {
                 rng: Rng::with_seed(seed),
                 subjects: VecDeque::new(),
                 next_subject: 0,
                 next_number: 0,
             }),
-            room: Arc::new(Semaphore::new(OPERATIONS as usize)),
+            permits: Arc::new(Semaphore::new(OPERATIONS as usize)),
             rooms: [const { Semaphore::const_new(CALLS) }; NODES],
             is_on: watch::Sender::new(false),
         }
@@ -108,23 +108,23 @@ impl Load {
     /// Begins calls for as long as it is turned on, until it is dropped.
     pub(crate) async fn run(self: Arc<Self>) {
         let mut is_on = self.is_on.subscribe();
-        let mut beats = interval(BEAT);
+        let mut beats = interval(TICK);
         beats.set_missed_tick_behavior(MissedTickBehavior::Burst);
-        let millis = u32::try_from(BEAT.as_millis()).unwrap_or(1);
+        let millis = u32::try_from(TICK.as_millis()).unwrap_or(1);
         // Thousandths of an operation that are due.
         let mut due = 0;
         loop {
             if is_on.wait_for(|is_on| *is_on).await.is_err() {
                 return;
             }
-            // At once for every beat that was missed while it was turned off.
+            // At once for every tick that was missed while it was turned off.
             beats.tick().await;
             due += self.rate * millis;
-            // What could not be asked when it was due is made up for, a fifth above the rate at
-            // most.
-            let owed = self.figures.lock().make_up(due / 5000);
-            for _ in 0..due / 1000 + owed {
-                match Arc::clone(&self.room).try_acquire_owned() {
+            // Calls that could not be made when they were due are made later, at most a fifth above
+            // the rate.
+            let overdue = self.metrics.lock().take_overdue(due / 5000);
+            for _ in 0..due / 1000 + overdue {
+                match Arc::clone(&self.permits).try_acquire_owned() {
                     Ok(place) => {
                         let load = Arc::clone(&self);
                         tokio::spawn(async move {
@@ -136,7 +136,7 @@ impl Load {
                             drop(place);
                         });
                     }
-                    Err(_) => self.figures.lock().left_out += 1,
+                    Err(_) => self.metrics.lock().left_out += 1,
                 }
             }
             due %= 1000;
@@ -145,7 +145,7 @@ impl Load {
 
     /// Begins to make calls.
     pub(crate) fn turn_on(&self) {
-        self.figures.lock().go_on();
+        self.metrics.lock().go_on();
         self.is_on.send_replace(true);
     }
 
@@ -153,7 +153,7 @@ impl Load {
     pub(crate) async fn turn_off(&self) {
         self.is_on.send_replace(false);
         // Every call ends in time.
-        drop(self.room.acquire_many(OPERATIONS).await);
+        drop(self.permits.acquire_many(OPERATIONS).await);
     }
 
     /// Four of five times the node that a session is bound to, if that one takes calls.
@@ -177,20 +177,20 @@ impl Load {
         self.cluster.serving(node).is_some() && self.rooms[node].available_permits() > 0
     }
 
-    async fn call(&self, sort: Sort, node: usize, order: Order) -> (Call, Reply) {
+    async fn call(&self, sort: Sort, node: usize, request: Request) -> (Call, Reply) {
         let process = self.cluster.serving(node);
         let life = process.as_ref().map_or(0, |process| process.number());
         let (begun, since) = (recorded::now(), now());
         let reply = match (self.rooms[node].try_acquire(), process) {
-            (Ok(_place), Some(process)) => process.call(order, PATIENCE).await,
+            (Ok(_permit), Some(process)) => process.call(request, CALL_TIMEOUT).await,
             (Ok(_), None) => Err(Failed::Unsent),
             (Err(_), _) => {
-                self.figures.lock().left_out += 1;
+                self.metrics.lock().left_out += 1;
                 Err(Failed::Unsent)
             }
         };
         let ended = recorded::now();
-        self.figures.lock().called(sort, since, reply.as_ref());
+        self.metrics.lock().called(sort, since, reply.as_ref());
         (Call { life, begun, ended }, reply)
     }
 }

@@ -1,4 +1,4 @@
-//! What the ledger is told of each call.
+//! Records each call in the ledger.
 
 use std::collections::BTreeMap;
 
@@ -6,17 +6,17 @@ use session_core::store::SessionId;
 use test_servers::nodes::Failed;
 
 use super::{Call, Load, Reply, SAVED};
-use crate::cluster::order::Answer;
 use crate::cluster::pool::Held;
+use crate::cluster::protocol::Response;
 use crate::event::{Event, Found, Id, Sight, Span};
 use crate::findings::Finding;
 
 impl Load {
-    /// Writes down what was acknowledged, or may have happened.
+    /// Records what was acknowledged, or may have happened.
     pub(super) fn note(&self, call: &Call, reply: &Reply, event: impl FnOnce(Span) -> Event) {
         let ended = match reply {
-            Err(Failed::Unanswered) | Ok(Answer::Unknown(_)) => None,
-            Err(Failed::Unsent) | Ok(Answer::Refused(_) | Answer::Conflict) => return,
+            Err(Failed::Unanswered) | Ok(Response::Unknown(_)) => None,
+            Err(Failed::Unsent) | Ok(Response::Refused(_) | Response::Conflict) => return,
             Ok(_) => Some(call.ended),
         };
         let begun = call.begun;
@@ -24,7 +24,7 @@ impl Load {
         self.ledger.lock().add_from(call.life, event);
     }
 
-    /// Writes down that entries were set to numbers.
+    /// Records that entries were set to numbers.
     pub(super) fn wrote(
         &self,
         call: &Call,
@@ -34,8 +34,8 @@ impl Load {
     ) {
         let mut before = BTreeMap::new();
         match reply {
-            Ok(Answer::Gone) => return,
-            Ok(Answer::Wrote { before: sight, .. }) => {
+            Ok(Response::Gone) => return,
+            Ok(Response::Wrote { before: sight, .. }) => {
                 self.shown(call, id, sight);
                 before.clone_from(&sight.entries);
             }
@@ -53,13 +53,13 @@ impl Load {
         });
     }
 
-    /// Writes down what an answer shows of a session.
+    /// Records what an answer shows of a session.
     pub(super) fn saw(&self, call: &Call, reply: &Reply, id: SessionId) {
         match reply {
-            Ok(Answer::Live(sight) | Answer::Wrote { after: sight, .. }) => {
+            Ok(Response::Live(sight) | Response::Wrote { after: sight, .. }) => {
                 self.shown(call, id, sight);
             }
-            Ok(Answer::Gone) => self.found(call, id, Found::Nothing),
+            Ok(Response::Gone) => self.found(call, id, Found::Nothing),
             _ => {}
         }
     }
@@ -90,7 +90,7 @@ impl Load {
         self.saw(call, reply, held.id);
         let mut pool = self.pool.lock();
         match reply {
-            Ok(Answer::Gone) => pool.bury(held.id),
+            Ok(Response::Gone) => pool.bury(held.id),
             _ => pool.add(held),
         }
     }

@@ -1,4 +1,4 @@
-//! The operations: what is asked of which node.
+//! The operations, and the choice of a node for each.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use futures_util::future::join_all;
 use session_core::store::{SessionId, Shard, Sharding};
 
 use super::{CLOCK_ERROR, LIMIT, Load, SAVED, is_limited};
-use crate::cluster::figures::Sort;
+use crate::cluster::metrics::Sort;
 use crate::cluster::moment::now;
-use crate::cluster::order::{Answer, Order, SECRET};
 use crate::cluster::pool::Held;
+use crate::cluster::protocol::{Request, Response, SECRET};
 use crate::event::{Event, Id};
 
 impl Load {
@@ -70,13 +70,13 @@ impl Load {
         };
         let limit = subject.as_ref().filter(|it| is_limited(it)).map(|_| LIMIT);
         let life = seconds * 1000;
-        let order = match subject.clone() {
-            None => Order::Create {
+        let request = match subject.clone() {
+            None => Request::Create {
                 id: Id(id),
                 secret,
                 life,
             },
-            Some(subject) => Order::SignIn {
+            Some(subject) => Request::SignIn {
                 id: Id(id),
                 subject,
                 secret,
@@ -84,10 +84,10 @@ impl Load {
                 limit,
             },
         };
-        let (call, reply) = self.call(Sort::Write, node, order).await;
+        let (call, reply) = self.call(Sort::Write, node, request).await;
         if let (Some(subject), Some(_)) = (subject.clone(), limit) {
             let begun = call.begun;
-            self.note(&call, &reply, |_| Event::MadeRoom { subject, begun });
+            self.note(&call, &reply, |_| Event::Evicted { subject, begun });
         }
         self.note(&call, &reply, |span| Event::Began {
             id: Id(id),
@@ -96,7 +96,7 @@ impl Load {
             ticket_at: None,
             life: Some(life),
         });
-        if let Ok(Answer::Live(_)) = &reply {
+        if let Ok(Response::Live(_)) = &reply {
             let entries = vec![(SECRET.to_owned(), secret)];
             self.wrote(&call, &reply, id, entries);
             self.saw(&call, &reply, id);
@@ -107,7 +107,7 @@ impl Load {
                 lives_until: now() + Duration::from_secs(seconds) - CLOCK_ERROR,
             });
         }
-        matches!(reply, Ok(Answer::Live(_)))
+        matches!(reply, Ok(Response::Live(_)))
     }
 
     async fn write(&self, is_save: bool) -> Option<()> {
@@ -126,12 +126,12 @@ impl Load {
             true => SAVED.map(|name| (name.to_owned(), number)).to_vec(),
             false => vec![(format!("n{node}"), number)],
         };
-        let order = Order::Write {
+        let request = Request::Write {
             id: Id(held.id),
             entries: entries.clone(),
             padding,
         };
-        let (call, reply) = self.call(Sort::Write, node, order).await;
+        let (call, reply) = self.call(Sort::Write, node, request).await;
         self.wrote(&call, &reply, held.id, entries);
         self.give_back(held, &call, &reply);
         Some(())
@@ -144,14 +144,14 @@ impl Load {
             let node = self.node(dice, held.id);
             (held, node, dice.rng.u64(..))
         };
-        let order = Order::Renew {
+        let request = Request::Renew {
             id: Id(held.id),
             issue,
             replaces: held.secret,
         };
-        let (call, reply) = self.call(Sort::Write, node, order).await;
+        let (call, reply) = self.call(Sort::Write, node, request).await;
         self.wrote(&call, &reply, held.id, vec![(SECRET.to_owned(), issue)]);
-        if let Ok(Answer::Wrote { .. }) = &reply {
+        if let Ok(Response::Wrote { .. }) = &reply {
             held.secret = issue;
         }
         self.give_back(held, &call, &reply);
@@ -176,11 +176,11 @@ impl Load {
                 }
             }
         };
-        let (sort, order) = match touches {
-            true => (Sort::Touch, Order::Touch { id: Id(id) }),
-            false => (Sort::Read, Order::Load { id: Id(id) }),
+        let (sort, request) = match touches {
+            true => (Sort::Touch, Request::Touch { id: Id(id) }),
+            false => (Sort::Read, Request::Load { id: Id(id) }),
         };
-        let (call, reply) = self.call(sort, node, order).await;
+        let (call, reply) = self.call(sort, node, request).await;
         match held {
             Some(held) => self.give_back(held, &call, &reply),
             None => self.saw(&call, &reply, id),
@@ -196,12 +196,12 @@ impl Load {
             (held.id, self.any_node(dice))
         };
         let (call, reply) = self
-            .call(Sort::End, node, Order::Delete { id: Id(id) })
+            .call(Sort::End, node, Request::Delete { id: Id(id) })
             .await;
         self.saw(&call, &reply, id);
         let ids = vec![Id(id)];
         self.note(&call, &reply, |span| Event::Ended { ids, span });
-        if let Ok(Answer::Ended(_) | Answer::Gone) = reply {
+        if let Ok(Response::Ended(_) | Response::Gone) = reply {
             self.pool.lock().end(id);
         }
         Some(())
@@ -217,13 +217,13 @@ impl Load {
             let except = dice.rng.bool().then_some(Id(held.id));
             (self.any_node(dice), subject, except)
         };
-        let order = Order::Revoke {
+        let request = Request::Revoke {
             subject: subject.clone(),
             except,
         };
-        let (call, reply) = self.call(Sort::End, node, order).await;
+        let (call, reply) = self.call(Sort::End, node, request).await;
         let ids = match &reply {
-            Ok(Answer::Ended(ids)) => ids.clone(),
+            Ok(Response::Ended(ids)) => ids.clone(),
             _ => Vec::new(),
         };
         self.note(&call, &reply, |span| Event::Revoked {

@@ -1,0 +1,156 @@
+//! Requests to a node and its responses: one line of JSON each.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use session_core::store::record::SecretHash;
+use session_core::store::{Record, Subject};
+
+use crate::event::{Id, Sight};
+use crate::recorded::sight;
+
+/// The name under which a [`Sight`] has the number of the newest secret.
+pub(crate) const SECRET: &str = "secret";
+
+/// A request to a node. Numbers stand for secrets: see [`secret`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Request {
+    /// Make an anonymous session that lives for so many milliseconds.
+    Create {
+        /// Its id.
+        id: Id,
+        /// Its secret.
+        secret: u64,
+        /// Milliseconds.
+        life: u64,
+    },
+    /// Take a ticket, and sign in with it.
+    SignIn {
+        /// The id of the new session.
+        id: Id,
+        /// The subject.
+        subject: Subject,
+        /// Its secret.
+        secret: u64,
+        /// Milliseconds.
+        life: u64,
+        /// The most sessions of the subject; the oldest are evicted.
+        limit: Option<usize>,
+    },
+    /// Set entries by one change.
+    Write {
+        /// The session.
+        id: Id,
+        /// The entries and their numbers.
+        entries: Vec<(String, u64)>,
+        /// The number of bytes that each value has besides.
+        padding: usize,
+    },
+    /// Say that the session was used.
+    Touch {
+        /// The session.
+        id: Id,
+    },
+    /// Add a secret.
+    Renew {
+        /// The session.
+        id: Id,
+        /// The new one.
+        issue: u64,
+        /// The one that it follows.
+        replaces: u64,
+    },
+    /// Look at a session.
+    Load {
+        /// The session.
+        id: Id,
+    },
+    /// End a session.
+    Delete {
+        /// The session.
+        id: Id,
+    },
+    /// End all of a subject's sessions but one.
+    Revoke {
+        /// The subject.
+        subject: Subject,
+        /// The session that stays.
+        except: Option<Id>,
+    },
+    /// Report the node's progress.
+    Progress,
+    /// Sum up all sessions that expire later than this many milliseconds since 1970.
+    Digest {
+        /// Milliseconds.
+        after: u64,
+    },
+    /// Set the clock to differ from the machine's by so many milliseconds.
+    Clock {
+        /// Milliseconds.
+        offset: i64,
+    },
+    /// Leave the cluster for good.
+    Leave,
+}
+
+/// A response of a node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Response {
+    /// The session lives.
+    Live(Sight),
+    /// The change is made.
+    Wrote {
+        /// The session before it.
+        before: Sight,
+        /// The session after it.
+        after: Sight,
+    },
+    /// There is no such live session.
+    Gone,
+    /// The change does not fit the session as it stands.
+    Conflict,
+    /// These have ended.
+    Ended(Vec<Id>),
+    /// The progress of the node.
+    Progress(Progress),
+    /// The digest.
+    Digest(u64),
+    /// It is done.
+    Done,
+    /// Nothing is done.
+    Refused(String),
+    /// It is not known what is done.
+    Unknown(String),
+}
+
+/// The progress of a node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// The number of changes that it has of each incarnation of a node.
+    pub(crate) known: BTreeMap<u64, u64>,
+    /// True if it holds what the others hold.
+    pub(crate) is_ready: bool,
+    /// The number of sessions that it holds.
+    pub(crate) sessions: usize,
+}
+
+/// The numbers in a session's entries, with that of its newest secret.
+pub(crate) fn shown(record: &Record) -> Sight {
+    let mut sight = sight(record);
+    let newest = record.slots().last();
+    let number = newest.and_then(|slot| slot.hash.as_bytes().first_chunk().copied());
+    let number = number.map(u64::from_be_bytes);
+    sight
+        .entries
+        .extend(number.map(|number| (SECRET.to_owned(), number)));
+    sight
+}
+
+/// The hash that stands for this secret.
+pub(crate) fn secret(number: u64) -> SecretHash {
+    let mut bytes = [0; 32];
+    for chunk in bytes.chunks_mut(8) {
+        chunk.copy_from_slice(&number.to_be_bytes());
+    }
+    SecretHash::from_bytes(bytes)
+}

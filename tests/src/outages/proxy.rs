@@ -1,0 +1,358 @@
+//! A TCP proxy that injects network faults between a store and its server.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, JoinSet};
+
+/// The treatment of the bytes that pass through a [`Proxy`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Traffic {
+    /// It passes.
+    Passes,
+    /// Each chunk is delayed by so long, also one whose sender has gone meanwhile.
+    Delayed(Duration),
+    /// Nothing arrives, either way, until the traffic is treated otherwise. Then all of it does.
+    Held,
+    /// Passes until so many chunks of replies have come back. Then it is [`Held`](Self::Held).
+    HeldAfter(usize),
+    /// Requests arrive, and no reply comes back.
+    Unanswered,
+    /// Everything is dropped, in both directions.
+    Swallowed,
+    /// The next chunk that a client sends is truncated after so many bytes, and the connection is
+    /// closed.
+    RequestCut(usize),
+    /// The next chunk of a reply is truncated after so many bytes, and the connection is closed.
+    AnswerCut(usize),
+    /// Passes until so many chunks of replies have come back. The next one is lost, and the
+    /// connection is closed.
+    AnswerLost(usize),
+    /// Connections go on, and new ones are closed as soon as they are made.
+    Crowded,
+    /// Connections are cut at once, and new ones as soon as they are made.
+    Refused,
+}
+
+/// A proxy between two ports of this machine. Dropped, it cuts its connections and ends.
+///
+/// ```
+/// # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+/// use session_conformance::{Proxy, Traffic};
+///
+/// let server = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+/// let proxy = Proxy::start(server.local_addr()?.port()).await;
+/// // Connect a store to `proxy.port()`. Then:
+/// proxy.set(Traffic::Unanswered);
+/// # Ok::<(), std::io::Error>(())
+/// # })?;
+/// # Ok::<(), std::io::Error>(())
+/// ```
+#[derive(Debug)]
+pub struct Proxy {
+    port: u16,
+    shared: Arc<Shared>,
+    listening: JoinHandle<()>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    server: AtomicU16,
+    traffic: watch::Sender<Traffic>,
+    /// The number of disconnects so far, and the kind of the last one.
+    disconnect: watch::Sender<(u64, Disconnect)>,
+    /// The bytes that reached the server, and those that came back.
+    passed: [AtomicUsize; 2],
+    /// If set, faults only affect connections on which a client has sent this.
+    word: Option<&'static str>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Disconnect {
+    Closed,
+    Reset,
+    Dropped,
+}
+
+impl Proxy {
+    /// Starts one in front of a port of this machine. Everything passes at first.
+    ///
+    /// # Panics
+    ///
+    /// If no port is free.
+    pub async fn start(server: u16) -> Self {
+        Self::listening(server, None).await
+    }
+
+    /// As [`start`](Self::start), for some connections alone: those on which a client has sent
+    /// `word`. All others pass.
+    ///
+    /// # Panics
+    ///
+    /// If no port is free.
+    pub async fn start_for(server: u16, word: &'static str) -> Self {
+        Self::listening(server, Some(word)).await
+    }
+
+    async fn listening(server: u16, word: Option<&'static str>) -> Self {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let shared = Arc::new(Shared {
+            server: AtomicU16::new(server),
+            traffic: watch::Sender::new(Traffic::Passes),
+            disconnect: watch::Sender::new((0, Disconnect::Closed)),
+            passed: Default::default(),
+            word,
+        });
+        let listening = tokio::spawn(listen(listener, Arc::clone(&shared)));
+        Self {
+            port,
+            shared,
+            listening,
+        }
+    }
+
+    /// The port that it listens on.
+    #[must_use]
+    pub const fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Routes new connections to another server, as a DNS name does after a fail-over. Open ones go
+    /// on.
+    #[doc(alias = "redirect")]
+    pub fn lead_to(&self, server: u16) {
+        self.shared.server.store(server, Ordering::SeqCst);
+    }
+
+    /// Sets the treatment of the traffic from now on.
+    pub fn set(&self, traffic: Traffic) {
+        self.shared.traffic.send_replace(traffic);
+        if traffic == Traffic::Refused {
+            self.cut();
+        }
+    }
+
+    /// The current treatment of the traffic.
+    #[must_use]
+    pub fn traffic(&self) -> Traffic {
+        *self.shared.traffic.borrow()
+    }
+
+    /// Closes all open connections.
+    pub fn cut(&self) {
+        self.disconnect_all(Disconnect::Closed);
+    }
+
+    /// Resets all open connections.
+    pub fn reset(&self) {
+        self.disconnect_all(Disconnect::Reset);
+    }
+
+    /// Silently drops all open connections, as firewalls do with idle ones: nothing passes on them
+    /// any more, and neither end is notified.
+    #[doc(alias = "blackhole")]
+    pub fn forget(&self) {
+        self.disconnect_all(Disconnect::Dropped);
+    }
+
+    fn disconnect_all(&self, disconnect: Disconnect) {
+        let again = |now: &mut (u64, Disconnect)| *now = (now.0 + 1, disconnect);
+        self.shared.disconnect.send_modify(again);
+    }
+
+    /// The bytes that have passed to the server, and from it.
+    #[must_use]
+    pub fn passed(&self) -> [usize; 2] {
+        let passed = self.shared.passed.each_ref();
+        passed.map(|bytes| bytes.load(Ordering::Relaxed))
+    }
+}
+
+impl Drop for Proxy {
+    fn drop(&mut self) {
+        self.listening.abort();
+    }
+}
+
+/// Accepts connections, which end with this task.
+async fn listen(listener: TcpListener, shared: Arc<Shared>) {
+    let mut connections = JoinSet::new();
+    while let Ok((client, _)) = listener.accept().await {
+        let now = *shared.traffic.borrow();
+        let is_refused = matches!(now, Traffic::Refused | Traffic::Crowded);
+        if shared.word.is_some() || !is_refused {
+            connections.spawn(forward(client, Arc::clone(&shared)));
+        }
+        while connections.try_join_next().is_some() {}
+    }
+}
+
+/// Forwards the bytes of one connection both ways, until an end has gone or the proxy disconnects
+/// it.
+async fn forward(mut client: TcpStream, shared: Arc<Shared>) {
+    let mut disconnect = shared.disconnect.subscribe();
+    let port = shared.server.load(Ordering::SeqCst);
+    let Ok(mut server) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await else {
+        return;
+    };
+    let _ = (client.set_nodelay(true), server.set_nodelay(true));
+    let connection = Connection {
+        is_affected: AtomicBool::new(shared.word.is_none()),
+        shared,
+    };
+    let disconnected = {
+        let (from_client, to_client) = client.split();
+        let (from_server, to_server) = server.split();
+        let both = async {
+            let requests = pump(from_client, to_server, &connection, Direction::Request);
+            let replies = pump(from_server, to_client, &connection, Direction::Reply);
+            // What a client sent before it went may still be on its way; with the server's end
+            // there is nobody left to bring it to.
+            tokio::select! {
+                () = replies => {}
+                () = async { requests.await; std::future::pending().await } => {}
+            }
+        };
+        let disconnected = async {
+            while disconnect.changed().await.is_ok() {
+                if connection.is_affected.load(Ordering::SeqCst) {
+                    break;
+                }
+            }
+            disconnect.borrow().1
+        };
+        tokio::select! {
+            () = both => Disconnect::Closed,
+            disconnect = disconnected => disconnect,
+        }
+    };
+    match disconnected {
+        Disconnect::Closed => {}
+        Disconnect::Reset => {
+            // Closing a socket with a linger of zero sends a reset instead of an orderly shutdown.
+            let _ = (client.set_zero_linger(), server.set_zero_linger());
+        }
+        // Both sockets stay open until the proxy ends.
+        Disconnect::Dropped => std::future::pending().await,
+    }
+}
+
+/// One proxied connection.
+struct Connection {
+    shared: Arc<Shared>,
+    is_affected: AtomicBool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    Request,
+    Reply,
+}
+
+/// The action for a chunk.
+enum Action {
+    Passes,
+    IsLost,
+    /// So many bytes pass, and then the connection is cut.
+    IsCut(usize),
+}
+
+impl Connection {
+    /// Waits for as long as this chunk is held or delayed, and returns the action for it.
+    async fn judge(&self, chunk: &[u8], direction: Direction) -> Action {
+        if let Some(word) = self.shared.word
+            && direction == Direction::Request
+            && chunk
+                .windows(word.len())
+                .any(|part| part == word.as_bytes())
+        {
+            self.is_affected.store(true, Ordering::SeqCst);
+        }
+        if !self.is_affected.load(Ordering::SeqCst) {
+            return Action::Passes;
+        }
+        loop {
+            let now = *self.shared.traffic.borrow();
+            // A fault for one chunk hits only one, on whichever connection it comes first.
+            let next = match (now, direction) {
+                (Traffic::RequestCut(_), Direction::Request)
+                | (Traffic::AnswerCut(_) | Traffic::AnswerLost(0), Direction::Reply) => {
+                    Traffic::Passes
+                }
+                (Traffic::AnswerLost(after), Direction::Reply) => Traffic::AnswerLost(after - 1),
+                (Traffic::HeldAfter(0), _) => Traffic::Held,
+                (Traffic::HeldAfter(after), Direction::Reply) => Traffic::HeldAfter(after - 1),
+                _ => now,
+            };
+            // Another connection may have claimed the fault in the meantime.
+            if next != now && !self.replace(now, next) {
+                continue;
+            }
+            match (now, direction) {
+                (Traffic::Delayed(time), _) => tokio::time::sleep(time).await,
+                (Traffic::Held | Traffic::HeldAfter(0), _) => {
+                    let mut traffic = self.shared.traffic.subscribe();
+                    let _ = traffic.wait_for(|now| *now != Traffic::Held).await;
+                    // The hold may have been replaced by another fault, which then applies to this
+                    // chunk.
+                    continue;
+                }
+                (Traffic::Unanswered, Direction::Reply) | (Traffic::Swallowed, _) => {
+                    return Action::IsLost;
+                }
+                (Traffic::RequestCut(after), Direction::Request)
+                | (Traffic::AnswerCut(after), Direction::Reply) => return Action::IsCut(after),
+                (Traffic::AnswerLost(0), Direction::Reply) | (Traffic::Refused, _) => {
+                    return Action::IsCut(0);
+                }
+                _ => {}
+            }
+            return Action::Passes;
+        }
+    }
+
+    /// Treats the traffic otherwise, unless that was changed meanwhile.
+    fn replace(&self, now: Traffic, next: Traffic) -> bool {
+        self.shared.traffic.send_if_modified(|current| {
+            let is_mine = *current == now;
+            if is_mine {
+                *current = next;
+            }
+            is_mine
+        })
+    }
+}
+
+/// Carries bytes one way until either end has gone; then closes the other.
+async fn pump(
+    mut from: ReadHalf<'_>,
+    mut to: WriteHalf<'_>,
+    connection: &Connection,
+    direction: Direction,
+) {
+    let mut buffer = vec![0; 64 << 10];
+    while let Ok(length @ 1..) = from.read(&mut buffer).await {
+        let chunk = &buffer[..length];
+        let (chunk, is_last) = match connection.judge(chunk, direction).await {
+            Action::Passes => (chunk, false),
+            Action::IsLost => continue,
+            Action::IsCut(after) => (&chunk[..after.min(length)], true),
+        };
+        if to.write_all(chunk).await.is_err() {
+            break;
+        }
+        connection.shared.passed[direction as usize].fetch_add(chunk.len(), Ordering::Relaxed);
+        if is_last {
+            break;
+        }
+    }
+    let _ = to.shutdown().await;
+}

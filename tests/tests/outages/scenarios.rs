@@ -1,0 +1,106 @@
+//! Every store in each outage scenario, compared with its cell of `docs/outages.md`.
+//!
+//! `<store>::<scenario>` compares the outcomes. `timing::<store>::<scenario>` compares the waits
+//! too, and needs an idle machine. With `SESSION_TEST_WRITE=1`, it writes the cell instead.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use libtest_mimic::{Failed, Trial};
+use session_conformance::{Outcome, Seen, Situation, Surroundings};
+use third_party_store::postgres::connections;
+
+use crate::environments::{cluster, mysql, postgres, redis, sqlite};
+use crate::{GENEROUS, MIXED, table};
+
+type Store = fn(Run) -> Result<Seen, Outcome>;
+
+/// The stores, in the order of the table's columns. The last one is the example for authors, and
+/// has none.
+const STORES: [(&str, Store); 6] = [
+    ("sqlite", |run| run.on(sqlite::Environment::start)),
+    ("redis", |run| run.on(redis::Environment::start)),
+    ("postgres", |run| {
+        run.on(|limit| postgres::Environment::start(postgres::ours(limit)))
+    }),
+    ("mysql", |run| run.on(mysql::Environment::start)),
+    ("cluster", |run| run.on(cluster::Environment::start)),
+    ("example", |run| {
+        let store = |limit| postgres::example(limit, connections, |_, store| Arc::new(store));
+        run.on(|limit| postgres::Environment::start(store(limit)))
+    }),
+];
+
+/// The scenarios that wait for the timeout.
+const HANGING: [&str; 4] = [
+    "surroundings_a_frozen_server",
+    "surroundings_hung_changes",
+    "surroundings_commits_that_hang_for_long",
+    "surroundings_a_client_that_vanishes",
+];
+
+pub(crate) fn trials() -> Vec<Trial> {
+    let mut trials = Vec::new();
+    for scenario in Situation::all() {
+        for (column, (name, store)) in STORES.into_iter().enumerate() {
+            let name = format!("{name}::{}", scenario.name());
+            let check = |timed| move || Run { scenario, timed }.check(store, column);
+            if column < table::COLUMNS {
+                let timing = Trial::test(format!("timing::{name}"), check(true));
+                trials.push(timing.with_ignored_flag(true));
+            }
+            trials.push(Trial::test(name, check(false)));
+        }
+    }
+    trials
+}
+
+#[derive(Clone, Copy)]
+struct Run {
+    scenario: &'static Situation,
+    /// The waits are judged, too.
+    timed: bool,
+}
+
+impl Run {
+    fn check(self, store: Store, column: usize) -> Result<(), Failed> {
+        let cell = match store(self) {
+            Ok(seen) if self.timed => seen.to_string(),
+            Ok(seen) => without_waits(seen).to_string(),
+            // It cannot happen to this store, and the table says so.
+            Err(Outcome::Ignored(_)) => "–".to_owned(),
+            Err(outcome) => return Err(format!("{outcome:?}").into()),
+        };
+        if column < table::COLUMNS {
+            table::compare(self.scenario.title(), column, &cell, self.timed)?;
+        }
+        Ok(())
+    }
+
+    /// Runs it in the environment that `start` makes for a store with the given timeout.
+    fn on<T>(self, start: impl Fn(Duration) -> T) -> Result<Seen, Outcome>
+    where
+        T: Future<Output: Surroundings + 'static>,
+    {
+        if self.timed {
+            // Long enough to count as a wait.
+            return self.scenario.run_timed(|| start(Duration::from_secs(2)));
+        }
+        let hangs = HANGING.contains(&self.scenario.name());
+        self.scenario
+            .run(|| start(if hangs { MIXED } else { GENEROUS }))
+    }
+}
+
+fn without_waits(mut seen: Seen) -> Seen {
+    for answers in seen.meanwhile.iter_mut().chain([&mut seen.afterwards]) {
+        for answer in [
+            &mut answers.pages,
+            &mut answers.changes,
+            &mut answers.sign_ins,
+        ] {
+            answer.waited = Duration::ZERO;
+        }
+    }
+    seen
+}
