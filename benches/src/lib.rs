@@ -2,7 +2,8 @@
 //!
 //! A [`Subject`] is anything that holds sessions. The subjects of a [`Group`] hold the same data
 //! and take turns in random order, so that other load on the machine affects all of them. Compare
-//! ratios, not single figures. `benches/README.md` describes the method and has the results.
+//! ratios, not single results. `benches/README.md` describes the method, and `benches/RESULTS.md`
+//! has the results.
 //!
 //! The stores of other projects are in a separate package, `benches/peers`, outside the workspace.
 
@@ -15,7 +16,6 @@
 )]
 
 mod cluster;
-mod figures;
 mod floors;
 mod group;
 mod growth;
@@ -24,11 +24,11 @@ mod ours;
 mod page;
 mod payload;
 mod run;
+mod statistics;
 mod stopwatch;
 mod stores;
 mod subject;
 mod table;
-mod target;
 mod tokens;
 mod visits;
 mod weight;
@@ -43,8 +43,8 @@ pub use http::{HTTP, OpenSite, Site, SiteRow, SiteSetup, Tier, serve, try_out};
 pub use payload::{COUNTER, Payload};
 pub use run::Bench;
 pub use stores::{IN_FLIGHT, Length, Row, SIZES, measure};
-pub use subject::{Contender, Filled, Open, Operation, Order, Outcome, Role, Setup, Subject};
+pub use subject::{Contender, Filled, Open, Operation, Outcome, Role, Setup, Subject, Workload};
 pub use tokens::{
-    Checks, IssuedToken, ShopClaims, TokenFigure, TokenRow, TokenSubject, checks, measure_tokens,
+    Checks, IssuedToken, ShopClaims, TokenMetric, TokenRow, TokenSubject, checks, measure_tokens,
 };
 pub use weight::{Fill, Weight, WeightRow};

@@ -1,28 +1,12 @@
-//! The page that shows the last whole run.
+//! The generated tables of `benches/RESULTS.md`.
 
 use std::path::Path;
-
-use crate::target::MISSED;
 
 /// Puts the tables of a run into a Markdown file.
 pub(crate) fn update(path: &Path, tables: &str) {
     let page = std::fs::read_to_string(path).unwrap();
-    let lines = tables.trim_end().lines();
-    let lines: Vec<_> = lines
-        .map(|line| with_limit(line, &page).unwrap_or(line.into()))
-        .collect();
-    let text = format!("{}\n\n{}", machine(), lines.join("\n"));
+    let text = format!("{}\n\n{}", machine(), tables.trim_end());
     std::fs::write(path, replaced(&page, &text).unwrap()).unwrap();
-}
-
-/// The line of a missed target, with the limit that the page names for it: whoever takes a profile
-/// writes it there.
-fn with_limit(line: &str, page: &str) -> Option<String> {
-    let (figures, _) = line.split_once(MISSED)?;
-    let target = line.split('|').nth(1);
-    let former = page.lines().find(|it| it.split('|').nth(1) == target)?;
-    let (_, limit) = former.split_once(MISSED)?;
-    Some(format!("{figures}{MISSED}{limit}"))
 }
 
 /// The comments around the tables in a Markdown file.
@@ -56,19 +40,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_keeps_what_stands_around_the_figures() {
+    fn a_page_keeps_the_text_around_the_tables() {
         let page = format!("# Speed\n{BEGIN}old\n{END}\nThe rest.\n");
         let once = replaced(&page, "new").unwrap();
         assert_eq!(once, format!("# Speed\n{BEGIN}\nnew\n\n{END}\nThe rest.\n"));
         assert_eq!(replaced(&once, "new"), Some(once.clone()));
         assert_eq!(replaced("no place for them", "new"), None);
-    }
-
-    #[test]
-    fn a_target_keeps_its_limit_until_it_is_met() {
-        let page = "| load | 9 | 1 | **no**: memory |\n| write | 9 | 2 | **no**: the disk |";
-        let missed = with_limit("| write | 9 | 3 | **no** |", page);
-        assert_eq!(missed.unwrap(), "| write | 9 | 3 | **no**: the disk |");
-        assert_eq!(with_limit("| write | 9 | 9 | yes |", page), None);
     }
 }

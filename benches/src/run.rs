@@ -12,7 +12,6 @@ use crate::http::{self, HttpLength, Site, SiteRow};
 use crate::page;
 use crate::stores::{self, Length, Row};
 use crate::table;
-use crate::target::{self, Target};
 use crate::tokens::{TokenRow, TokenSubject, measure_tokens};
 use crate::weight::{self, Weight, WeightRow};
 
@@ -49,7 +48,7 @@ struct Options {
     /// The seed of the random order of sessions and subjects
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The folder for the tables (Markdown) and figures (JSON)
+    /// The folder for the tables (Markdown) and results (JSON)
     #[arg(long)]
     results: Option<PathBuf>,
     /// A Markdown file in which the tables are updated
@@ -86,7 +85,7 @@ impl Bench {
     /// If something that is measured fails.
     pub fn main(&self) {
         let options = Options::parse();
-        // The figures are for two cores.
+        // The results are for two cores.
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
@@ -161,34 +160,24 @@ impl Default for Bench {
 
 /// The results of a run.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Results {
+struct Results {
     seed: u64,
-    pub(crate) targets: Vec<Target>,
-    pub(crate) stores: Vec<Row>,
-    pub(crate) http: Vec<SiteRow>,
-    pub(crate) clusters: Vec<ClusterRow>,
-    pub(crate) bytes: Vec<WeightRow>,
-    pub(crate) tokens: Vec<TokenRow>,
-    pub(crate) growth: Vec<GrowthRow>,
+    stores: Vec<Row>,
+    http: Vec<SiteRow>,
+    clusters: Vec<ClusterRow>,
+    bytes: Vec<WeightRow>,
+    tokens: Vec<TokenRow>,
+    growth: Vec<GrowthRow>,
 }
 
 impl Results {
-    #[cfg(test)]
-    pub(crate) fn of(stores: Vec<Row>) -> Self {
-        Self {
-            stores,
-            ..Self::default()
-        }
-    }
-
-    /// Writes the figures and tables to the folder of the command line.
-    fn write(&mut self, options: &Options) {
-        self.targets = target::all(self);
+    /// Writes the results and tables to the folder of the command line.
+    fn write(&self, options: &Options) {
         let tables = self.tables();
         if let Some(folder) = &options.results {
             std::fs::create_dir_all(folder).unwrap();
-            let figures = serde_json::to_string_pretty(self).unwrap();
-            std::fs::write(folder.join("results.json"), figures).unwrap();
+            let metrics = serde_json::to_string_pretty(self).unwrap();
+            std::fs::write(folder.join("results.json"), metrics).unwrap();
             std::fs::write(folder.join("results.md"), &tables).unwrap();
             if !self.growth.is_empty() {
                 std::fs::write(folder.join("growth.svg"), growth::drawing(&self.growth)).unwrap();
@@ -198,7 +187,6 @@ impl Results {
 
     fn tables(&self) -> String {
         [
-            table::targets(&self.targets),
             table::stores(&self.stores),
             table::http(&self.http),
             table::clusters(&self.clusters),

@@ -7,10 +7,10 @@ use std::time::Duration;
 use fastrand::Rng;
 use serde::Serialize;
 
-use crate::figures::{median, percentile};
 use crate::group::{Filter, Group};
 use crate::payload::Payload;
-use crate::subject::{Filled, Operation, Order, Outcome, Role, Setup};
+use crate::statistics::{median, percentile};
+use crate::subject::{Filled, Operation, Outcome, Role, Setup, Workload};
 
 /// The sizes of sessions, in bytes.
 pub const SIZES: [usize; 3] = [200, 2 << 10, 16 << 10];
@@ -32,7 +32,7 @@ pub struct Length {
 }
 
 impl Length {
-    /// For published figures. The speed of a shared machine changes within a second, so turns are
+    /// For published results. The speed of a shared machine changes within a second, so turns are
     /// short and many.
     pub const WHOLE: Self = Self {
         sessions: 100_000,
@@ -173,7 +173,7 @@ impl Cell {
                 } else {
                     length.turn
                 };
-                let outcome = subject.run(self.order(turn, length, seed)).await;
+                let outcome = subject.run(self.workload(turn, length, seed)).await;
                 if round > 0 {
                     outcomes.entry(at).or_default().push(outcome);
                 }
@@ -200,8 +200,8 @@ impl Cell {
         .collect()
     }
 
-    const fn order(&self, time: Duration, length: Length, seed: u64) -> Order {
-        Order {
+    const fn workload(&self, time: Duration, length: Length, seed: u64) -> Workload {
+        Workload {
             operation: self.operation,
             in_flight: self.in_flight,
             time,

@@ -56,7 +56,7 @@ impl Operation {
 
 /// The work of a subject in one round.
 #[derive(Clone, Copy, Debug)]
-pub struct Order {
+pub struct Workload {
     /// The operation.
     pub operation: Operation,
     /// The number of concurrent tasks.
@@ -83,7 +83,7 @@ pub struct Outcome {
 /// A filled [`Subject`], as a trait object.
 pub trait Filled: Send + Sync {
     /// Runs a round.
-    fn run(&self, order: Order) -> BoxFuture<'static, Outcome>;
+    fn run(&self, workload: Workload) -> BoxFuture<'static, Outcome>;
 }
 
 /// A subject that can be opened.
@@ -193,13 +193,13 @@ impl<S: Subject> Measured<S> {
 }
 
 impl<S: Subject> Filled for Measured<S> {
-    fn run(&self, order: Order) -> BoxFuture<'static, Outcome> {
+    fn run(&self, workload: Workload) -> BoxFuture<'static, Outcome> {
         let (subject, sessions) = (Arc::clone(&self.subject), self.sessions);
         Box::pin(async move {
             let (start, processor) = (Stopwatch::start(), ProcessorTime::start());
-            let workers = (0..order.in_flight).map(|worker| {
-                let numbers = Rng::with_seed(order.seed.wrapping_add(worker as u64 * 7919));
-                tokio::spawn(work(Arc::clone(&subject), sessions, order, numbers))
+            let workers = (0..workload.in_flight).map(|worker| {
+                let numbers = Rng::with_seed(workload.seed.wrapping_add(worker as u64 * 7919));
+                tokio::spawn(work(Arc::clone(&subject), sessions, workload, numbers))
             });
             let (mut calls, mut latencies) = (0, Vec::new());
             for done in join_all(workers).await {
@@ -207,7 +207,7 @@ impl<S: Subject> Filled for Measured<S> {
                 calls += count;
                 latencies.append(&mut seen);
             }
-            let seconds = if order.processor_time {
+            let seconds = if workload.processor_time {
                 processor.seconds()
             } else {
                 start.seconds()
@@ -223,18 +223,18 @@ impl<S: Subject> Filled for Measured<S> {
 async fn work<S: Subject>(
     subject: Arc<S>,
     sessions: usize,
-    order: Order,
+    workload: Workload,
     mut numbers: Rng,
 ) -> (u32, Vec<f64>) {
     let start = Stopwatch::start();
     let (mut calls, mut latencies) = (0_u32, Vec::new());
-    let takes_latencies = order.in_flight == 1;
-    while start.seconds() < order.time.as_secs_f64() {
-        for _ in 0..order.burst {
+    let takes_latencies = workload.in_flight == 1;
+    while start.seconds() < workload.time.as_secs_f64() {
+        for _ in 0..workload.burst {
             let at = numbers.usize(..sessions.max(1));
             let sampled = takes_latencies && calls.is_multiple_of(SAMPLED);
             let call = sampled.then(Stopwatch::start);
-            match order.operation {
+            match workload.operation {
                 Operation::Load => subject.load(at).await,
                 Operation::Write => subject.write(at, numbers.usize(..1_000_000)).await,
                 Operation::Create => subject.create().await,

@@ -3,11 +3,10 @@
 use std::fmt::{Display, Write as _};
 
 use crate::cluster::ClusterRow;
-use crate::figures::{ratio, shown};
 use crate::http::{SiteRow, Tier};
+use crate::statistics::{ratio, shown};
 use crate::stores::{IN_FLIGHT, Row, SIZES};
 use crate::subject::{Operation, Role};
-use crate::target::Target;
 use crate::tokens::TokenRow;
 use crate::weight::WeightRow;
 
@@ -126,46 +125,46 @@ pub(crate) fn http(rows: &[SiteRow]) -> String {
 }
 
 /// The fastest site of another project that keeps its sessions in the same place.
-pub(crate) fn best_peer<'a>(rows: &[&'a SiteRow], tier: Tier) -> Option<&'a SiteRow> {
+fn best_peer<'a>(rows: &[&'a SiteRow], tier: Tier) -> Option<&'a SiteRow> {
     rows.iter()
         .copied()
         .filter(|row| row.tier == tier && row.role == Role::Peer)
         .max_by(|one, other| one.rate.total_cmp(&other.rate))
 }
 
-/// The table of clusters: a line for each figure, a column for each subject.
+/// The table of clusters: a line for each metric, a column for each subject.
 #[must_use]
 pub(crate) fn clusters(rows: &[ClusterRow]) -> String {
     let rows = rows.iter().map(|row| {
-        let (words, unit) = row.figure.words();
+        let (words, unit) = row.metric.words();
         (words, unit, row.subject, row.values.as_slice())
     });
-    by_figure("cluster", &rows.collect::<Vec<_>>())
+    by_metric("cluster", &rows.collect::<Vec<_>>())
 }
 
-/// The table of tokens: a line for each figure, a column for each subject.
+/// The table of tokens: a line for each metric, a column for each subject.
 #[must_use]
 pub(crate) fn tokens(rows: &[TokenRow]) -> String {
     let rows = rows.iter().map(|row| {
         let micros = std::slice::from_ref(&row.micros);
-        (row.figure.words(), "µs", row.subject, micros)
+        (row.metric.words(), "µs", row.subject, micros)
     });
-    by_figure(
+    by_metric(
         "a check of an access token, or a request in this process",
         &rows.collect::<Vec<_>>(),
     )
 }
 
-/// A table of figures, each with its unit, subject and values.
-fn by_figure<W: PartialEq + Display>(title: &str, rows: &[(W, &str, &str, &[f64])]) -> String {
+/// A table of metrics, each with its unit, subject and values.
+fn by_metric<W: PartialEq + Display>(title: &str, rows: &[(W, &str, &str, &[f64])]) -> String {
     let mut subjects: Vec<&str> = Vec::new();
-    let mut figures: Vec<(&W, &str)> = Vec::new();
-    for (figure, unit, subject, _) in rows {
+    let mut metrics: Vec<(&W, &str)> = Vec::new();
+    for (metric, unit, subject, _) in rows {
         if !subjects.contains(subject) {
             subjects.push(subject);
         }
-        if !figures.contains(&(figure, *unit)) {
-            figures.push((figure, *unit));
+        if !metrics.contains(&(metric, *unit)) {
+            metrics.push((metric, *unit));
         }
     }
     if rows.is_empty() {
@@ -176,13 +175,13 @@ fn by_figure<W: PartialEq + Display>(title: &str, rows: &[(W, &str, &str, &[f64]
         subjects.join(" | "),
         "---|".repeat(subjects.len())
     );
-    for (words, unit) in figures {
+    for (words, unit) in metrics {
         let cells: Vec<String> = subjects
             .iter()
             .map(|wanted| {
                 let row = rows
                     .iter()
-                    .find(|(figure, _, subject, _)| figure == words && subject == wanted);
+                    .find(|(metric, _, subject, _)| metric == words && subject == wanted);
                 let values = row.map_or(&[][..], |(.., values)| values);
                 let values: Vec<String> = values.iter().map(|value| shown(*value)).collect();
                 values.join(" / ")
@@ -192,19 +191,6 @@ fn by_figure<W: PartialEq + Display>(title: &str, rows: &[(W, &str, &str, &[f64]
     }
     text.push('\n');
     text
-}
-
-/// The table of targets.
-#[must_use]
-pub(crate) fn targets(targets: &[Target]) -> String {
-    if targets.is_empty() {
-        return String::new();
-    }
-    let lines: Vec<String> = targets.iter().map(Target::line).collect();
-    format!(
-        "| target, at 200 B / 2 KB / 16 KB | goal | seen | met; if not, the limit |\n|---|---|---|---|\n{}\n\n",
-        lines.join("\n")
-    )
 }
 
 /// The table of memory.

@@ -26,8 +26,8 @@ use session_tower::tokens::{Bearer, Stateless};
 use store_layers::Cached;
 use store_memory::MemoryStore;
 
-use crate::figures::median;
 use crate::group::Filter;
+use crate::statistics::median;
 use crate::stopwatch::{ProcessorTime, Stopwatch};
 use crate::stores::Length;
 use crate::subject::Role;
@@ -39,9 +39,9 @@ pub(crate) const TOKENS: &str = "tokens";
 /// The number of checks between two looks at the time.
 const BURST: u32 = 64;
 
-/// The figures of an access token.
+/// The metrics of an access token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum TokenFigure {
+pub enum TokenMetric {
     /// A check of a token that a secret signed.
     Hs256,
     /// The same, and the claims of the application are decoded.
@@ -68,7 +68,7 @@ pub enum TokenFigure {
     Count,
 }
 
-impl TokenFigure {
+impl TokenMetric {
     const ALL: [Self; 12] = [
         Self::Hs256,
         Self::Hs256Claims,
@@ -84,7 +84,7 @@ impl TokenFigure {
         Self::Count,
     ];
 
-    /// The figure's line in the table.
+    /// The metric's line in the table.
     pub(crate) const fn words(self) -> &'static str {
         match self {
             Self::Hs256 => "HS256",
@@ -130,7 +130,7 @@ pub struct IssuedToken {
     pub token: String,
     /// The issuer and the audience of the token.
     pub issuer: &'static str,
-    /// The secret, which signed the token if the figure is about HS256.
+    /// The secret, which signed the token if the metric is about HS256.
     pub secret: Vec<u8>,
     /// The public keys as a JSON Web Key Set, if a private key signed the token.
     pub key_set: String,
@@ -142,7 +142,7 @@ pub struct IssuedToken {
 }
 
 impl IssuedToken {
-    async fn new(figure: TokenFigure) -> Self {
+    async fn new(metric: TokenMetric) -> Self {
         let store = Cached::builder(MemoryStore::new(), Duration::from_secs(3_600));
         let store = store.start().unwrap();
         let sessions = Sessions::new(store.clone());
@@ -151,7 +151,7 @@ impl IssuedToken {
         let digits: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
         let builder = Tokens::builder(sessions, issuer, Secret::parse(&digits).unwrap());
         let mut builder = builder.claim("role").claim("tenant");
-        let key = figure.key();
+        let key = metric.key();
         if let Some(key) = &key {
             builder = builder.sign_with(SigningKey::from_pem(&key.serialize_pem()).unwrap());
         }
@@ -182,8 +182,8 @@ pub struct TokenSubject {
     /// The subject's role in the comparison.
     pub role: Role,
     /// Reads the keys and returns the check of this token. `None` if the subject has no such
-    /// figure.
-    pub open: fn(TokenFigure, &IssuedToken) -> Option<Checks>,
+    /// metric.
+    pub open: fn(TokenMetric, &IssuedToken) -> Option<Checks>,
 }
 
 /// Makes a check this many times.
@@ -214,7 +214,7 @@ impl TokenSubject {
             Self {
                 name: "session-token",
                 role: Role::Ours,
-                open: |figure, issued| Some(ours(figure, issued)),
+                open: |metric, issued| Some(ours(metric, issued)),
             },
             Self {
                 name: "the signature alone, aws-lc-rs",
@@ -225,16 +225,16 @@ impl TokenSubject {
     }
 }
 
-fn ours(figure: TokenFigure, issued: &IssuedToken) -> Checks {
+fn ours(metric: TokenMetric, issued: &IssuedToken) -> Checks {
     let (tokens, token) = (issued.tokens.clone(), issued.token.clone());
-    match figure {
-        TokenFigure::Stateless => requests("/stateless", issued),
-        TokenFigure::Bearer => requests("/bearer", issued),
-        TokenFigure::CachedHit => hits(issued),
-        TokenFigure::Bare | TokenFigure::Unused | TokenFigure::Read | TokenFigure::Count => {
-            issued.visitor.requests(figure)
+    match metric {
+        TokenMetric::Stateless => requests("/stateless", issued),
+        TokenMetric::Bearer => requests("/bearer", issued),
+        TokenMetric::CachedHit => hits(issued),
+        TokenMetric::Bare | TokenMetric::Unused | TokenMetric::Read | TokenMetric::Count => {
+            issued.visitor.requests(metric)
         }
-        TokenFigure::Hs256Claims => checks(move || {
+        TokenMetric::Hs256Claims => checks(move || {
             let token = tokens.verify(&token).unwrap();
             black_box(token.claims::<ShopClaims>().unwrap());
             black_box(token);
@@ -272,11 +272,11 @@ fn hits(issued: &IssuedToken) -> Checks {
 }
 
 /// A check of the signature with a key that has been read, without decoding or claims.
-fn signature_alone(figure: TokenFigure, issued: &IssuedToken) -> Option<Checks> {
-    let key = match figure {
-        TokenFigure::EdDsa => ParsedPublicKey::new(&ED25519, &issued.public_key),
-        TokenFigure::Es256 => ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, &issued.public_key),
-        TokenFigure::Rs256 => ParsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, &issued.public_key),
+fn signature_alone(metric: TokenMetric, issued: &IssuedToken) -> Option<Checks> {
+    let key = match metric {
+        TokenMetric::EdDsa => ParsedPublicKey::new(&ED25519, &issued.public_key),
+        TokenMetric::Es256 => ParsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, &issued.public_key),
+        TokenMetric::Rs256 => ParsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, &issued.public_key),
         _ => return None,
     };
     let key = key.unwrap();
@@ -291,8 +291,8 @@ fn signature_alone(figure: TokenFigure, issued: &IssuedToken) -> Option<Checks> 
 /// The result of a subject.
 #[derive(Clone, Debug, Serialize)]
 pub struct TokenRow {
-    /// The figure.
-    pub figure: TokenFigure,
+    /// The metric.
+    pub metric: TokenMetric,
     /// The subject.
     pub subject: &'static str,
     /// The subject's role in the comparison.
@@ -318,12 +318,12 @@ pub async fn measure_tokens(
     }
     eprintln!("{TOKENS}");
     let mut opened = Vec::new();
-    for figure in TokenFigure::ALL {
+    for metric in TokenMetric::ALL {
         // All subjects check the same token, so that their times are comparable.
-        let issued = IssuedToken::new(figure).await;
+        let issued = IssuedToken::new(metric).await;
         for subject in subjects {
-            let checks = (subject.open)(figure, &issued);
-            opened.extend(checks.map(|checks| (figure, subject, checks)));
+            let checks = (subject.open)(metric, &issued);
+            opened.extend(checks.map(|checks| (metric, subject, checks)));
         }
     }
     let mut times = vec![Vec::new(); opened.len()];
@@ -340,9 +340,9 @@ pub async fn measure_tokens(
             }
         }
     }
-    for ((figure, subject, _), times) in opened.iter().zip(&times) {
+    for ((metric, subject, _), times) in opened.iter().zip(&times) {
         rows.push(TokenRow {
-            figure: *figure,
+            metric: *metric,
             subject: subject.name,
             role: subject.role,
             micros: median(times).unwrap_or_default(),

@@ -13,7 +13,7 @@ use tower::ServiceExt as _;
 
 use crate::http::{count, read};
 use crate::payload::COUNTER;
-use crate::tokens::{Checks, TokenFigure};
+use crate::tokens::{Checks, TokenMetric};
 
 /// A visitor who has a session in memory, and its cookie.
 #[derive(Debug)]
@@ -39,17 +39,17 @@ impl Visitor {
     }
 
     /// The visitor's requests: to a router without sessions, or to one behind the layer.
-    pub(crate) fn requests(&self, figure: TokenFigure) -> Checks {
+    pub(crate) fn requests(&self, metric: TokenMetric) -> Checks {
         let answer = async || "1";
         let routes = Router::new()
             .route("/unused", get(answer))
             .route("/read", get(read))
             .route("/count", get(count));
         let layer = SessionLayer::new(self.sessions.clone());
-        let (path, router) = match figure {
-            TokenFigure::Bare => ("/unused", routes),
-            TokenFigure::Read => ("/read", routes.layer(layer)),
-            TokenFigure::Count => ("/count", routes.layer(layer)),
+        let (path, router) = match metric {
+            TokenMetric::Bare => ("/unused", routes),
+            TokenMetric::Read => ("/read", routes.layer(layer)),
+            TokenMetric::Count => ("/count", routes.layer(layer)),
             _ => ("/unused", routes.layer(layer)),
         };
         repeated(path, router, (COOKIE, self.cookie.clone()))

@@ -7,7 +7,7 @@ use benches::{
 
 /// A call that fails or does not find its session panics.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_verb_of_every_store_and_floor_does_its_work() {
+async fn every_operation_of_every_store_and_floor_does_its_work() {
     let groups = Group::all();
     let rows = measure(&groups, &Filter::default(), Length::SMOKE, 7).await;
     for group in &groups {
@@ -48,7 +48,7 @@ async fn every_site_counts() {
 
 /// A token that is refused panics.
 #[tokio::test]
-async fn every_figure_of_a_token_is_measured() {
+async fn every_metric_of_a_token_is_measured() {
     let subjects = TokenSubject::all();
     let rows = measure_tokens(&subjects, &Filter::default(), Length::SMOKE, 7).await;
     let of = |subject: &TokenSubject| {
@@ -59,9 +59,9 @@ async fn every_figure_of_a_token_is_measured() {
     assert_eq!(counts, [12, 3], "{rows:#?}");
 }
 
-/// Writes and ends reach other nodes, also after a node was cut off.
+/// Writes and ends reach other nodes, also after a node was partitioned.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_figure_of_a_cluster_is_measured() {
+async fn every_metric_of_a_cluster_is_measured() {
     let program = std::path::Path::new(env!("CARGO_BIN_EXE_benches"));
     let contenders = ClusterContender::all();
     let all = Filter::new(CLUSTER);

@@ -1,4 +1,5 @@
-//! `cargo xtask bench`: our stores, what they stand on, and other people's, measured side by side.
+//! `cargo xtask bench`: our stores, their drivers, and other projects' stores, measured side by
+//! side.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use crate::process;
 use crate::tools::{MARIADB, POSTGRES, REDIS, VALKEY, WRK};
 use crate::workspace::Workspace;
 
-/// The time limit of a whole run, including the build with other people's stores.
+/// The timeout of a whole run, including the build with other projects' stores.
 const LIMIT: Duration = Duration::from_secs(60 * 60);
 
 /// The options of `cargo xtask bench`.
@@ -27,8 +28,8 @@ pub(crate) struct Options {
     seed: Option<u64>,
 }
 
-/// Runs it, prints the tables, and keeps them in `target/bench`; those of a whole run also in the
-/// bench's README.
+/// Runs it, prints the tables, and keeps them in `target/bench`; those of a whole run also in
+/// `benches/RESULTS.md`.
 ///
 /// # Errors
 ///
@@ -59,7 +60,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     } else if options.filter.is_none() {
         command
             .arg("--page")
-            .arg(workspace.root.join("benches/README.md"));
+            .arg(workspace.root.join("benches/RESULTS.md"));
     }
     if options.processor_time {
         command.arg("--processor-time");

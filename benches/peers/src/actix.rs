@@ -74,7 +74,7 @@ async fn site<S: SessionStore + 'static>(
     store: impl Fn() -> S + Clone + Send + 'static,
     payload: Payload,
 ) -> SocketAddr {
-    let (tell, told) = tokio::sync::oneshot::channel();
+    let (sender, receiver) = tokio::sync::oneshot::channel();
     let key = Key::generate();
     std::thread::spawn(move || {
         actix_web::rt::System::new().block_on(async move {
@@ -91,11 +91,11 @@ async fn site<S: SessionStore + 'static>(
                 .disable_signals()
                 .bind(("127.0.0.1", 0))
                 .unwrap();
-            tell.send(server.addrs()[0]).unwrap();
+            sender.send(server.addrs()[0]).unwrap();
             server.run().await.unwrap();
         });
     });
-    told.await.unwrap()
+    receiver.await.unwrap()
 }
 
 async fn start(session: Session, payload: web::Data<Payload>) -> &'static str {

@@ -2,7 +2,7 @@
 
 use std::hint::black_box;
 
-use benches::{Checks, IssuedToken, Role, TokenFigure, TokenSubject, checks};
+use benches::{Checks, IssuedToken, Role, TokenMetric, TokenSubject, checks};
 use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode};
 use serde::Deserialize;
@@ -36,12 +36,12 @@ pub(crate) fn tokens() -> TokenSubject {
     }
 }
 
-fn open(figure: TokenFigure, issued: &IssuedToken) -> Option<Checks> {
-    let algorithm = match figure {
-        TokenFigure::Hs256 | TokenFigure::Hs256Claims => Algorithm::HS256,
-        TokenFigure::EdDsa => Algorithm::EdDSA,
-        TokenFigure::Es256 => Algorithm::ES256,
-        TokenFigure::Rs256 => Algorithm::RS256,
+fn open(metric: TokenMetric, issued: &IssuedToken) -> Option<Checks> {
+    let algorithm = match metric {
+        TokenMetric::Hs256 | TokenMetric::Hs256Claims => Algorithm::HS256,
+        TokenMetric::EdDsa => Algorithm::EdDSA,
+        TokenMetric::Es256 => Algorithm::ES256,
+        TokenMetric::Rs256 => Algorithm::RS256,
         _ => return None,
     };
     let key = if algorithm == Algorithm::HS256 {
@@ -55,7 +55,7 @@ fn open(figure: TokenFigure, issued: &IssuedToken) -> Option<Checks> {
     validation.set_issuer(&[issued.issuer]);
     validation.set_audience(&[issued.issuer]);
     validation.validate_nbf = true;
-    Some(if figure == TokenFigure::Hs256Claims {
+    Some(if metric == TokenMetric::Hs256Claims {
         check::<AllClaims>(issued, key, validation)
     } else {
         check::<Claims>(issued, key, validation)

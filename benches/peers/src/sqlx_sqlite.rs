@@ -45,9 +45,7 @@ impl Floor {
     async fn change(&self, statement: &'static str, id: [u8; 16]) {
         // SQLite writes nothing if the new data equal the old ones.
         let data = [self.object.as_slice(), &self::id()].concat();
-        let query = sqlx::query(statement)
-            .bind(data)
-            .bind(id.as_slice());
+        let query = sqlx::query(statement).bind(data).bind(id.as_slice());
         let changed = query.execute(&self.pool).await.unwrap();
         assert_eq!(changed.rows_affected(), 1, "a row is gone");
     }

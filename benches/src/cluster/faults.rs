@@ -5,11 +5,11 @@ use std::time::Duration;
 use session_conformance::Traffic;
 use tokio::time::sleep;
 
-use super::node::{Order, Reply};
+use super::node::{Reply, Request};
 use super::process::{Node, Options};
 use super::speed::milliseconds;
 use super::wire::cabled;
-use super::{ClusterRow, Figure, Run, row};
+use super::{ClusterRow, Metric, Run, row};
 use crate::stopwatch::{Stopwatch, wall_micros};
 use crate::subject::Role;
 
@@ -17,18 +17,18 @@ use crate::subject::Role;
 /// because the others take minutes to create them.
 pub(super) async fn bootstrap(run: &Run<'_>) -> Vec<ClusterRow> {
     let mut rows = Vec::new();
-    for (figure, count) in [
-        (Figure::Bootstrap, run.length.bootstrap),
-        (Figure::BootstrapOfTenth, run.length.bootstrap / 10),
+    for (metric, count) in [
+        (Metric::Bootstrap, run.length.bootstrap),
+        (Metric::BootstrapOfTenth, run.length.bootstrap / 10),
     ] {
-        let is_tenth = figure == Figure::BootstrapOfTenth;
+        let is_tenth = metric == Metric::BootstrapOfTenth;
         for contender in run.keepers().filter(|it| is_tenth || it.role == Role::Ours) {
             let nodes = run.cluster(contender, 1, Options::default()).await;
-            nodes[0].order(Order::Make(count)).await;
+            nodes[0].request(Request::Make(count)).await;
             let watch = Stopwatch::start();
             let new = run.join(contender, &nodes, Options::default()).await;
-            new.at(Order::Sessions(count)).await;
-            rows.push(row(figure, contender, vec![watch.seconds()]));
+            new.at(Request::Sessions(count)).await;
+            rows.push(row(metric, contender, vec![watch.seconds()]));
         }
     }
     rows
@@ -39,49 +39,49 @@ pub(super) async fn tombstones(run: &Run<'_>) -> Vec<ClusterRow> {
     let (contender, count) = (run.ours(), run.length.bootstrap);
     let nodes = run.cluster(contender, 1, Options::default()).await;
     let empty = learned(run, &nodes).await;
-    nodes[0].order(Order::Make(count)).await;
-    nodes[0].order(Order::End(count)).await;
+    nodes[0].request(Request::Make(count)).await;
+    nodes[0].request(Request::End(count)).await;
     let full = learned(run, &nodes).await;
     let each = f64::from(u32::try_from(count).unwrap());
     let bytes = (full - empty).max(0.0) / each;
-    vec![row(Figure::Tombstone, contender, vec![bytes])]
+    vec![row(Metric::Tombstone, contender, vec![bytes])]
 }
 
 /// The resident bytes of a new node that has received everything.
 async fn learned(run: &Run<'_>, nodes: &[Node]) -> f64 {
     let new = run.join(run.ours(), nodes, Options::default()).await;
-    match new.order(Order::Resident).await {
+    match new.request(Request::Resident).await {
         Reply::Bytes(bytes) => f64::from(u32::try_from(bytes).unwrap()),
         other => panic!("{other:?} is no size"),
     }
 }
 
-/// The seconds until a node that was cut off has the sessions that it missed.
+/// The seconds until a node that was partitioned has the sessions that it missed.
 pub(super) async fn heal(run: &Run<'_>) -> Vec<ClusterRow> {
     let (nodes, proxies) = cabled(run, run.ours(), 2).await;
     let treat = |traffic| proxies.iter().for_each(|proxy| proxy.set(traffic));
     treat(Traffic::Refused);
-    nodes[1].at(Order::Peers(0)).await;
-    nodes[1].order(Order::Make(run.length.missed)).await;
+    nodes[1].at(Request::Peers(0)).await;
+    nodes[1].request(Request::Make(run.length.missed)).await;
     let healed = wall_micros();
     treat(Traffic::Passes);
-    let at = nodes[0].at(Order::Sessions(run.length.missed)).await;
+    let at = nodes[0].at(Request::Sessions(run.length.missed)).await;
     let seconds = milliseconds(healed, at) / 1e3;
-    vec![row(Figure::Heal, run.ours(), vec![seconds])]
+    vec![row(Metric::Heal, run.ours(), vec![seconds])]
 }
 
 /// The time until nodes detect the failure of another one.
 pub(super) async fn failure(run: &Run<'_>) -> Vec<ClusterRow> {
     let contender = run.ours();
     let mut rows = Vec::new();
-    for (figure, signal, unit) in [(Figure::Killed, "KILL", 1.0), (Figure::Hung, "STOP", 1e3)] {
+    for (metric, signal, unit) in [(Metric::Killed, "KILL", 1.0), (Metric::Hung, "STOP", 1e3)] {
         let nodes = run.cluster(contender, 3, Options::default()).await;
         let since = wall_micros();
         nodes[2].signal(signal).await;
-        let at = nodes[0].at(Order::Peers(1)).await;
-        let last = nodes[1].at(Order::Peers(1)).await.max(at);
+        let at = nodes[0].at(Request::Peers(1)).await;
+        let last = nodes[1].at(Request::Peers(1)).await.max(at);
         rows.push(row(
-            figure,
+            metric,
             contender,
             vec![milliseconds(since, last) / unit],
         ));
@@ -90,9 +90,9 @@ pub(super) async fn failure(run: &Run<'_>) -> Vec<ClusterRow> {
     sleep(Duration::from_millis(500)).await;
     let since = wall_micros();
     proxies.iter().for_each(|proxy| proxy.set(Traffic::Held));
-    let at = nodes[0].at(Order::Peers(0)).await;
-    let last = nodes[1].at(Order::Peers(0)).await.max(at);
+    let at = nodes[0].at(Request::Peers(0)).await;
+    let last = nodes[1].at(Request::Peers(0)).await.max(at);
     let seconds = milliseconds(since, last) / 1e3;
-    rows.push(row(Figure::Partitioned, contender, vec![seconds]));
+    rows.push(row(Metric::Partitioned, contender, vec![seconds]));
     rows
 }

@@ -2,8 +2,8 @@
 //! machine.
 
 mod faults;
-mod figure;
 mod floor;
+mod metric;
 mod node;
 mod ours;
 mod process;
@@ -16,8 +16,8 @@ use fastrand::Rng;
 use futures_util::future::BoxFuture;
 use test_servers::Authority;
 
-pub use figure::ClusterRow;
-pub(crate) use figure::{Figure, row};
+pub use metric::ClusterRow;
+pub(crate) use metric::{Metric, row};
 pub(crate) use node::serve;
 pub use node::{NodeSetup, Seen};
 
@@ -93,7 +93,7 @@ pub struct ClusterLength {
     flood: u64,
     /// The number of sessions that a new node receives.
     bootstrap: usize,
-    /// The number of sessions that a node misses while it is cut off.
+    /// The number of sessions that a node misses while it is partitioned.
     missed: usize,
     /// The number of updates, touches and ends whose bytes are counted.
     counted: usize,
@@ -102,7 +102,7 @@ pub struct ClusterLength {
 }
 
 impl ClusterLength {
-    /// For published figures.
+    /// For published results.
     pub const WHOLE: Self = Self {
         rounds: 3,
         nodes: [3, 5, 16],

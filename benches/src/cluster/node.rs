@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use test_servers::nodes::obey;
+use test_servers::nodes::serve_requests;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::{ClusterContender, Replicated};
@@ -67,7 +67,7 @@ impl Seen {
 
 /// A command to a node. Times are in microseconds by the wall clock, which all processes share.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) enum Order {
+pub(crate) enum Request {
     /// Answers with the node's address.
     Open,
     /// Waits until the node has all sessions.
@@ -132,27 +132,27 @@ pub(crate) async fn serve(contenders: &[ClusterContender], setup: &str) {
     let contender = contenders.iter().find(|it| it.name == setup.contender);
     let node: Arc<dyn Replicated> = Arc::from((contender.unwrap().open)(setup).await);
     let made = Arc::new(AtomicUsize::new(0));
-    let follow = |order| {
+    let follow = |request| {
         let (node, seen, made) = (Arc::clone(&node), seen.clone(), Arc::clone(&made));
-        async move { follow(&node, &seen, order, &made).await }
+        async move { follow(&node, &seen, request, &made).await }
     };
-    obey(follow, |_| false).await.unwrap();
+    serve_requests(follow, |_| false).await.unwrap();
 }
 
 async fn follow(
     node: &Arc<dyn Replicated>,
     seen: &Seen,
-    order: Order,
+    request: Request,
     made: &AtomicUsize,
 ) -> Reply {
     let sessions = made.load(Ordering::Relaxed);
-    match order {
-        Order::Open => Reply::Open(node.address()),
-        Order::Ready => {
+    match request {
+        Request::Open => Reply::Open(node.address()),
+        Request::Ready => {
             node.ready().await;
             Reply::Done
         }
-        Order::Make(count) => {
+        Request::Make(count) => {
             let first = made.fetch_add(count, Ordering::Relaxed);
             each(node, count, move |node, at| async move {
                 node.make(first + at).await;
@@ -160,7 +160,7 @@ async fn follow(
             .await;
             Reply::Done
         }
-        Order::Write(count) => {
+        Request::Write(count) => {
             let mut ticks = interval(Duration::from_millis(1));
             // Catch up after a slow write, so that every contender is offered the same rate.
             ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
@@ -174,14 +174,14 @@ async fn follow(
             }
             Reply::Times(times)
         }
-        Order::Seen(count) => {
+        Request::Seen(count) => {
             // Some of the subjects lose writes.
             let _ = timeout(LOST, until(|| seen.len() >= count)).await;
             Reply::Marks(seen.take())
         }
-        Order::Flood(time) => flood(node, sessions, usize::MAX, time).await,
-        Order::FloodCount(count) => flood(node, sessions, count, Duration::MAX).await,
-        Order::Latencies(count) => {
+        Request::Flood(time) => flood(node, sessions, usize::MAX, time).await,
+        Request::FloodCount(count) => flood(node, sessions, count, Duration::MAX).await,
+        Request::Latencies(count) => {
             let mut seconds = Vec::with_capacity(count);
             for number in 0..count {
                 let value = value(number + 1);
@@ -191,18 +191,18 @@ async fn follow(
             }
             Reply::Seconds(seconds)
         }
-        Order::Touch(count) => {
+        Request::Touch(count) => {
             each(node, count, |node, at| async move { node.touch(at).await }).await;
             Reply::Done
         }
-        Order::End(count) => {
+        Request::End(count) => {
             each(node, count, |node, at| async move { node.end(at).await }).await;
             Reply::Done
         }
-        Order::Resident => Reply::Bytes(resident()),
-        Order::Met(count) => Reply::At(until(|| node.peers() >= count).await),
-        Order::Peers(count) => Reply::At(until(|| node.peers() == count).await),
-        Order::Sessions(count) => Reply::At(until(|| node.sessions() == count).await),
+        Request::Resident => Reply::Bytes(resident()),
+        Request::Met(count) => Reply::At(until(|| node.peers() >= count).await),
+        Request::Peers(count) => Reply::At(until(|| node.peers() == count).await),
+        Request::Sessions(count) => Reply::At(until(|| node.sessions() == count).await),
     }
 }
 

@@ -15,7 +15,7 @@ use super::{ClusterContender, Replicated};
 use crate::payload::{COUNTER, Payload};
 use crate::subject::Role;
 
-/// The time limit of calls, which may be slow on a machine with sixteen nodes.
+/// The timeout of calls, which may be slow on a machine with sixteen nodes.
 const LIMIT: Duration = Duration::from_secs(60);
 
 #[must_use]

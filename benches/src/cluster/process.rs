@@ -6,15 +6,15 @@ use std::time::Duration;
 use test_servers::nodes::Process;
 use tokio::process::Command;
 
-use super::node::{NodeSetup, Order, Reply, Seen};
+use super::node::{NodeSetup, Reply, Request, Seen};
 use super::{ClusterContender, Run};
 
-/// The time limit of every command.
+/// The timeout of every command.
 const LIMIT: Duration = Duration::from_secs(300);
 
 /// A node in another process, which ends when this is dropped.
 pub(super) struct Node {
-    process: Process<Order, Reply>,
+    process: Process<Request, Reply>,
     pub(super) address: String,
 }
 
@@ -43,7 +43,7 @@ impl Node {
             process: Process::start(command).unwrap(),
             address: String::new(),
         };
-        let Reply::Open(address) = node.order(Order::Open).await else {
+        let Reply::Open(address) = node.request(Request::Open).await else {
             panic!("a node must say its address");
         };
         node.address = address;
@@ -51,23 +51,23 @@ impl Node {
     }
 
     /// Sends a command and waits for the answer.
-    pub(super) async fn order(&self, order: Order) -> Reply {
-        let reply = self.process.call(order, LIMIT).await;
-        reply.unwrap_or_else(|why| panic!("{order:?}: {why:?}"))
+    pub(super) async fn request(&self, request: Request) -> Reply {
+        let reply = self.process.call(request, LIMIT).await;
+        reply.unwrap_or_else(|why| panic!("{request:?}: {why:?}"))
     }
 
     /// Sends a command that waits for a condition, and returns the time at which it was true.
-    pub(super) async fn at(&self, order: Order) -> u64 {
-        match self.order(order).await {
+    pub(super) async fn at(&self, request: Request) -> u64 {
+        match self.request(request).await {
             Reply::At(micros) => micros,
-            other => panic!("{other:?} is no answer to {order:?}"),
+            other => panic!("{other:?} is no answer to {request:?}"),
         }
     }
 
-    pub(super) async fn flood(&self, order: Order) -> (f64, f64) {
-        match self.order(order).await {
+    pub(super) async fn flood(&self, request: Request) -> (f64, f64) {
+        match self.request(request).await {
             Reply::Rate(calls, seconds) => (f64::from(u32::try_from(calls).unwrap()), seconds),
-            other => panic!("{other:?} is no answer to {order:?}"),
+            other => panic!("{other:?} is no answer to {request:?}"),
         }
     }
 
@@ -104,7 +104,7 @@ impl Run<'_> {
         options: Options,
     ) -> Node {
         let node = self.start(contender, nodes, options).await;
-        node.order(Order::Ready).await;
+        node.request(Request::Ready).await;
         node
     }
 
@@ -141,6 +141,6 @@ impl Run<'_> {
 pub(super) async fn met(nodes: &[Node]) {
     let others = nodes.len() - 1;
     for node in nodes {
-        node.at(Order::Met(others)).await;
+        node.at(Request::Met(others)).await;
     }
 }

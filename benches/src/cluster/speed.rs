@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use super::node::{LOST, Order, Reply};
+use super::node::{LOST, Reply, Request};
 use super::process::{Node, Options};
-use super::{ClusterContender, ClusterRow, Figure, Run, row};
-use crate::figures::{median, percentile};
+use super::{ClusterContender, ClusterRow, Metric, Run, row};
+use crate::statistics::{median, percentile};
 
 /// The number of sessions that are written.
 const SESSIONS: usize = 10_000;
 
-/// Runs every subject once in each round, in random order. A figure is the median of the rounds.
+/// Runs every subject once in each round, in random order. A result is the median of the rounds.
 async fn rounds<'a>(
     run: &Run<'a>,
     numbers: &mut Rng,
@@ -26,9 +26,9 @@ async fn rounds<'a>(
         .map(|it| (it, Vec::new()))
         .collect();
     for _ in 0..run.length.rounds {
-        let mut order: Vec<usize> = (0..seen.len()).collect();
-        numbers.shuffle(&mut order);
-        for at in order {
+        let mut request: Vec<usize> = (0..seen.len()).collect();
+        numbers.shuffle(&mut request);
+        for at in request {
             let values = measure(seen[at].0).await;
             seen[at].1.push(values);
         }
@@ -49,7 +49,7 @@ async fn rounds<'a>(
 pub(super) async fn propagation(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> {
     let mut rows = Vec::new();
     for (at, count) in run.length.nodes.into_iter().enumerate() {
-        let figure = Figure::Propagation([3, 5, 16][at]);
+        let metric = Metric::Propagation([3, 5, 16][at]);
         let seen = rounds(
             run,
             numbers,
@@ -65,7 +65,7 @@ pub(super) async fn propagation(run: &Run<'_>, numbers: &mut Rng) -> Vec<Cluster
         .await;
         rows.extend(
             seen.into_iter()
-                .map(|(contender, values)| row(figure, contender, values)),
+                .map(|(contender, values)| row(metric, contender, values)),
         );
     }
     rows
@@ -75,18 +75,18 @@ pub(super) async fn propagation(run: &Run<'_>, numbers: &mut Rng) -> Vec<Cluster
 async fn spread(contender: &ClusterContender, nodes: &mut [Node], writes: usize) -> Vec<f64> {
     let (writer, others) = nodes.split_last_mut().unwrap();
     let sessions = SESSIONS.min(writes);
-    writer.order(Order::Make(sessions)).await;
+    writer.request(Request::Make(sessions)).await;
     for other in others.iter_mut().filter(|_| contender.keeps) {
-        other.at(Order::Sessions(sessions)).await;
+        other.at(Request::Sessions(sessions)).await;
     }
-    let Reply::Times(begun) = writer.order(Order::Write(writes)).await else {
+    let Reply::Times(begun) = writer.request(Request::Write(writes)).await else {
         panic!("no times");
     };
     let mut last = vec![0; writes];
     let mut seen_by = vec![0; writes];
     let all = others.len();
     for other in others {
-        let Reply::Marks(marks) = other.order(Order::Seen(writes)).await else {
+        let Reply::Marks(marks) = other.request(Request::Seen(writes)).await else {
             panic!("no marks");
         };
         for (number, at) in marks {
@@ -124,20 +124,20 @@ pub(super) async fn writes(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> 
             };
             let mut nodes = run.cluster(contender, 3, options).await;
             let (writer, others) = nodes.split_last_mut().unwrap();
-            writer.order(Order::Make(SESSIONS)).await;
+            writer.request(Request::Make(SESSIONS)).await;
             // The setup must have reached every node, or its traffic would compete with the timed
             // writes.
             for other in &mut *others {
-                other.at(Order::Sessions(SESSIONS)).await;
+                other.at(Request::Sessions(SESSIONS)).await;
             }
             let start = crate::stopwatch::Stopwatch::start();
-            let (calls, seconds) = writer.flood(Order::Flood(time)).await;
+            let (calls, seconds) = writer.flood(Request::Flood(time)).await;
             let mut values = vec![calls / seconds / 1e3];
             if !waits {
                 // Another session, which arrives after all writes.
-                writer.order(Order::Make(1)).await;
+                writer.request(Request::Make(1)).await;
                 for other in others {
-                    other.at(Order::Sessions(SESSIONS + 1)).await;
+                    other.at(Request::Sessions(SESSIONS + 1)).await;
                 }
                 values.push(calls / start.seconds() / 1e3);
             }
@@ -147,13 +147,13 @@ pub(super) async fn writes(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> 
         for (contender, values) in seen {
             // Unacknowledged writes can outrun replication, so their local rate alone would be
             // misleading.
-            let figures: &[Figure] = if waits {
-                &[Figure::WritesOne]
+            let metrics: &[Metric] = if waits {
+                &[Metric::WritesOne]
             } else {
-                &[Figure::WritesLocal, Figure::WritesSpread]
+                &[Metric::WritesLocal, Metric::WritesSpread]
             };
-            for (figure, value) in figures.iter().zip(values) {
-                rows.push(row(*figure, contender, vec![value]));
+            for (metric, value) in metrics.iter().zip(values) {
+                rows.push(row(*metric, contender, vec![value]));
             }
         }
     }
@@ -174,9 +174,10 @@ pub(super) async fn latency(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow>
             let mut nodes = run.cluster(contender, 3, options).await;
             let writer = nodes.last_mut().unwrap();
             writer
-                .order(Order::Make(SESSIONS.min(run.length.writes)))
+                .request(Request::Make(SESSIONS.min(run.length.writes)))
                 .await;
-            let Reply::Seconds(seconds) = writer.order(Order::Latencies(run.length.writes)).await
+            let Reply::Seconds(seconds) =
+                writer.request(Request::Latencies(run.length.writes)).await
             else {
                 panic!("no latencies");
             };
@@ -187,6 +188,6 @@ pub(super) async fn latency(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow>
     )
     .await;
     seen.into_iter()
-        .map(|(contender, values)| row(Figure::LatencyOne, contender, values))
+        .map(|(contender, values)| row(Metric::LatencyOne, contender, values))
         .collect()
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use session_conformance::Proxy;
 use tokio::time::sleep;
 
-use super::node::Order;
+use super::node::Request;
 use super::process::{Node, Options, met};
-use super::{ClusterContender, ClusterRow, Figure, Run, row};
+use super::{ClusterContender, ClusterRow, Metric, Run, row};
 
 /// The bytes of the name and the value that an update changes, which are not overhead.
 const UPDATE: f64 = 51.0;
@@ -33,7 +33,7 @@ pub(super) async fn cabled(
         let mut node = run.start(contender, &nodes, options).await;
         let node_address: SocketAddr = node.address.parse().unwrap();
         proxy.lead_to(node_address.port());
-        node.order(Order::Ready).await;
+        node.request(Request::Ready).await;
         node.address = address.to_string();
         nodes.push(node);
         proxies.push(proxy);
@@ -56,20 +56,20 @@ pub(super) async fn counted(run: &Run<'_>) -> Vec<ClusterRow> {
     let count = run.length.counted;
     let each = f64::from(u32::try_from(count).unwrap());
     let (nodes, proxies) = cabled(run, contender, 2).await;
-    nodes[1].order(Order::Make(count)).await;
-    nodes[0].at(Order::Sessions(count)).await;
+    nodes[1].request(Request::Make(count)).await;
+    nodes[0].at(Request::Sessions(count)).await;
     sleep(SETTLE).await;
-    let orders = [
-        (Figure::UpdateBusy, Order::FloodCount(count)),
-        (Figure::UpdateAlone, Order::Write(count)),
-        (Figure::Touch, Order::Touch(count)),
-        (Figure::End, Order::End(count)),
+    let requests = [
+        (Metric::UpdateBusy, Request::FloodCount(count)),
+        (Metric::UpdateAlone, Request::Write(count)),
+        (Metric::Touch, Request::Touch(count)),
+        (Metric::End, Request::End(count)),
     ];
     let mut rows = Vec::new();
-    for (figure, order) in orders {
+    for (metric, request) in requests {
         let watch = crate::stopwatch::Stopwatch::start();
         let before = passed(&proxies);
-        nodes[1].order(order).await;
+        nodes[1].request(request).await;
         sleep(SETTLE).await;
         let (after, time) = (passed(&proxies), watch.seconds());
         // Without the traffic of an idle cluster.
@@ -80,11 +80,11 @@ pub(super) async fn counted(run: &Run<'_>) -> Vec<ClusterRow> {
             let own = after[way] - before[way] - (idle[way] - after[way]) * share;
             own.max(0.0) / each
         });
-        rows.push(match figure {
-            Figure::UpdateBusy | Figure::UpdateAlone => {
-                row(figure, contender, vec![own[0] - UPDATE, own[1]])
+        rows.push(match metric {
+            Metric::UpdateBusy | Metric::UpdateAlone => {
+                row(metric, contender, vec![own[0] - UPDATE, own[1]])
             }
-            _ => row(figure, contender, vec![own[0]]),
+            _ => row(metric, contender, vec![own[0]]),
         });
     }
     rows
@@ -101,5 +101,5 @@ pub(super) async fn idle(run: &Run<'_>) -> Vec<ClusterRow> {
     let bytes = f64::from(u32::try_from(sent() - before).unwrap());
     let nodes = f64::from(u32::try_from(count).unwrap());
     let seconds = Duration::from_secs(run.length.idle).as_secs_f64();
-    vec![row(Figure::Idle, run.ours(), vec![bytes / nodes / seconds])]
+    vec![row(Metric::Idle, run.ours(), vec![bytes / nodes / seconds])]
 }

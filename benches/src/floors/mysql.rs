@@ -25,7 +25,7 @@ const SELECT: &str = "SELECT data FROM raw WHERE id = ? AND expires_at > now()";
 
 impl Floor {
     /// Uses a connection, without a ping when it is returned.
-    async fn lend<R>(&self, work: impl AsyncFnOnce(&mut MySqlConnection) -> R) -> R {
+    async fn with_connection<R>(&self, work: impl AsyncFnOnce(&mut MySqlConnection) -> R) -> R {
         let _permit = self.free.acquire().await.unwrap();
         let connection = self.connections.lock().pop();
         let mut connection = connection.expect("a permit is a connection");
@@ -36,7 +36,7 @@ impl Floor {
 
     async fn change(&self, statement: &'static str, id: [u8; 16]) {
         let changed = self
-            .lend(async |connection| {
+            .with_connection(async |connection| {
                 sqlx::query(statement)
                     .bind(&self.bytes.object)
                     .bind(id.as_slice())
@@ -57,7 +57,7 @@ impl Subject for Floor {
     async fn load(&self, at: usize) {
         let id = self.bytes.ids[at];
         let data: Vec<u8> = self
-            .lend(async |connection| {
+            .with_connection(async |connection| {
                 sqlx::query_scalar(SELECT)
                     .bind(id.as_slice())
                     .fetch_one(connection)

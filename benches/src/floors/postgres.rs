@@ -24,7 +24,7 @@ const SELECT: &str = "SELECT data FROM raw WHERE id = $1 AND expires_at > now()"
 
 impl Floor {
     /// Uses a connection, without a ping when it is returned.
-    async fn lend<R>(&self, work: impl AsyncFnOnce(&mut PgConnection) -> R) -> R {
+    async fn with_connection<R>(&self, work: impl AsyncFnOnce(&mut PgConnection) -> R) -> R {
         let _permit = self.free.acquire().await.unwrap();
         let connection = self.connections.lock().pop();
         let mut connection = connection.expect("a permit is a connection");
@@ -35,7 +35,7 @@ impl Floor {
 
     async fn change(&self, statement: &'static str, id: [u8; 16]) {
         let changed = self
-            .lend(async |connection| {
+            .with_connection(async |connection| {
                 sqlx::query(statement)
                     .bind(id.as_slice())
                     .bind(&self.bytes.object)
@@ -56,7 +56,7 @@ impl Subject for Floor {
     async fn load(&self, at: usize) {
         let id = self.bytes.ids[at];
         let data: Vec<u8> = self
-            .lend(async |connection| {
+            .with_connection(async |connection| {
                 sqlx::query_scalar(SELECT)
                     .bind(id.as_slice())
                     .fetch_one(connection)

@@ -14,12 +14,12 @@ use session_core::store::{
 };
 use sqlx::Row as _;
 
-use crate::figures::median;
 use crate::group::{Service, Serving};
 use crate::ours::{self, Ours};
 use crate::payload::Payload;
+use crate::statistics::median;
 use crate::stopwatch::Stopwatch;
-use crate::subject::{Contender, Filled, Operation, Order, Role, Setup};
+use crate::subject::{Contender, Filled, Operation, Role, Setup, Workload};
 use crate::weight::{SIZE, Weight, weigh_apart};
 
 pub(crate) use plot::{drawing, table};
@@ -125,7 +125,7 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
                 .into_iter()
                 .zip(&mut rates)
             {
-                let order = Order {
+                let workload = Workload {
                     operation,
                     in_flight: IN_FLIGHT,
                     time: TURN,
@@ -133,7 +133,7 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
                     seed: seed.wrapping_add(round),
                     processor_time: false,
                 };
-                rates.push(self.filled.run(order).await.rate / 1e3);
+                rates.push(self.filled.run(workload).await.rate / 1e3);
             }
         }
         let [loads, writes] = rates.map(|rates| median(&rates).unwrap_or_default());

@@ -1,9 +1,9 @@
-//! The figures of growing stores, as a table and as a drawing.
+//! The results of growing stores, as a table and as a drawing.
 
 use std::fmt::Write as _;
 
-use crate::figures::shown;
 use crate::growth::{COUNTS, GrowthRow, float};
+use crate::statistics::shown;
 
 /// The results as a Markdown table.
 pub(crate) fn table(rows: &[GrowthRow]) -> String {
@@ -30,18 +30,18 @@ pub(crate) fn table(rows: &[GrowthRow]) -> String {
 
 const WIDTH: usize = 250;
 const HEIGHT: usize = 150;
-/// The stores with their colors, and the distance of a figure from its point.
+/// The stores with their colors, and the distance of a label from its point.
 const STORES: [(&str, &str, f64); 3] = [
     ("store-memory", "#c2410c", -6.0),
     ("store-redis", "#15803d", -6.0),
     ("store-postgres", "#1d4ed8", 16.0),
 ];
 
-type Figure = fn(&GrowthRow) -> f64;
+type Metric = fn(&GrowthRow) -> f64;
 
-/// Draws the results as SVG: one panel for each figure, with a line for each store.
+/// Draws the results as SVG: one panel for each metric, with a line for each store.
 pub(crate) fn drawing(rows: &[GrowthRow]) -> String {
-    let panels: [(&str, Figure); 2] = [
+    let panels: [(&str, Metric); 2] = [
         ("thousand loads a second, by sessions", |row| row.loads),
         ("thousand writes a second, by sessions", |row| row.writes),
     ];
@@ -57,10 +57,10 @@ pub(crate) fn drawing(rows: &[GrowthRow]) -> String {
             "<text x=\"{x}\" y=\"{y}\" fill=\"{color}\">● {store}</text>"
         );
     }
-    for (at, (title, figure)) in panels.into_iter().enumerate() {
+    for (at, (title, metric)) in panels.into_iter().enumerate() {
         let left = 30 + at * (WIDTH + 70);
         let _ = writeln!(svg, "<g transform=\"translate({left} 30)\">");
-        panel(&mut svg, rows, title, figure);
+        panel(&mut svg, rows, title, metric);
         svg.push_str("</g>\n");
     }
     svg.push_str("</svg>\n");
@@ -68,12 +68,12 @@ pub(crate) fn drawing(rows: &[GrowthRow]) -> String {
 }
 
 /// Both axes are logarithmic: the stores differ by much more than one of them changes.
-fn panel(svg: &mut String, rows: &[GrowthRow], title: &str, figure: Figure) {
+fn panel(svg: &mut String, rows: &[GrowthRow], title: &str, metric: Metric) {
     // Values below 1 have a negative logarithm, and would be drawn below the axis.
     let log = |value: f64| value.max(1.0).log10();
     let top = rows
         .iter()
-        .map(|row| log(figure(row)))
+        .map(|row| log(metric(row)))
         .fold(1.0, f64::max)
         .ceil();
     // The axis spans four powers of ten, from a thousand sessions to ten million.
@@ -93,7 +93,7 @@ fn panel(svg: &mut String, rows: &[GrowthRow], title: &str, figure: Figure) {
     }
     for (store, color, distance) in STORES {
         let points = rows.iter().filter(|row| row.store == store);
-        let points = points.map(|row| (x(row.sessions), y(figure(row)), figure(row)));
+        let points = points.map(|row| (x(row.sessions), y(metric(row)), metric(row)));
         let points: Vec<_> = points.collect();
         let line: Vec<_> = points
             .iter()
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_figure_is_in_the_plot() {
+    fn every_result_is_in_the_plot() {
         let row = |sessions, loads| GrowthRow {
             store: "store-memory",
             sessions,
@@ -134,8 +134,8 @@ mod tests {
             bytes: 450.0,
         };
         let svg = drawing(&[row(1_000, 5_600.0), row(10_000_000, 3_100.0)]);
-        for figure in [">5600<", ">3100<", ">23.0<"] {
-            assert!(svg.contains(figure), "{figure} is missing in {svg}");
+        for metric in [">5600<", ">3100<", ">23.0<"] {
+            assert!(svg.contains(metric), "{metric} is missing in {svg}");
         }
     }
 }

@@ -17,16 +17,16 @@ use crate::subject::Role;
 macro_rules! serve {
     ($application:expr) => {{
         let application = $application;
-        let (tell, told) = tokio::sync::oneshot::channel();
+        let (sender, receiver) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || {
             actix_web::rt::System::new().block_on(async move {
                 let server = HttpServer::new(application).workers(2).disable_signals();
                 let server = server.bind(("127.0.0.1", 0)).unwrap();
-                tell.send(server.addrs()[0]).unwrap();
+                sender.send(server.addrs()[0]).unwrap();
                 server.run().await.unwrap();
             });
         });
-        async { told.await.unwrap() }
+        async { receiver.await.unwrap() }
     }};
 }
 

@@ -35,7 +35,7 @@ pub(super) struct Load {
 
 /// The results of a load.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct LoadFigures {
+pub(super) struct LoadMetrics {
     /// The requests per second.
     pub(super) rate: f64,
     /// Seconds.
@@ -52,7 +52,7 @@ impl Load {
         Self { address, folder }
     }
 
-    pub(super) async fn run(&self, route: &str, connections: usize, time: Duration) -> LoadFigures {
+    pub(super) async fn run(&self, route: &str, connections: usize, time: Duration) -> LoadMetrics {
         let output = Command::new("wrk")
             .args(["--threads", "1", "--timeout", "10s"])
             .args(["--connections", &connections.to_string()])
@@ -67,19 +67,19 @@ impl Load {
             .await
             .expect("wrk runs: install Debian's wrk, or let cargo xtask bench do so");
         let text = String::from_utf8_lossy(&output.stdout);
-        LoadFigures::read(&text).unwrap_or_else(|| {
+        LoadMetrics::read(&text).unwrap_or_else(|| {
             let errors = String::from_utf8_lossy(&output.stderr);
             panic!("not every request was answered as it should: {text}{errors}")
         })
     }
 }
 
-impl LoadFigures {
+impl LoadMetrics {
     /// Reads the script's last line. Returns `None` if a request failed.
     fn read(text: &str) -> Option<Self> {
         let line = text.lines().find_map(|line| line.strip_prefix("bench "))?;
-        let figures: Vec<f64> = line.split(' ').flat_map(str::parse).collect();
-        let [requests, micros, errors, p50, p99] = figures.try_into().ok()?;
+        let metrics: Vec<f64> = line.split(' ').flat_map(str::parse).collect();
+        let [requests, micros, errors, p50, p99] = metrics.try_into().ok()?;
         (requests > 0.0 && errors == 0.0).then(|| Self {
             rate: requests / micros * 1e6,
             p50: p50 / 1e6,
@@ -93,12 +93,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_load_in_which_a_request_failed_is_no_figure() {
+    fn a_load_in_which_a_request_failed_has_no_result() {
         let good = "Running 1s test\nbench 120 2000000 0 500.0 900.0\n";
-        let loaded = LoadFigures::read(good).unwrap();
+        let loaded = LoadMetrics::read(good).unwrap();
         assert_eq!((loaded.rate, loaded.p50, loaded.p99), (60.0, 5e-4, 9e-4));
-        assert_eq!(LoadFigures::read("bench 120 2000000 1 500.0 900.0"), None);
-        assert_eq!(LoadFigures::read("bench 0 2000000 0 0 0"), None);
-        assert_eq!(LoadFigures::read("unable to connect"), None);
+        assert_eq!(LoadMetrics::read("bench 120 2000000 1 500.0 900.0"), None);
+        assert_eq!(LoadMetrics::read("bench 0 2000000 0 0 0"), None);
+        assert_eq!(LoadMetrics::read("unable to connect"), None);
     }
 }

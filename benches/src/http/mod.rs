@@ -18,10 +18,10 @@ use serde::Serialize;
 pub use self::app::serve;
 pub(crate) use self::app::{count, read};
 use self::client::Client;
-use self::load::{Load, LoadFigures};
-use crate::figures::median;
+use self::load::{Load, LoadMetrics};
 use crate::group::{Filter, Service};
 use crate::payload::Payload;
+use crate::statistics::median;
 use crate::subject::Role;
 
 /// The name of this measurement in tables and filters.
@@ -206,7 +206,7 @@ async fn compare(
     length: HttpLength,
     seed: u64,
 ) -> Vec<SiteRow> {
-    let mut seen: Vec<Vec<LoadFigures>> = vec![Vec::new(); sites.len()];
+    let mut seen: Vec<Vec<LoadMetrics>> = vec![Vec::new(); sites.len()];
     for round in 0..length.rounds {
         let mut order: Vec<usize> = (0..sites.len()).collect();
         Rng::with_seed(seed.wrapping_add(round as u64)).shuffle(&mut order);
@@ -217,9 +217,9 @@ async fn compare(
         }
     }
     let rows = sites.iter().zip(seen).map(|((site, _), seen)| {
-        let of = |figure: fn(&LoadFigures) -> f64| {
-            let figures: Vec<f64> = seen.iter().map(figure).collect();
-            median(&figures).unwrap_or_default()
+        let of = |metric: fn(&LoadMetrics) -> f64| {
+            let metrics: Vec<f64> = seen.iter().map(metric).collect();
+            median(&metrics).unwrap_or_default()
         };
         SiteRow {
             route,

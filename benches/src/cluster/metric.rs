@@ -1,13 +1,13 @@
-//! The figures of a cluster.
+//! The metrics of a cluster.
 
 use serde::Serialize;
 
 use crate::subject::Role;
 
-/// A figure.
+/// A metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Figure {
+pub(crate) enum Metric {
     /// p50 and p99 of the time until the last node has a write, for this number of nodes.
     Propagation(usize),
     WritesLocal,
@@ -28,7 +28,7 @@ pub(crate) enum Figure {
     Partitioned,
 }
 
-impl Figure {
+impl Metric {
     /// The description and the unit, as the table shows them.
     pub(crate) fn words(self) -> (String, &'static str) {
         let (words, unit) = match self {
@@ -83,10 +83,10 @@ impl Figure {
     }
 }
 
-/// The results of a subject for one figure.
+/// The results of a subject for one metric.
 #[derive(Clone, Debug, Serialize)]
 pub struct ClusterRow {
-    pub(crate) figure: Figure,
+    pub(crate) metric: Metric,
     pub(crate) subject: &'static str,
     pub(crate) role: Role,
     pub(crate) values: Vec<f64>,
@@ -102,12 +102,12 @@ impl ClusterRow {
 
 /// A row of results.
 pub(crate) fn row(
-    figure: Figure,
+    metric: Metric,
     contender: &super::ClusterContender,
     values: Vec<f64>,
 ) -> ClusterRow {
     ClusterRow {
-        figure,
+        metric,
         subject: contender.name,
         role: contender.role,
         values,
