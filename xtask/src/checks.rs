@@ -4,6 +4,7 @@ use std::process::Command;
 
 use cargo_metadata::Package;
 
+use crate::comments;
 use crate::links;
 use crate::process;
 use crate::steps::{Context, Report};
@@ -20,6 +21,7 @@ pub(crate) fn documentation(workspace: &Workspace) -> Command {
 
 pub(crate) fn formatting(context: &Context) -> Report {
     run(&mut context.workspace.cargo(&["fmt", "--all", "--check"]))
+        .and(comments::check(&context.workspace.root))
 }
 
 pub(crate) fn build(context: &Context) -> Report {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::process;
 use crate::steps::{Context, Report};
 
-/// The time limit for fetching the advisory database and checking against it.
+/// The timeout for fetching the advisory database and checking against it.
 const ADVISORIES_LIMIT: Duration = Duration::from_secs(120);
 
 /// Licences and sources of everything, tests included; and the edges between crates, where a
@@ -48,10 +48,10 @@ fn judge(outcome: Result<(bool, String), String>) -> Report {
     match outcome {
         Ok((true, _)) => Report::check(Ok(())),
         Ok((false, text)) if text.contains("failed to fetch advisory database") => {
-            Report::ignored("advisory database out of reach")
+            Report::ignored("advisory database unreachable")
         }
         Ok((false, _)) => Report::check(Err("see above".to_owned())),
-        Err(why) => Report::ignored(format!("advisory database out of reach: {why}")),
+        Err(why) => Report::ignored(format!("advisory database unreachable: {why}")),
     }
 }
 
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_database_out_of_reach_is_neither_passed_nor_failed() {
+    fn an_unreachable_database_is_neither_passed_nor_failed() {
         let text = "2026-01-01 00:00:00 [ERROR] failed to fetch advisory database\n";
         for outcome in [
             Ok((false, text.to_owned())),
@@ -72,7 +72,7 @@ mod tests {
                 report
                     .reasons
                     .concat()
-                    .contains("advisory database out of reach")
+                    .contains("advisory database unreachable")
             );
         }
     }

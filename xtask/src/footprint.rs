@@ -12,7 +12,7 @@ use crate::workspace::Workspace;
 /// ours and theirs.
 const MOST: usize = 22;
 
-/// The time limit for resolving the dependencies of an application.
+/// The timeout for resolving the dependencies of an application.
 const LIMIT: Duration = Duration::from_secs(120);
 
 /// The dependencies of an application without sessions.

@@ -1,5 +1,4 @@
-//! `cargo xtask fuzz`: the project's parsers, and a node of a cluster, on inputs that libFuzzer
-//! makes up.
+//! `cargo xtask fuzz`: fuzzes the project's parsers, and a node of a cluster, with libFuzzer.
 
 use std::num::NonZeroUsize;
 use std::process::Command;
@@ -15,17 +14,17 @@ use crate::workspace::Workspace;
 /// The options of `cargo xtask fuzz`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Only this function: a folder of fuzz/kept
+    /// Only this fuzz target: a folder of fuzz/kept
     target: Option<String>,
-    /// The time for each function
+    /// The time for each target
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     minutes: u32,
 }
 
-/// The time for each function in `cargo xtask test --all`.
+/// The time for each target in `cargo xtask test --all`.
 const SHORT: Duration = Duration::from_secs(10);
 
-/// The time limit of a call beyond what it was asked for: to read the inputs that are there, and
+/// The timeout of a call beyond what it was asked for: to read the inputs that are there, and
 /// for the last one.
 const AROUND: Duration = Duration::from_secs(5 * 60);
 
@@ -33,7 +32,7 @@ const AROUND: Duration = Duration::from_secs(5 * 60);
 ///
 /// # Errors
 ///
-/// When the program does not compile, or there is no such function.
+/// When the program does not compile, or there is no such target.
 pub(crate) fn run(options: &Options) -> Result<bool, String> {
     let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let context = Context::new(Workspace::load()?, Tier::Release, cores);
@@ -45,7 +44,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, String> {
     Ok(report.failed == 0)
 }
 
-/// A short run on every function.
+/// A short run of every target.
 pub(crate) fn step(context: &Context) -> Report {
     fuzz(context, None, SHORT).unwrap_or_else(|why| Report::check(Err(why)))
 }
@@ -78,7 +77,7 @@ fn fuzz(context: &Context, only: Option<&str>, time: Duration) -> Result<Report,
     Ok(total)
 }
 
-/// The test of the kept inputs, compiled as a program that makes up others.
+/// The test of the corpus, compiled as a fuzzer.
 fn program(context: &Context) -> Result<Command, String> {
     let mut command = cargo_test(context)?;
     let compiler = context.workspace.root.join("xtask/fuzzing");
@@ -87,7 +86,7 @@ fn program(context: &Context) -> Result<Command, String> {
     Ok(command)
 }
 
-/// The functions, by the folders of their inputs.
+/// The fuzz targets, by the folders of their corpora.
 fn targets(workspace: &Workspace) -> Result<Vec<String>, String> {
     let kept = workspace.root.join("fuzz/kept");
     let folders = kept.read_dir().map_err(|error| error.to_string())?;
@@ -119,7 +118,7 @@ fn one(context: &Context, name: &str, time: Duration) -> Result<(), String> {
         println!("  {name}: {last}");
         return Ok(());
     }
-    // The other lines tell of progress.
+    // The other lines report progress.
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         println!("{line}");
     }

@@ -63,10 +63,10 @@ const SHELL: &str = "/bin/sh";
 /// The label of an image that holds the fingerprint of its contents.
 const LABEL: &str = "session-test.inputs";
 
-/// The time limit for an answer of the engine.
+/// The timeout for an answer of the engine.
 const ANSWER: Duration = Duration::from_secs(10);
 
-/// The time limit for packing or importing an image of some 70 MB.
+/// The timeout for packing or importing an image of some 70 MB.
 const WORK: Duration = Duration::from_secs(5 * 60);
 
 /// Checks that a Docker engine answers.
@@ -116,7 +116,7 @@ impl Image {
         let made = self
             .pack(&files, &entry_point, &scratch)
             .and_then(|archive| self.import(&archive, &inputs));
-        fs::remove_dir_all(&scratch).map_err(told(&scratch))?;
+        fs::remove_dir_all(&scratch).map_err(describe(&scratch))?;
         made.map(|()| "made")
     }
 
@@ -132,18 +132,18 @@ impl Image {
 
     /// A number that changes whenever what the image is made of does.
     ///
-    /// Of a file, size and date tell: whoever installs another version changes them.
+    /// For a file, size and date are enough: installing another version changes them.
     fn fingerprint(&self, files: &BTreeSet<PathBuf>, entry_point: &Path) -> Result<String, String> {
         let mut hasher = DefaultHasher::new();
         (self.data, self.changes, USER, USERS).hash(&mut hasher);
         fs::read(entry_point)
-            .map_err(told(entry_point))?
+            .map_err(describe(entry_point))?
             .hash(&mut hasher);
         for file in files {
             each_file(file, &mut |path, found| {
                 (path, found.len(), found.mtime()).hash(&mut hasher);
             })
-            .map_err(told(file))?;
+            .map_err(describe(file))?;
         }
         Ok(format!("{:016x}", hasher.finish()))
     }
@@ -157,16 +157,16 @@ impl Image {
     ) -> Result<PathBuf, String> {
         let root = scratch.join("root");
         let (etc, entry) = (root.join("etc"), root.join("entrypoint.sh"));
-        fs::create_dir_all(&etc).map_err(told(&etc))?;
+        fs::create_dir_all(&etc).map_err(describe(&etc))?;
         let users = etc.join("passwd");
-        fs::write(&users, USERS).map_err(told(&users))?;
-        fs::copy(entry_point, &entry).map_err(told(&entry))?;
-        fs::set_permissions(&entry, fs::Permissions::from_mode(0o755)).map_err(told(&entry))?;
+        fs::write(&users, USERS).map_err(describe(&users))?;
+        fs::copy(entry_point, &entry).map_err(describe(&entry))?;
+        fs::set_permissions(&entry, fs::Permissions::from_mode(0o755)).map_err(describe(&entry))?;
         for name in ["tmp", self.data] {
             let folder = root.join(name);
-            fs::create_dir_all(&folder).map_err(told(&folder))?;
+            fs::create_dir_all(&folder).map_err(describe(&folder))?;
             fs::set_permissions(&folder, fs::Permissions::from_mode(0o1777))
-                .map_err(told(&folder))?;
+                .map_err(describe(&folder))?;
         }
         let archive = scratch.join("image.tar");
         let mut tar = Command::new("tar");
@@ -217,12 +217,12 @@ impl Image {
 /// Postgres as Debian lays it out.
 fn postgres_files(program: &Path) -> Result<Vec<PathBuf>, String> {
     // In a folder of `PATH` there may be but a link.
-    let program = program.canonicalize().map_err(told(program))?;
+    let program = program.canonicalize().map_err(describe(program))?;
     let programs = program.parent().ok_or("postgres is in no folder")?;
     let home = programs.parent().ok_or("postgres is in no folder")?;
     let version = home.file_name().ok_or("postgres is in no folder")?;
     let folder = home.join("lib");
-    let modules = fs::read_dir(&folder).map_err(told(&folder))?;
+    let modules = fs::read_dir(&folder).map_err(describe(&folder))?;
     let mut files: Vec<_> = modules
         .flatten()
         .map(|entry| entry.path())
@@ -305,7 +305,7 @@ fn said(mut command: Command, limit: Duration) -> Result<String, String> {
     }
 }
 
-fn told(path: &Path) -> impl Fn(io::Error) -> String {
+fn describe(path: &Path) -> impl Fn(io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }
 

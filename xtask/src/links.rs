@@ -1,4 +1,4 @@
-//! Links between pages lead somewhere: in the repository, and among the guides on docs.rs.
+//! Checks the links between pages: in the repository, and among the guides on docs.rs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -128,7 +128,7 @@ fn is_relative(link: &str) -> bool {
 
 /// Finds the files with this ending. Links to files are left out: each page is read once, where it
 /// is.
-fn find(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
+pub(crate) fn find(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     for entry in entries {
         let (path, name) = (entry.path(), entry.file_name());

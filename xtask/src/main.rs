@@ -5,6 +5,7 @@
 
 mod bench;
 mod checks;
+mod comments;
 mod counts;
 mod dependencies;
 mod footprint;
@@ -58,14 +59,14 @@ enum Command {
     Mutants(mutants::Options),
     /// Make Docker images of the Redis and Postgres on this machine, for tests
     Images,
-    /// Stop, kill and cut off servers, and nodes, under load: nothing acknowledged may be missing
+    /// Freeze, kill and partition servers and nodes under load: nothing acknowledged may be missing
     Soak(soak::Options),
-    /// Make up inputs for the parsers, for ten minutes each: none may break a law
+    /// Fuzz the parsers, for ten minutes each: no input may break an invariant
     Fuzz(fuzz::Options),
     /// Record what a release offers and stores, for the tests of all later states: after a release,
     /// once
     Freeze(releases::Options),
-    /// Measure our stores beside what they stand on and what users would pick instead
+    /// Measure our stores beside their drivers and the stores of other projects
     Bench(bench::Options),
 }
 

@@ -74,7 +74,7 @@ pub(crate) struct Options {
     name: Option<String>,
 }
 
-/// The time limit of a build, and of a run.
+/// The timeout of a build, and of a run.
 const LIMIT: Duration = Duration::from_secs(15 * 60);
 
 /// Tests every mutant: whether all were caught.
@@ -149,7 +149,7 @@ impl Lab {
         };
         match fs::remove_dir_all(&lab.root) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(told(&lab.root)(error));
+                return Err(describe(&lab.root)(error));
             }
             _ => {}
         }
@@ -219,8 +219,8 @@ fn violation(said: &str) -> Option<String> {
         }
         if line.contains("breaks the contract") {
             // What follows is for who repeats the run.
-            let told: String = line.trim_end_matches(':').chars().take(160).collect();
-            return Some(format!("{test}: {told}"));
+            let reason: String = line.trim_end_matches(':').chars().take(160).collect();
+            return Some(format!("{test}: {reason}"));
         }
     }
     None
@@ -228,32 +228,32 @@ fn violation(said: &str) -> Option<String> {
 
 /// Copies a folder, but not what is built in it nor what git keeps.
 fn copy(from: &Path, to: &Path, target: &Path) -> Result<(), String> {
-    fs::create_dir_all(to).map_err(told(to))?;
-    for entry in fs::read_dir(from).map_err(told(from))? {
-        let entry = entry.map_err(told(from))?;
+    fs::create_dir_all(to).map_err(describe(to))?;
+    for entry in fs::read_dir(from).map_err(describe(from))? {
+        let entry = entry.map_err(describe(from))?;
         let (path, name) = (entry.path(), entry.file_name());
         if path == target || name == "target" || name == ".git" {
             continue;
         }
         let there = to.join(&name);
-        if entry.file_type().map_err(told(&path))?.is_dir() {
+        if entry.file_type().map_err(describe(&path))?.is_dir() {
             copy(&path, &there, target)?;
         } else {
-            fs::copy(&path, &there).map_err(told(&path))?;
+            fs::copy(&path, &there).map_err(describe(&path))?;
         }
     }
     Ok(())
 }
 
 fn read(path: &Path) -> Result<String, String> {
-    fs::read_to_string(path).map_err(told(path))
+    fs::read_to_string(path).map_err(describe(path))
 }
 
 fn write(path: &Path, text: &str) -> Result<(), String> {
-    fs::write(path, text).map_err(told(path))
+    fs::write(path, text).map_err(describe(path))
 }
 
-fn told(path: &Path) -> impl Fn(std::io::Error) -> String {
+fn describe(path: &Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }
 

@@ -1,4 +1,4 @@
-//! Running another program: with a time limit, and ended when this one is.
+//! Running another program: with a timeout, and ended when this one is.
 
 use std::ffi::OsStr;
 use std::io::{self, BufRead as _, BufReader};
@@ -10,14 +10,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The time limit of a program that is given no other. The slowest, a cold build, needs a third of
+/// The timeout of a program that is given no other. The slowest, a cold build, needs a third of
 /// it.
 const LIMIT: Duration = Duration::from_secs(30 * 60);
 
 /// The interval between two looks at a running program.
 const TICK: Duration = Duration::from_millis(50);
 
-/// The time limit for output after the program has ended: what it left running may hold its
+/// The timeout for output after the program has ended: what it left running may hold its
 /// output open for ever.
 const DRAIN: Duration = Duration::from_secs(2);
 
@@ -43,12 +43,12 @@ pub(crate) fn stop_with_us() -> Result<(), String> {
 ///
 /// # Errors
 ///
-/// When it cannot be started, does not succeed, or runs longer than the time limit.
+/// When it cannot be started, does not succeed, or runs longer than the timeout.
 pub(crate) fn show(command: &mut Command) -> Result<(), String> {
     show_for(command, LIMIT)
 }
 
-/// As [`show`], with another time limit.
+/// As [`show`], with another timeout.
 ///
 /// # Errors
 ///
@@ -62,7 +62,7 @@ pub(crate) fn show_for(command: &mut Command, limit: Duration) -> Result<(), Str
 ///
 /// # Errors
 ///
-/// When it cannot be started, does not succeed, or runs longer than the time limit.
+/// When it cannot be started, does not succeed, or runs longer than the timeout.
 pub(crate) fn read(command: &mut Command, on_line: impl FnMut(&str)) -> Result<(), String> {
     succeeded(wait_reading(command, LIMIT, on_line)?)
 }
@@ -140,7 +140,7 @@ pub(crate) fn shown(command: &Command) -> String {
         .join(" ")
 }
 
-/// The present.
+/// The current time.
 #[allow(
     clippy::disallowed_methods,
     reason = "how long a step took is shown, nothing hangs on it"

@@ -307,12 +307,12 @@ mod tests {
 
     fn chosen(arguments: &[&str]) -> Vec<&'static str> {
         #[derive(clap::Parser)]
-        struct Line {
+        struct CommandLine {
             #[command(flatten)]
             options: Options,
         }
         let arguments = ["test"].iter().chain(arguments);
-        let line = <Line as clap::Parser>::try_parse_from(arguments).expect("valid options");
+        let line = <CommandLine as clap::Parser>::try_parse_from(arguments).expect("valid options");
         let chosen = STEPS.iter().filter(|step| line.options.chooses(step));
         chosen.map(|step| step.name).collect()
     }

@@ -20,7 +20,7 @@ const SERVERS: [(&str, &str); 5] = [
 /// The variable that chooses between programs on this machine (`local`) and containers (`docker`).
 const PLACE: &str = "SESSION_TEST_SERVERS";
 
-/// The time limit for starting all of them: images may have to be fetched.
+/// The timeout for starting all of them: images may have to be fetched.
 const LIMIT: Duration = Duration::from_secs(10 * 60);
 
 /// Running servers. They end when this is dropped.

@@ -47,15 +47,15 @@ pub(crate) fn run(options: &Options) -> Result<bool, String> {
         if let Some(store) = store {
             command.args(["--store", store]);
         }
-        is_good &= told(&soak(command, options));
+        is_good &= report(&soak(command, options));
     }
     if store.is_none_or(|store| store == CLUSTER) {
-        is_good &= told(&cluster(options, &workspace));
+        is_good &= report(&cluster(options, &workspace));
     }
     Ok(is_good)
 }
 
-fn told(outcome: &Result<(), String>) -> bool {
+fn report(outcome: &Result<(), String>) -> bool {
     if let Err(why) = outcome {
         eprintln!("soak: {why}");
     }

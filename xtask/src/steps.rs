@@ -126,7 +126,7 @@ impl Report {
 pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "formatting",
-        why: "the code has the standard format; `cargo xtask fmt` applies it",
+        why: "the code has the standard format (`cargo xtask fmt` applies it), and comments fit into 100 columns",
         tier: Tier::Quick,
         needs: &[],
         decisive: false,
@@ -280,7 +280,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "timing",
-        why: "the tests that measure time pass, one at a time: keep the machine quiet",
+        why: "the tests that measure time pass, one at a time: keep the machine idle",
         tier: Tier::Release,
         needs: &[
             REDIS, POSTGRES, MARIADB, PGBOUNCER, CURL, HAPROXY, NGINX, IP, KILL,
@@ -298,7 +298,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "fuzz",
-        why: "no input that libFuzzer makes up in ten seconds breaks a parser, or a node of a cluster",
+        why: "no input that libFuzzer generates in ten seconds breaks a parser, or a node of a cluster",
         tier: Tier::Release,
         needs: &[CXX],
         decisive: false,

@@ -490,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_without_apt_get_is_told_what_is_missing() {
+    fn without_apt_get_the_error_names_what_is_missing() {
         let error = install_package("chromium", true, &[]).expect_err("nothing to install with");
         assert!(error.contains("apt-get"), "{error}");
     }

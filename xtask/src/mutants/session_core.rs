@@ -58,7 +58,7 @@ pub(super) const MUTATIONS: [Mutation; 10] = [
         instead: ".position(|slot| slot.state == SecretState::Former || !BROKEN && slot.state != SecretState::Current)",
     },
     Mutation {
-        wrong: "who makes room leaves the session that only it replaced",
+        wrong: "an evicted session leaves the session that only it replaced",
         file: "store/sign_in_limit.rs",
         line: "next = self.replaced(at);",
         instead: "next = self.replaced(at).filter(|_| !BROKEN);",

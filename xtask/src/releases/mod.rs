@@ -58,7 +58,7 @@ fn tag(name: &str) -> Result<String, String> {
     }
 }
 
-/// The time limit for a question to git.
+/// The timeout for a call to git.
 const QUICK: Duration = Duration::from_secs(60);
 
 /// The folders of the tools that record a release. They alone may differ from it.
