@@ -79,7 +79,7 @@
 //! [`forget`](ClusterStore::forget) on the others if it will not return. Until then they cannot be
 //! sure that an unknown session does not exist, and answer
 //! [`Uncertain`](session_core::ErrorKind::Uncertain). The request then continues without a session.
-//! `docs/on-call.md` in the repository has the details for operators.
+//! `docs/running-a-cluster.md` in the repository has the details for operators.
 //!
 //! Call [`leave`](ClusterStore::leave) before you stop a node on purpose.
 //!
@@ -93,9 +93,9 @@
 //!
 //! # Source code
 //!
-//! `docs/cluster.md` in the repository explains how replication works. `state/` defines the data
-//! that nodes replicate, `wire/` encodes it, `replica/` stores and merges it without any I/O.
-//! `net/` connects the nodes, `member/` keeps the list of them, and `node/` puts everything
+//! `docs/cluster-internals.md` in the repository explains how replication works. `state/` defines
+//! the data that nodes replicate, `wire/` encodes it, `replica/` stores and merges it without any
+//! I/O. `net/` connects the nodes, `member/` keeps the list of them, and `node/` puts everything
 //! together.
 
 #![allow(

@@ -1,8 +1,8 @@
 //! What may hold the records: moka against concurrent maps, and the store itself for comparison.
 //!
-//! `cargo bench -p store-memory --bench maps` prints a table like the one in the crate's README. 16
-//! tasks on 2 threads load and replace records among 100,000, uniformly: thousands of operations a
-//! second, the median of five rounds. All maps hash an id by eight of its random bytes, as the
+//! `cargo bench -p store-memory --bench maps` prints a table like the one in `benches/RESULTS.md`.
+//! 16 tasks on 2 threads load and replace records among 100,000, uniformly: thousands of operations
+//! a second, the median of five rounds. All maps hash an id by eight of its random bytes, as the
 //! store does. moka expires each entry by a time of its own, as sessions do. A replacement copies
 //! the record once.
 

@@ -418,7 +418,7 @@ impl<D: Database> Scan for DatabaseStore<D> {
             }
             match rows.last() {
                 Some(last) if rows.len() == PAGE_ROWS => {
-                    after = Some(SessionId::from_bytes(last.id))
+                    after = Some(SessionId::from_bytes(last.id));
                 }
                 _ => break,
             }
