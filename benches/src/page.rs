@@ -30,8 +30,10 @@ fn machine() -> String {
     };
     let model = field("/proc/cpuinfo", "model name").unwrap_or_default();
     let memory = field("/proc/meminfo", "MemTotal").unwrap_or_default();
+    let kibibytes: f64 = memory.trim_end_matches(" kB").parse().unwrap_or_default();
+    let gibibytes = kibibytes / 1024.0 / 1024.0;
     format!(
-        "{cores} cores ({model}), {memory} of memory; clients, servers and load on the same cores: ratios count."
+        "{cores} cores ({model}), {gibibytes:.1} GiB of memory; clients, servers and load on the same cores: ratios count."
     )
 }
 
