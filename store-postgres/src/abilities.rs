@@ -6,10 +6,10 @@ use async_trait::async_trait;
 use session_core::store::feed::Feed;
 use session_core::store::pool::Purpose;
 use session_core::store::record::skip_corrupt;
-use session_core::store::{ErrorKind, PurgeExpired, Record, Scan, SessionId, StoreError, Watch};
+use session_core::store::{PurgeExpired, Record, Scan, SessionId, StoreError, Watch};
 use sqlx::postgres::PgRow;
 
-use crate::error::NAME;
+use crate::error::refused;
 use crate::feed::nonce_payload;
 use crate::sql::call::Statement;
 use crate::sql::row::{self, State};
@@ -150,7 +150,7 @@ impl Watch for PostgresStore {
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
         let shared = self.shared();
         let Some(channel) = &shared.channel else {
-            return Err(StoreError::new(NAME, ErrorKind::Config).because("the store has no feed"));
+            return Err(refused("the store has no feed"));
         };
         let query = sqlx::query("SELECT pg_notify($1, $2)")
             .bind(channel)

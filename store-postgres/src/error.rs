@@ -95,6 +95,16 @@ pub(crate) fn is_login_refused(error: &sqlx::Error) -> bool {
     code.is_some_and(|code| code.starts_with("28"))
 }
 
+/// Translates an error of the driver that has left everything unchanged.
+pub(crate) fn unapplied(error: sqlx::Error) -> StoreError {
+    Failure::of(error, Applied::No).error
+}
+
+/// The error for a configuration that does not work.
+pub(crate) fn refused(why: impl Into<Box<dyn Error + Send + Sync>>) -> StoreError {
+    StoreError::new(NAME, ErrorKind::Config).because(why)
+}
+
 /// The error for a reply that no statement of this store can have.
 pub(crate) fn unexpected_reply() -> StoreError {
     StoreError::new(NAME, ErrorKind::Corrupt).because("unexpected reply from the server")

@@ -9,7 +9,7 @@ use sqlx::Executor as _;
 use sqlx::postgres::{PgListener, PgPoolOptions};
 use tokio::task::JoinHandle;
 
-use crate::error::Failure;
+use crate::error::{Failure, unapplied};
 use crate::sql::driver::{ROLE, role};
 use crate::sql::server::PostgresServer;
 
@@ -98,7 +98,7 @@ impl Channel {
         };
         match tokio::time::timeout(self.timeout, opening).await {
             Ok(Ok(listener)) => Ok(listener),
-            Ok(Err(error)) => Err(Failure::of(error, Applied::No).error),
+            Ok(Err(error)) => Err(unapplied(error)),
             Err(_) => Err(Failure::timed_out(Applied::No)),
         }
     }

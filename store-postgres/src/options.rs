@@ -7,11 +7,11 @@ use session_core::store::batch::{Batcher, Batching};
 use session_core::store::commit::ServerClock;
 use session_core::store::pool::Pool;
 use session_core::store::wait::Turns;
-use session_core::store::{Applied, ClockSource, ErrorKind, StoreError, StoreFacts};
+use session_core::store::{Applied, ClockSource, StoreError, StoreFacts};
 use sqlx::{PgConnection, SqlStr};
 use tokio::sync::Semaphore;
 
-use crate::error::{Failure, NAME};
+use crate::error::{Failure, NAME, refused, unapplied};
 use crate::feed::FeedListener;
 use crate::sql::batched::{Batched, Operation};
 use crate::sql::call::Connections;
@@ -274,13 +274,15 @@ impl PostgresStoreBuilder {
     pub async fn connect(self) -> Result<PostgresStore, StoreError> {
         let names = self.names()?;
         if self.has_feed && self.listen_server.is_none() && !self.prepares_sessions {
-            return Err(StoreError::new(NAME, ErrorKind::Config)
-                .because("a transaction pooler does not pass notifications on: call `listen_on` or `without_feed`, \
-                    or give store-url `listen=URL` or `feed=off`"));
+            return Err(refused(
+                "a transaction pooler does not pass notifications on: call `listen_on` or `without_feed`, \
+                    or give store-url `listen=URL` or `feed=off`",
+            ));
         }
         // What would fail on the first visitor fails here, with a sentence that says what to do.
         let check = async {
-            pooler::check(&options(&self.server)?, self.prepares_sessions).await?;
+            let options = self.server.options().map_err(unapplied)?;
+            pooler::check(&options, self.prepares_sessions).await?;
             let mut connection = self.direct().await?;
             let sharding = &self.facts.sharding;
             migrate::check(&mut connection, &names, sharding, migrate::ADDITIONS).await?;
@@ -327,15 +329,12 @@ impl PostgresStoreBuilder {
 
     async fn direct(&self) -> Result<PgConnection, StoreError> {
         use sqlx::ConnectOptions as _;
-        options(&self.server)?
-            .connect()
-            .await
-            .map_err(|error| Failure::of(error, Applied::No).error)
+        let options = self.server.options().map_err(unapplied)?;
+        options.connect().await.map_err(unapplied)
     }
 
     fn names(&self) -> Result<Names, StoreError> {
-        Names::new(&self.schema, &self.table_prefix)
-            .map_err(|error| StoreError::new(NAME, ErrorKind::Config).because(error))
+        Names::new(&self.schema, &self.table_prefix).map_err(refused)
     }
 }
 
@@ -363,13 +362,12 @@ async fn check_server(
         FROM {now}(NULL)",
     );
     let reply = sqlx::query_as(query).fetch_one(connection).await;
-    let (is_standby, hides_rows, waits_forever): (bool, bool, bool) =
-        reply.map_err(|error| Failure::of(error, Applied::No).error)?;
+    let (is_standby, hides_rows, waits_forever): (bool, bool, bool) = reply.map_err(unapplied)?;
     if is_standby {
-        return Err(StoreError::new(NAME, ErrorKind::Config).because(STANDBY));
+        return Err(refused(STANDBY));
     }
     if hides_rows {
-        return Err(StoreError::new(NAME, ErrorKind::Config).because(HIDES_ROWS));
+        return Err(refused(HIDES_ROWS));
     }
     if waits_forever && !prepares_sessions {
         tracing::warn!(
@@ -378,10 +376,4 @@ async fn check_server(
         );
     }
     Ok(())
-}
-
-fn options(server: &PostgresServer) -> Result<sqlx::postgres::PgConnectOptions, StoreError> {
-    server
-        .options()
-        .map_err(|error| Failure::of(error, Applied::No).error)
 }

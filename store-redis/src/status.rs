@@ -7,7 +7,7 @@ use futures_util::future::{join_all, select_ok};
 use session_core::store::wait::Deadline;
 use session_core::store::{SessionId, Shard, Status, StoreError, StoreStatus};
 
-use crate::redis::error::{of_connecting, unavailable};
+use crate::redis::error::{of_connecting, timed_out};
 use crate::redis::protocol::server_info::ServerInfo;
 use crate::redis::routing::client::Servers;
 use crate::redis::routing::node::Node;
@@ -34,8 +34,7 @@ impl Status for RedisStore {
         let replies = join_all(masters.iter().map(|it| deadline.within(self.status_of(it)))).await;
         let mut status = StoreStatus::default();
         for (master, reply) in masters.iter().zip(replies) {
-            let timed_out = || Err(unavailable().because("timed out waiting for a reply"));
-            match reply.unwrap_or_else(timed_out) {
+            match reply.unwrap_or_else(|| Err(timed_out())) {
                 Ok(own) => {
                     status.warnings.extend(own.warnings);
                     if own.fullness > status.fullness {

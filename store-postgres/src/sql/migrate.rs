@@ -7,10 +7,10 @@
 
 use std::time::Duration;
 
-use session_core::store::{Applied, ErrorKind, Sharding, StoreError};
+use session_core::store::{Applied, Sharding, StoreError};
 use sqlx::{AssertSqlSafe, Executor as _, PgConnection};
 
-use crate::error::{Failure, NAME};
+use crate::error::{Failure, refused, unapplied};
 use crate::sql::names::Names;
 
 /// The version of the tables.
@@ -96,7 +96,7 @@ pub(crate) async fn check(
     );
     let present = sqlx::query_as(present).fetch_one(connection).await;
     let (version, added, sharded, encoding): (i64, i64, Vec<u8>, String) =
-        present.map_err(|error| Failure::of(error, Applied::No).error)?;
+        present.map_err(unapplied)?;
     if version > VERSION {
         return Err(refused(format!(
             "a newer release has replaced the tables: they have version {version}, and this one can use version {VERSION}"
@@ -118,14 +118,11 @@ pub(crate) async fn check(
     Ok(())
 }
 
-fn refused(why: impl Into<String>) -> StoreError {
-    StoreError::new(NAME, ErrorKind::Config).because(why.into())
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::Path;
 
+    use session_core::ErrorKind;
     use sha2::{Digest as _, Sha256};
     use sqlx::Connection as _;
 

@@ -1,10 +1,10 @@
 //! Detection of poolers that use another connection for each transaction.
 
-use session_core::store::{Applied, ErrorKind, StoreError};
+use session_core::store::StoreError;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{ConnectOptions as _, Executor as _, PgConnection};
 
-use crate::error::{Failure, NAME, POOLER_ADVICE};
+use crate::error::{POOLER_ADVICE, refused, unapplied};
 
 const SETTING: &str = "SET session_store.is_kept = 'yes'";
 const IS_KEPT: &str = "SELECT current_setting('session_store.is_kept', true) = 'yes'";
@@ -33,7 +33,7 @@ pub(crate) async fn check(
     if code.is_some_and(|code| MIXED_UP.contains(&&*code)) {
         Err(refused(POOLER_ADVICE))
     } else {
-        Err(Failure::of(error, Applied::No).error)
+        Err(unapplied(error))
     }
 }
 
@@ -60,8 +60,4 @@ async fn keeps_settings(
 async fn is_kept(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
     let kept: Option<bool> = sqlx::query_scalar(IS_KEPT).fetch_one(connection).await?;
     Ok(kept.unwrap_or(false))
-}
-
-fn refused(why: &'static str) -> StoreError {
-    StoreError::new(NAME, ErrorKind::Config).because(why)
 }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use session_core::store::record::{Header, Owner, Revision, Slot, unpack_secrets};
 use session_core::store::{
-    Applied, Ended, ErrorKind, Fence, LoadOutcome, REMEMBERED, Record, SessionId, StoreError,
-    Subject, Timestamp,
+    Ended, ErrorKind, Fence, LoadOutcome, REMEMBERED, Record, SessionId, StoreError, Subject,
+    Timestamp,
 };
 use sqlx::Row as _;
 use sqlx::postgres::PgRow;
 
-use crate::error::{Failure, NAME};
+use crate::error::{NAME, unapplied};
 
 /// The positions of columns in the rows that statements return.
 mod at {
@@ -95,8 +95,7 @@ pub(crate) fn get<'r, T>(row: &'r PgRow, index: usize) -> Result<T, StoreError>
 where
     T: sqlx::Decode<'r, sqlx::Postgres> + sqlx::Type<sqlx::Postgres>,
 {
-    row.try_get(index)
-        .map_err(|error| Failure::of(error, Applied::No).error)
+    row.try_get(index).map_err(unapplied)
 }
 
 pub(crate) fn id(bytes: &[u8]) -> Result<SessionId, StoreError> {

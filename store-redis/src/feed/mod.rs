@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::feed::message::{Echoes, Message};
 use crate::redis::connection::Connection;
-use crate::redis::error::unavailable;
+use crate::redis::error::{timed_out, unavailable};
 use crate::redis::routing::client::Client;
 use crate::redis::routing::slot_map::{Master, SlotMap};
 
@@ -101,7 +101,7 @@ impl FeedListener {
             timeout(client.timeout, sent).await.unwrap_or_else(|_| {
                 // The connection may be lost without either end noticing.
                 connection.retire();
-                Err(unavailable().because("timed out waiting for a reply"))
+                Err(timed_out())
             })
         });
         try_join_all(sending).await.map(drop)
@@ -175,9 +175,8 @@ impl Listener {
                 is_complete,
             })
         };
-        let listener = timeout(client.timeout, opening)
-            .await
-            .unwrap_or_else(|_| Err(unavailable().because("timed out waiting for a reply")))?;
+        let listener = timeout(client.timeout, opening).await;
+        let listener = listener.map_err(|_| timed_out())??;
         if listener.is_complete {
             *subscriptions.slot_map.lock() = Some(Arc::clone(&listener.slot_map));
         }

@@ -154,6 +154,10 @@ pub(crate) const fn unavailable() -> StoreError {
     StoreError::new(NAME, ErrorKind::Unavailable)
 }
 
+pub(crate) fn timed_out() -> StoreError {
+    unavailable().because("timed out waiting for a reply")
+}
+
 pub(crate) const fn config() -> StoreError {
     StoreError::new(NAME, ErrorKind::Config)
 }

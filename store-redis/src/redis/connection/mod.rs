@@ -43,7 +43,7 @@ pub(crate) struct Connector {
     /// Set if the password of the login expires.
     pub(crate) passwords: Option<Passwords>,
     #[cfg(feature = "tls")]
-    pub(crate) tls: Option<crate::redis::connection::tls::Tls>,
+    pub(crate) tls: Option<tls::Tls>,
     pub(crate) is_cluster: bool,
     pub(crate) in_use: Arc<InUse>,
     /// The timeout of connecting. It is shorter than that of a call, so that the call can try

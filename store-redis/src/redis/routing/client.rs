@@ -12,7 +12,9 @@ use tokio::time::sleep;
 
 use crate::redis::address::Address;
 use crate::redis::connection::{Connection, Connector};
-use crate::redis::error::{Failure, Redirect, config, of_connecting, of_reply, unavailable};
+use crate::redis::error::{
+    Failure, Redirect, config, of_connecting, of_reply, timed_out, unavailable,
+};
 use crate::redis::protocol::command::{Command, Form};
 use crate::redis::protocol::reply::time_in;
 use crate::redis::protocol::server_info::ServerInfo;
@@ -350,8 +352,4 @@ async fn with_deadline<T>(
         .within(preparing)
         .await
         .unwrap_or_else(|| Err(timed_out()))
-}
-
-fn timed_out() -> StoreError {
-    unavailable().because("timed out waiting for a reply")
 }
