@@ -12,6 +12,7 @@ mod batching;
 mod connections;
 mod failover;
 mod feed;
+mod imitations;
 mod locks;
 mod other_versions;
 mod privileges;

@@ -215,3 +215,70 @@ async fn redis_without_tls_is_not_used_by_a_builder_with_certificates() {
         );
     }
 }
+
+/// `openssl x509 -req -signkey KEY -days 36500` of OpenSSL 3.0, which makes X.509 version 1.
+const VERSION_1: &str = "-----BEGIN CERTIFICATE-----
+MIIBJDCBywIUc9nIIh1Uxbf+npdkSvbCPbtyaHkwCgYIKoZIzj0EAwIwFDESMBAG
+A1UEAwwJMTI3LjAuMC4xMCAXDTI2MTIyNjE1MzMzNVoYDzIxMjYxMjAyMTUzMzM1
+WjAUMRIwEAYDVQQDDAkxMjcuMC4wLjEwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNC
+AARAKQ7JuKEkgG/QZLNwqKq3jOmzc8PudaMuzbJ5T/sldeH3aX86sW/XsIjjao86
+f25snjSDikQvL9QDlx6jrzuDMAoGCCqGSM49BAMCA0gAMEUCIQCtVzfqNlKe1zdl
+jXzSc6bvK3EpjoNUp5SOjyeV8rwVZQIgMNUOlkKA3RoH8ern0Xw9FgdoEbDgu2r8
+WaindiFHy8s=
+-----END CERTIFICATE-----
+";
+const VERSION_1_KEY: &str = "-----BEGIN PRIVATE KEY-----
+MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQg6IoUdR+ujJnKpGuC
+rSRYcvK9BIHW+R037WsZA+9KW+ehRANCAARAKQ7JuKEkgG/QZLNwqKq3jOmzc8Pu
+daMuzbJ5T/sldeH3aX86sW/XsIjjao86f25snjSDikQvL9QDlx6jrzuD
+-----END PRIVATE KEY-----
+";
+
+/// rustls cannot read such a certificate, even if the URL does not ask for it to be verified.
+#[tokio::test]
+async fn a_version_1_certificate_of_mysql_is_a_configuration_error() {
+    let files = Files::new();
+    fs::write(files.path("chain"), VERSION_1).unwrap();
+    fs::write(files.path("key"), VERSION_1_KEY).unwrap();
+    let server = MySqlServer::start(&[
+        &format!("ssl-cert={}", files.path("chain")),
+        &format!("ssl-key={}", files.path("key")),
+    ]);
+    let error = by_builder(&server.url()).await.unwrap_err();
+    let text = error_chain(&error);
+    assert_eq!(error.kind(), ErrorKind::Config, "{text}");
+    assert!(text.contains("invalid peer certificate"), "{text}");
+    assert!(text.contains("UnsupportedCertVersion"), "{text}");
+}
+
+/// The tests above check the same for MySQL and PostgreSQL. The handshake precedes all commands, so
+/// a single server can stand for a sentinel or a node.
+#[tokio::test]
+async fn an_untrusted_certificate_of_redis_is_named_as_the_cause() {
+    let files = Files::new();
+    let (server, port) = (RedisServer::start(&[]), test_servers::free_port());
+    let settings = [
+        "CONFIG",
+        "SET",
+        "tls-cert-file",
+        &files.path("chain"),
+        "tls-key-file",
+        &files.path("key"),
+        "tls-ca-cert-file",
+        &files.path("right"),
+        "tls-port",
+        &port.to_string(),
+    ];
+    assert_eq!(server.ask(&settings), "OK");
+    for server in [
+        format!("rediss://127.0.0.1:{port}"),
+        format!("rediss-cluster://127.0.0.1:{port}"),
+        format!("rediss-sentinel://127.0.0.1:{port}/main"),
+    ] {
+        for query in ["tls_roots=CA&limit=60s", "tls_roots=CA&limit=60s&feed=off"] {
+            let url = files.url(&server, query, "wrong");
+            let outcome = store_url::open(&url).await.map(drop);
+            assert_eq!(fault(&url, outcome, Some("invalid peer certificate")), None);
+        }
+    }
+}
