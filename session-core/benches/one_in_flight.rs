@@ -119,7 +119,7 @@ async fn main() {
     let batcher = Batcher::new(Echo::connect().await, Batching::default());
     let straight = async |word| {
         let sending = batcher.sender().round_trip(word);
-        // As a store without batching does: within the time limit of the call.
+        // As a store without batching does: within the timeout of the call.
         Deadline::after(LIMIT)
             .within(sending)
             .await

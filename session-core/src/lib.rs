@@ -10,14 +10,16 @@
 //! framework:
 //!
 //! ```
-//! use session_core::{Key, Sessions, SignIn};
+//! use session_core::{Key, Sessions};
 //! use session_core::adapter::{HandlerOutcome, Presented};
 //! use store_memory::MemoryStore;
 //!
 //! const CART: Key<Vec<String>> = Key::new("cart");
 //!
 //! # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-//! let sessions = Sessions::new(MemoryStore::new());
+//! # let db = test_example::Db::default();
+//! // `db` is your table of users, which implements `Users`.
+//! let sessions = Sessions::builder(MemoryStore::new()).users(db.clone()).build();
 //! let session = sessions.open(Presented::nothing());
 //! session.update(CART, |cart| {
 //!     let mut cart = cart.unwrap_or_default();
@@ -25,14 +27,12 @@
 //!     cart
 //! }).await?;
 //!
-//! let user_id = 17; // from your database
-//! let ticket = sessions.begin_sign_in(user_id).await?;
-//! // … only now read the password hash, and verify the password …
-//! session.sign_in(SignIn::new(ticket)).await?;
-//! assert_eq!(session.subject().await?.as_deref(), Some("17"));
+//! let user = db.verify("alice", "wonderland").await.ok_or("wrong name or password")?;
+//! session.sign_in_as(&user).await?;
+//! assert_eq!(session.subject().await?.as_deref(), Some("alice"));
 //! assert_eq!(session.get(CART).await?.map(|cart| cart.len()), Some(1));
 //!
-//! session.sign_out_everywhere().await?;
+//! session.sign_out().await?;
 //! session.commit(HandlerOutcome::Answered).await;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! # })?;

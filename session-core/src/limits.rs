@@ -44,8 +44,9 @@ impl Timeouts {
         }
     }
 
-    /// Ends the session once it has not been used for `idle`.
+    /// Sets the idle timeout: the session expires once it has not been used for `idle`.
     #[must_use]
+    #[doc(alias = "idle timeout", alias = "inactivity", alias = "sliding expiration")]
     pub const fn with_idle(self, idle: Duration) -> Self {
         Self {
             idle: Some(idle),
@@ -61,6 +62,7 @@ impl Timeouts {
 
     /// Renews the secret of a signed-in session once it is `renewal` old.
     #[must_use]
+    #[doc(alias = "rotation")]
     pub const fn with_renewal(self, renewal: Duration) -> Self {
         Self {
             renewal: Some(renewal),
@@ -77,13 +79,13 @@ impl Timeouts {
         }
     }
 
-    /// The longest life of the session.
+    /// The absolute timeout: the maximum lifetime of the session.
     #[must_use]
     pub const fn absolute(&self) -> Duration {
         self.absolute
     }
 
-    /// The time after which an unused session expires.
+    /// The idle timeout: the time after which an unused session expires.
     #[must_use]
     pub const fn idle(&self) -> Option<Duration> {
         self.idle
@@ -108,6 +110,7 @@ impl Default for Timeouts {
 
 /// The largest size of a session in a store. Names count as well as values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "SizeLimits")]
 pub struct Bounds {
     /// The largest size of one value, in bytes. At least 1 MiB.
     pub value_bytes: usize,
@@ -200,7 +203,7 @@ pub struct SignInLimit {
 }
 
 impl Default for SignInLimit {
-    /// 100 sessions; one more ends the oldest.
+    /// 100 sessions; one more evicts the oldest.
     fn default() -> Self {
         Self {
             max: NonZeroUsize::MIN.saturating_add(99),
@@ -211,11 +214,12 @@ impl Default for SignInLimit {
 
 /// The action when a sign-in would exceed the limit of its subject.
 ///
-/// Under both policies, a session whose cookie did not come back within 60 s of its sign-in makes
-/// room first: the answer that set it was probably lost.
+/// Under both policies, a session whose cookie was not used within 60 s of its sign-in is evicted
+/// first: the response that set it was probably lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "eviction")]
 pub enum LimitPolicy {
-    /// Ends the session that signed in first.
+    /// Evicts the session that signed in first.
     #[default]
     EndOldest,
     /// Refuses the sign-in.

@@ -1,5 +1,5 @@
-//! Tickets and fences, by which a sign-in is refused if its subject was revoked while it was under
-//! way.
+//! Tickets and fences, by which a sign-in is refused if its subject was revoked while it was in
+//! progress.
 
 use std::time::Duration;
 

@@ -15,7 +15,7 @@ use crate::error::InvalidToken;
 use crate::jws::{Object, Text, present};
 
 /// The largest difference between the clocks of servers that is tolerated.
-pub(crate) const CLOCKS: Duration = Duration::from_secs(60);
+pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(60);
 
 /// The claims of a token to issue. Times are in seconds.
 pub(crate) struct NewClaims<'a> {
@@ -165,10 +165,10 @@ impl AccessToken {
     }
 
     /// Returns the token if it is valid at `now`.
-    pub(crate) fn alive_at(self, now: Timestamp) -> Result<Self, InvalidToken> {
+    pub(crate) fn valid_at(self, now: Timestamp) -> Result<Self, InvalidToken> {
         if now >= self.expires_at {
             Err(InvalidToken::Expired)
-        } else if self.begins_at > now + CLOCKS {
+        } else if self.begins_at > now + CLOCK_SKEW {
             Err(InvalidToken::NotYet)
         } else {
             Ok(self)

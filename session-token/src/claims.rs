@@ -14,7 +14,7 @@ use crate::error::{InvalidTokens, TokenError};
 
 /// The claims that this crate sets, or that mean something to those who check tokens (RFC 7519,
 /// 7800, 8693, 9068).
-const TAKEN: [&str; 15] = [
+const RESERVED_CLAIMS: [&str; 15] = [
     "act",
     "acr",
     "amr",
@@ -51,7 +51,7 @@ impl Claims {
     }
 
     pub(crate) fn check(&self, sessions: &Sessions) -> Result<(), InvalidTokens> {
-        if let Some(name) = self.entries.iter().find(|name| is_taken(name)) {
+        if let Some(name) = self.entries.iter().find(|name| is_reserved(name)) {
             return Err(InvalidTokens::Claim(name.clone()));
         }
         match &self.of_user {
@@ -78,7 +78,9 @@ impl Claims {
         let detail = "`claims_from` must return a JSON object, without registered claims such as \
                       `sub` or `exp`";
         let members = match of_user.claims(session).await? {
-            Some(Value::Object(members)) if !members.keys().any(|name| is_taken(name)) => members,
+            Some(Value::Object(members)) if !members.keys().any(|name| is_reserved(name)) => {
+                members
+            }
             _ => {
                 tracing::error!("no token is issued: {detail}");
                 return Err(SessionError::Usage { detail }.into());
@@ -121,9 +123,9 @@ impl fmt::Debug for dyn OfUser {
     }
 }
 
-/// Reserved entries are taken, too: they hold secrets, such as the CSRF token.
-fn is_taken(name: &str) -> bool {
-    TAKEN.contains(&name) || name.starts_with(RESERVED_PREFIX)
+/// Reserved entries count, too: they hold secrets, such as the CSRF token.
+fn is_reserved(name: &str) -> bool {
+    RESERVED_CLAIMS.contains(&name) || name.starts_with(RESERVED_PREFIX)
 }
 
 /// Returns the text of an entry as a claim, if those who get the token can decode it. An entry may

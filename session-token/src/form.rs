@@ -13,6 +13,7 @@ use crate::tokens::{TokenResponse, Tokens};
 /// The response to a form. Send it with `Cache-Control: no-store`.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "FormResponse")]
 pub struct FormAnswer {
     /// The status of the response.
     pub status: u16,
@@ -50,7 +51,7 @@ impl FormAnswer {
 
 impl From<&TokenError> for FormAnswer {
     fn from(error: &TokenError) -> Self {
-        let is_passing = match error {
+        let is_transient = match error {
             // The client must stop: until its user's entries change, it gets no token.
             TokenError::InvalidGrant
             | TokenError::ByAccessToken
@@ -65,7 +66,7 @@ impl From<&TokenError> for FormAnswer {
             }
             TokenError::Signing => false,
         };
-        if is_passing {
+        if is_transient {
             return Self::unavailable(Duration::from_secs(1));
         }
         Self {
@@ -100,7 +101,7 @@ pub(crate) fn only<'a>(form: &'a [u8], name: &str) -> Result<Option<Cow<'a, str>
 }
 
 impl Tokens {
-    /// Answers a request for new tokens, whose body is `grant_type=refresh_token&refresh_token=…`.
+    /// Handles a request for new tokens, whose body is `grant_type=refresh_token&refresh_token=…`.
     pub async fn answer_refresh(&self, form: &[u8]) -> FormAnswer {
         self.refreshed(form).await.unwrap_or_else(|refusal| refusal)
     }
@@ -120,7 +121,7 @@ impl Tokens {
             .map_err(|error| FormAnswer::from(&error))
     }
 
-    /// Answers a request to revoke a token of either kind, whose body is `token=…`.
+    /// Handles a request to revoke a token of either kind, whose body is `token=…`.
     pub async fn answer_revoke(&self, form: &[u8]) -> FormAnswer {
         let token = match only(form, "token") {
             Ok(Some(token)) => token,

@@ -76,6 +76,7 @@ impl TokensBuilder {
     /// Sets the lifetime of an access token. The default is 10 minutes. A random part of it, up to
     /// a fifth, is cut off, so that nobody can predict when a client will refresh.
     #[must_use]
+    #[doc(alias = "lifetime", alias = "ttl")]
     pub const fn life(mut self, life: Duration) -> Self {
         self.life = life;
         self
@@ -84,9 +85,10 @@ impl TokensBuilder {
     /// Sets how long after its first use a refresh token still gives the same successor, so that a
     /// client whose response was lost can try again. The maximum is a twentieth of an access
     /// token's lifetime. The default is 30 s, or the maximum if that is shorter. The window must be
-    /// longer than your servers' time limit for a request. With a window of zero, a token works
+    /// longer than your servers' timeout for a request. With a window of zero, a token works
     /// exactly once, as ASVS 10.4.5 requires.
     #[must_use]
+    #[doc(alias = "grace_period", alias = "reuse_interval")]
     pub const fn window(mut self, window: Duration) -> Self {
         self.window = Some(window);
         self
@@ -96,6 +98,7 @@ impl TokensBuilder {
     /// response was lost an hour ago stays signed in. A thief is then detected one or two refreshes
     /// later.
     #[must_use]
+    #[doc(alias = "lost response")]
     pub const fn forgive_lost_answers(mut self) -> Self {
         self.forgive = true;
         self
@@ -119,6 +122,7 @@ impl TokensBuilder {
 
     /// Also accepts tokens signed with this secret: the previous secret, or the next one.
     #[must_use]
+    #[doc(alias = "key rotation")]
     pub fn accept(mut self, secret: Secret) -> Self {
         self.secrets.push(secret);
         self

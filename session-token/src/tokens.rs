@@ -112,6 +112,7 @@ impl Tokens {
     /// Returns the public keys that check the access tokens, as a JSON Web Key Set (RFC 7517). The
     /// set is empty if the secret signs them.
     #[must_use]
+    #[doc(alias = "jwks")]
     pub fn key_set(&self) -> &str {
         &self.shared.key_set
     }
@@ -149,8 +150,8 @@ impl Tokens {
         self.response(session, None).await
     }
 
-    /// Trades a refresh token for new tokens. A token that was used before ends its session, unless
-    /// the response may have been lost: see [`TokensBuilder::window`] and
+    /// Exchanges a refresh token for new tokens. A token that was used before ends its session,
+    /// unless the response may have been lost: see [`TokensBuilder::window`] and
     /// [`TokensBuilder::forgive_lost_answers`].
     ///
     /// # Errors
@@ -158,6 +159,7 @@ impl Tokens {
     /// [`TokenError::InvalidGrant`]: the client has to sign in. [`TokenError::TooLong`] and
     /// [`TokenError::Claim`], until the session's entries have changed. After any other error, the
     /// client can try again with the same token.
+    #[doc(alias = "exchange", alias = "refresh token rotation")]
     pub async fn refresh(&self, refresh_token: &str) -> Result<TokenResponse, TokenError> {
         let token = self.read_refresh(refresh_token);
         let token = token.ok_or(TokenError::InvalidGrant)?;
@@ -293,7 +295,7 @@ impl Tokens {
         let shared = &self.shared;
         let (id, identity) = (session.id().await?, session.identity().await?);
         let (id, identity) = id.zip(identity).ok_or(SessionError::NotSignedIn)?;
-        // Other services could not tell the member of staff from the user.
+        // Other services could not tell the impersonator from the user.
         if identity.actor.is_some() {
             return Err(SessionError::Acting.into());
         }

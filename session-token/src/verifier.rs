@@ -65,7 +65,7 @@ impl Verifier {
     ///
     /// An [`InvalidToken`] that says what is wrong: for logs, not for the client.
     pub fn verify(&self, token: &str, now: Timestamp) -> Result<AccessToken, InvalidToken> {
-        self.read(token)?.alive_at(now)
+        self.read(token)?.valid_at(now)
     }
 
     /// Checks everything but the lifetime of a token.

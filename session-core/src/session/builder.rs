@@ -36,7 +36,7 @@ impl SessionsBuilder {
     }
 
     /// Sets the timeouts of sessions that begin with a sign-in, unless the sign-in sets its own.
-    /// The default is 30 minutes without use and 12 hours in total.
+    /// The default is an idle timeout of 30 minutes and an absolute timeout of 12 hours.
     ///
     /// Shorter timeouts also apply to the existing sessions that took the application's timeouts;
     /// longer ones only to new sessions. [Remembered](crate::SignIn::remember) sessions keep their
@@ -51,13 +51,14 @@ impl SessionsBuilder {
     ///     .build();
     /// ```
     #[must_use]
+    #[doc(alias = "idle timeout", alias = "absolute timeout")]
     pub fn timeouts(mut self, timeouts: Timeouts) -> Self {
         self.shared.timeouts = Some(timeouts);
         self
     }
 
-    /// Sets the timeouts of sessions in which nobody is signed in, such as a visitor's cart. The
-    /// default is two weeks without use. Existing sessions keep theirs.
+    /// Sets the timeouts of sessions in which nobody is signed in, such as an anonymous visitor's
+    /// cart. The default is an idle timeout of two weeks. Existing sessions keep theirs.
     ///
     /// ```
     /// # use session_core::{Sessions, Timeouts};
@@ -68,6 +69,7 @@ impl SessionsBuilder {
     ///     .build();
     /// ```
     #[must_use]
+    #[doc(alias = "anonymous_timeouts", alias = "guest")]
     pub fn visitor_timeouts(mut self, timeouts: Timeouts) -> Self {
         self.shared.visitor_timeouts = timeouts;
         self
@@ -90,7 +92,7 @@ impl SessionsBuilder {
     }
 
     /// Sets the maximum number of concurrent sessions of a subject. The default is 100, and the
-    /// oldest session makes room for a new one. Without a limit, one account can fill the store.
+    /// oldest session is evicted for a new one. Without a limit, one account can fill the store.
     ///
     /// ```
     /// # use session_core::{LimitPolicy, SignInLimit, Sessions};
@@ -101,6 +103,7 @@ impl SessionsBuilder {
     ///     .build();
     /// ```
     #[must_use]
+    #[doc(alias = "concurrent sessions", alias = "max_sessions")]
     pub fn limit(mut self, limit: Option<SignInLimit>) -> Self {
         self.shared.limit = limit;
         self
@@ -116,6 +119,7 @@ impl SessionsBuilder {
     ///     .build();
     /// ```
     #[must_use]
+    #[doc(alias = "anonymous_size_limit")]
     pub fn visitor_bytes(mut self, max: usize) -> Self {
         self.shared.visitor_bytes = max;
         self
@@ -170,7 +174,9 @@ impl SessionsBuilder {
     /// # use session_core::{ManualClock, Sessions};
     /// # use std::time::Duration;
     /// let clock = ManualClock::default();
-    /// let sessions = Sessions::builder(store_memory::MemoryStore::new()).clock(clock.clone()).build();
+    /// let sessions = Sessions::builder(store_memory::MemoryStore::new())
+    ///     .clock(clock.clone())
+    ///     .build();
     /// let before = sessions.now();
     /// clock.advance(Duration::from_secs(60));
     /// assert_eq!(sessions.now().since(before), Duration::from_secs(60));
@@ -227,10 +233,10 @@ impl SessionsBuilder {
         self
     }
 
-    /// Sets how often the background upkeep runs, a minute by default. It removes expired sessions,
-    /// updates the metrics, and reports what staff did with the command `sessions`. With `None`,
-    /// there is no upkeep, and expired sessions are only removed by calls to
-    /// [`Sessions::purge_expired`].
+    /// Sets the interval of the background cleanup, a minute by default. It removes expired
+    /// sessions, updates the metrics, and reports what administrators did with the command
+    /// `sessions`. With `None`, there is no cleanup, and expired sessions are only removed by calls
+    /// to [`Sessions::purge_expired`].
     ///
     /// ```
     /// # use session_core::Sessions;
@@ -240,8 +246,13 @@ impl SessionsBuilder {
     ///     .build();
     /// ```
     #[must_use]
+    #[doc(
+        alias = "cleanup",
+        alias = "cleanup_interval",
+        alias = "garbage collection"
+    )]
     pub fn upkeep(mut self, interval: Option<Duration>) -> Self {
-        self.shared.upkeep = interval;
+        self.shared.cleanup_interval = interval;
         self
     }
 
@@ -265,7 +276,7 @@ impl SessionsBuilder {
             client: Client::default(),
         };
         // If there is no runtime yet, the first request starts it.
-        sessions.start_upkeep();
+        sessions.start_cleanup();
         sessions
     }
 }

@@ -14,27 +14,28 @@ use crate::store::wait::{self, Deadline};
 use crate::store::{ClockSource, SessionStore, metadata};
 use crate::time::{Clock, Timestamp};
 
-/// From this difference on, two clocks are reported as apart.
-const APART: Duration = Duration::from_secs(2);
+/// The clock skew from which a warning is logged.
+const MAX_SKEW: Duration = Duration::from_secs(2);
 
-/// The age at which a request asks for the time again. Sign-ins and the upkeep usually come first.
+/// The age of the estimate at which a request queries the time again. Sign-ins and the cleanup
+/// usually come first.
 const OUTDATED: Duration = Duration::from_secs(10 * 60);
 
-/// The longest wait for the store's time.
+/// The timeout of a query for the store's time.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// After a store has failed to tell its time, requests do not wait for it for this long.
+/// After a store has failed to report its time, requests do not wait for it for this long.
 const BACKOFF: Duration = Duration::from_secs(30);
 
 /// The clock of [`Sessions`]. Where a store reads its server's clock, it follows that one: every
-/// ticket tells what it shows.
+/// ticket carries the server's time.
 #[derive(Debug)]
 pub(crate) struct StoreClock {
     wall: Arc<dyn Clock>,
     /// `false` if the application has chosen the clock.
     follows_servers: bool,
     server: Estimate,
-    is_apart: AtomicBool,
+    is_skewed: AtomicBool,
     backoff: Mutex<Option<Deadline>>,
 }
 
@@ -47,13 +48,13 @@ pub(crate) enum Arrival {
 }
 
 impl StoreClock {
-    /// A clock that shows the time of `wall` until a store's server has told its own.
+    /// A clock that shows the time of `wall` until a store's server has reported its own.
     pub(crate) fn following(wall: Arc<dyn Clock>) -> Self {
         Self {
             wall,
             follows_servers: true,
             server: Estimate::new(),
-            is_apart: AtomicBool::new(false),
+            is_skewed: AtomicBool::new(false),
             backoff: Mutex::new(None),
         }
     }
@@ -70,36 +71,37 @@ impl StoreClock {
         self.follows_servers && matches!(store.facts().clock, ClockSource::Server)
     }
 
-    /// Takes the time that the server told, in reply to a call that was `sent`.
-    pub(crate) fn observe(&self, told: Timestamp, sent: Instant) {
+    /// Records the time that the server reported, in reply to a call that was `sent`.
+    pub(crate) fn observe(&self, server_time: Timestamp, sent: Instant) {
         let round_trip = wait::now() - sent;
-        self.server.observe(told, round_trip, self.wall.now());
+        self.server
+            .observe(server_time, round_trip, self.wall.now());
         let problem = self.problem();
-        let was_apart = self.is_apart.swap(problem.is_some(), Ordering::Relaxed);
+        let was_skewed = self.is_skewed.swap(problem.is_some(), Ordering::Relaxed);
         match problem {
-            Some(problem) if !was_apart => tracing::warn!(target: TARGET, "{problem}"),
-            None if was_apart => tracing::info!(target: TARGET, "the clocks agree again"),
+            Some(problem) if !was_skewed => tracing::warn!(target: TARGET, "{problem}"),
+            None if was_skewed => tracing::info!(target: TARGET, "the clocks agree again"),
             _ => {}
         }
     }
 
-    /// Says how far this machine's clock is from the server's, if they are seconds apart.
+    /// Describes the skew between this machine's clock and the server's, if it is large.
     pub(crate) fn problem(&self) -> Option<String> {
         let (server, wall) = (self.server.now()?, self.wall.now());
-        let (apart, side) = match wall > server {
+        let (skew, side) = match wall > server {
             true => (wall.since(server), "ahead of"),
             false => (server.since(wall), "behind"),
         };
-        (apart >= APART).then(|| {
+        (skew >= MAX_SKEW).then(|| {
             format!(
                 "this machine's clock is {:.0} s {side} the store's, by which sessions and tokens \
                  are judged: synchronise the two",
-                apart.as_secs_f64()
+                skew.as_secs_f64()
             )
         })
     }
 
-    fn needs_asking(&self) -> bool {
+    fn needs_sync(&self) -> bool {
         !self.server.is_newer_than(OUTDATED, self.wall.now())
             && self.backoff.lock().is_none_or(Deadline::has_passed)
     }
@@ -125,7 +127,7 @@ impl Sessions {
         match arrival {
             Arrival::At(time) => time,
             Arrival::Since(instant) => {
-                if self.shared.clock.needs_asking() {
+                if self.shared.clock.needs_sync() {
                     // Boxed, because it is rare, and would make the future of every request larger.
                     Box::pin(self.sync_clock()).await;
                 }
@@ -134,7 +136,7 @@ impl Sessions {
         }
     }
 
-    /// Asks the store for its time. If it does not reply, the last estimate stays.
+    /// Queries the store's time. If it does not reply, the last estimate stays.
     pub(crate) async fn sync_clock(&self) {
         let (clock, store) = (&self.shared.clock, self.uninstrumented());
         if !clock.follows(store) {

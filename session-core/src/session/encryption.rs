@@ -11,13 +11,13 @@ const NO_KEY: &str = "its sessions are encrypted, and this server has no key: pu
                       `store-layers` in front of the store";
 
 impl Sessions {
-    /// Looks whether the store is encrypted. The upkeep and every probe do.
-    pub(crate) async fn look_for_keys(&self) -> Result<Hidden, StoreError> {
+    /// Checks whether the store is encrypted. Called by the cleanup and by every health check.
+    pub(crate) async fn check_encryption(&self) -> Result<Hidden, StoreError> {
         let hidden = encryption::hidden(self.uninstrumented()).await?;
         let lacks_key = hidden != Hidden::Nothing;
         let lacked_key = self.shared.lacks_key.swap(lacks_key, Ordering::Relaxed);
-        // A program without upkeep is a tool, and reports the errors that it gets.
-        if lacks_key && !lacked_key && self.shared.upkeep.is_some() {
+        // A process without cleanup is a tool, and reports the errors that it gets.
+        if lacks_key && !lacked_key && self.shared.cleanup_interval.is_some() {
             tracing::error!(target: TARGET, "the store is refused: {NO_KEY}");
         }
         Ok(hidden)
@@ -34,9 +34,9 @@ impl Sessions {
     /// Refuses to search a store for what is `needed`, if that is hidden: a sign-out would report
     /// that there was nothing to end.
     pub(crate) async fn require_visible(&self, needed: Hidden) -> Result<(), StoreError> {
-        match self.briefly(self.look_for_keys()).await {
+        match self.best_effort(self.check_encryption()).await {
             Some(Hidden::Values) if needed == Hidden::Users => Ok(()),
-            // If the list of keys is in a shard that is unreachable, the last look counts.
+            // If the list of keys is in a shard that is unreachable, the last check counts.
             _ => self.require_key(),
         }
     }
@@ -44,7 +44,7 @@ impl Sessions {
     /// Returns the error for a session that has turned out to be encrypted. If no server uses its
     /// key any more, only this session is lost.
     pub(crate) async fn refuse_encrypted(&self) -> StoreError {
-        match self.look_for_keys().await {
+        match self.check_encryption().await {
             Ok(Hidden::Nothing) => StoreError::new(self.store().facts().name, ErrorKind::Corrupt)
                 .because("it was encrypted with a key that is no longer in use"),
             Ok(Hidden::Values | Hidden::Users) => self.no_key(),

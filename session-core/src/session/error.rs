@@ -56,19 +56,23 @@ pub enum SessionError {
     /// Nobody is signed in.
     #[error("nobody is signed in")]
     NotSignedIn,
-    /// A member of staff [acts as](crate::SessionHandle::act_as) the user, and may not do this.
-    #[error("somebody who acts as the user may not do this")]
+    /// The user is being [impersonated](crate::SessionHandle::act_as), and an impersonator may not
+    /// do this.
+    #[error("an impersonator may not do this")]
+    #[doc(alias = "Impersonating")]
     Acting,
     /// The code for a web view was used before or is too old, or the session that issued it has
     /// ended.
     #[error("the code for a web view is not valid")]
     InvalidCode,
-    /// A refresh token was presented that was traded before. It may have been stolen, so the
+    /// A refresh token was presented that was exchanged before. It may have been stolen, so the
     /// session was ended.
     #[error("a refresh token was used again, so its session was ended")]
     Reused,
-    /// Nothing shows that the request comes from the application's own pages.
+    /// CSRF protection refused the request: nothing shows that it comes from the application's own
+    /// pages.
     #[error("nothing shows that the request comes from the application's own pages: {detail}")]
+    #[doc(alias = "CSRF")]
     CrossOrigin {
         /// The header that is missing or names another origin, and the option for this case.
         detail: &'static str,

@@ -11,6 +11,7 @@
 
 mod auth;
 mod builder;
+mod cleanup;
 mod clock;
 mod encryption;
 mod error;
@@ -21,7 +22,6 @@ mod reserved;
 mod retry;
 mod sessions;
 mod timeouts;
-mod upkeep;
 
 pub use auth::device::Device;
 pub use auth::identity::Identity;

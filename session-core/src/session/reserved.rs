@@ -19,16 +19,19 @@ use crate::store::record::Record;
 use crate::token::SessionSecret;
 use crate::value::JsonText;
 
-/// The user that the session's owner is acting as, and the session for it.
-pub(crate) const ACTING: &str = "session:acting";
+/// The user that the session's owner is impersonating, and the session for it.
+pub(crate) const IMPERSONATION: &str = "session:acting";
 pub(crate) const CSRF: &str = "session:csrf";
 /// Marks a session that took the default timeouts, and so follows them when they are shortened.
 pub(crate) const DEFAULTS: &str = "session:defaults";
 /// The factors that the user has given, each with its last time.
 pub(crate) const FACTORS: &str = "session:factors";
 const LABELS: &str = "session:labels";
+/// What all secrets of the session have in common. It identifies an old secret that the record
+/// has dropped.
 pub(crate) const LINEAGE: &str = "session:lineage";
-const OUTLIVED: &str = "session:outlived";
+/// A live session for which the client has only an outdated cookie. The next sign-in ends it.
+const ORPHANED: &str = "session:outlived";
 /// The name of the cookie that the session belongs to.
 const COOKIE: &str = "session:cookie";
 /// The code with which a web view can be opened once.
@@ -40,8 +43,8 @@ const REMEMBERED: &str = "session:remembered";
 pub(crate) const STAMP: &str = "session:stamp";
 /// The web views that were opened from this session, the newest last.
 pub(crate) const VIEWS: &str = "session:views";
-/// The session within which this one exists, and who is signed in to this one.
-pub(crate) const WITHIN: &str = "session:within";
+/// The parent of this child session, and who is signed in to this one.
+pub(crate) const PARENT: &str = "session:within";
 
 /// An entry to store.
 pub(crate) fn entry(
@@ -56,26 +59,26 @@ pub(crate) fn read<T: DeserializeOwned>(record: &Record, name: &str) -> Option<T
     serde_json::from_str(record.get(name)?).ok()
 }
 
-/// The reserved entries of a session that begins without a sign-in. `outlived` is a session for
+/// The reserved entries of a session that begins without a sign-in. `orphaned` is a session for
 /// which the client has an old cookie: the next sign-in ends it.
 pub(crate) fn of_anonymous(
     secret: &SessionSecret,
     presented: &Presented,
-    outlived: Option<SessionId>,
+    orphaned: Option<SessionId>,
 ) -> Result<Vec<(EntryName, JsonText)>, SessionError> {
     let mut entries = vec![entry(LINEAGE, &secret.lineage())?];
     if let Some(cookie) = presented.cookies.first() {
         entries.push(entry(COOKIE, cookie)?);
     }
-    if let Some(id) = outlived {
-        entries.push((EntryName::new(OUTLIVED)?, encode(OUTLIVED, &id)?));
+    if let Some(id) = orphaned {
+        entries.push((EntryName::new(ORPHANED)?, encode(ORPHANED, &id)?));
     }
     Ok(entries)
 }
 
 /// The other session that ends when a sign-in replaces this one.
-pub(crate) fn outlived(record: &Record) -> Option<SessionId> {
-    let text: String = serde_json::from_str(record.get(OUTLIVED)?).ok()?;
+pub(crate) fn orphaned(record: &Record) -> Option<SessionId> {
+    let text: String = serde_json::from_str(record.get(ORPHANED)?).ok()?;
     text.parse().ok()
 }
 
@@ -89,7 +92,7 @@ pub(crate) fn is_of_cookie(record: &Record, presented: &Presented) -> bool {
 
 /// Moves a session to the current name of its cookie. Called when the client gets a cookie of that
 /// name.
-pub(crate) fn with_present_cookie(
+pub(crate) fn with_current_cookie(
     change: Change,
     record: &Record,
     presented: &Presented,
@@ -160,7 +163,7 @@ pub(crate) fn of_sign_in(
 /// Returns `true` if the session's cookie outlives the browser: for a visitor's session, and for a
 /// sign-in that asked to be remembered.
 pub(crate) fn outlives_browser(record: &Record) -> bool {
-    let is_visitors = record.subject().is_none() && record.get(WITHIN).is_none();
+    let is_visitors = record.subject().is_none() && record.get(PARENT).is_none();
     is_visitors || is_remembered(record)
 }
 

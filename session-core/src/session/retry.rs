@@ -11,7 +11,7 @@ use crate::store::{
 /// The maximum number of times that one call is sent.
 pub(crate) const TRIES: usize = 3;
 
-/// The attempts at one call. Together they take no longer than the store's time limit, so a store
+/// The attempts at one call. Together they take no longer than the store's timeout, so a store
 /// that hangs costs a request that limit once.
 #[derive(Debug)]
 pub(crate) struct Attempts {
@@ -36,7 +36,7 @@ impl Attempts {
         self.begun <= TRIES && !self.deadline.has_passed()
     }
 
-    /// Makes a call of the present attempt. The store itself limits those of the first.
+    /// Makes a call of the current attempt. The store itself limits those of the first.
     pub(crate) async fn call<T>(
         &self,
         call: impl Future<Output = Result<T, StoreError>>,
@@ -45,10 +45,10 @@ impl Attempts {
             return call.await;
         }
         // Boxed, because it is rare, and a timer would make the future of every call larger.
-        let answer = Box::pin(self.deadline.within(call)).await;
-        answer.unwrap_or_else(|| {
+        let result = Box::pin(self.deadline.within(call)).await;
+        result.unwrap_or_else(|| {
             let late = StoreError::new(self.store, ErrorKind::Unavailable);
-            Err(late.unknown().because("no answer within the time limit"))
+            Err(late.unknown().because("no reply before the timeout"))
         })
     }
 }
@@ -56,9 +56,9 @@ impl Attempts {
 /// Applies a change. If its outcome is unknown, the source is read: if it holds the revision of
 /// this change, the change was applied; if it still holds the revision that the change started
 /// from, the change can safely be sent again, guarded. Otherwise the outcome stays unknown, and the
-/// error says so. It also does once the store's time limit is used up.
+/// error says so. It also does once the store's timeout is used up.
 ///
-/// An attempt whose answer never came may arrive at any later time. After such an attempt, neither
+/// An attempt whose reply never came may arrive at any later time. After such an attempt, neither
 /// a conflict nor an error of a later one proves that nothing was done: only the state at the
 /// source does.
 pub(crate) async fn apply(
@@ -70,44 +70,44 @@ pub(crate) async fn apply(
     let attempts = Attempts::new(store.facts());
     match store.apply(id, change, Some(seen)).await {
         // Boxed, because it is rare, and would make the future of every change larger.
-        Err(doubt) if doubt.applied() == Applied::Unknown => {
-            Box::pin(settle(store, id, change, seen, attempts, doubt)).await
+        Err(last_error) if last_error.applied() == Applied::Unknown => {
+            Box::pin(settle(store, id, change, seen, attempts, last_error)).await
         }
-        answer => answer,
+        result => result,
     }
 }
 
-/// Finds out what became of a change, and sends it again if it was lost. Returns `doubt` if nobody
-/// can tell.
+/// Finds out what became of a change, and sends it again if it was lost. Returns `last_error` if
+/// the outcome stays unknown.
 async fn settle(
     store: &SharedStore,
     id: SessionId,
     change: &Change,
     seen: &Record,
     mut attempts: Attempts,
-    mut doubt: StoreError,
+    mut last_error: StoreError,
 ) -> Result<ApplyOutcome, StoreError> {
     if change.is_pure_touch() || store.facts().consistency == Consistency::Eventual {
-        return Err(doubt);
+        return Err(last_error);
     }
     // The guard lets only one of all attempts through.
     let guarded = change.clone().guarded_by(seen.revision());
     while attempts.again() {
-        match attempts.call(found(store, id, change, seen)).await {
+        match attempts.call(read_outcome(store, id, change, seen)).await {
             Ok(Settled::Applied(application)) => return Ok(application),
             Ok(Settled::NotApplied) => {}
-            Ok(Settled::Unknown) | Err(_) => return Err(doubt),
+            Ok(Settled::Unknown) | Err(_) => return Err(last_error),
         }
         match attempts.call(store.apply(id, &guarded, Some(seen))).await {
             // Something was faster: an earlier attempt, or another change.
             Ok(ApplyOutcome::Conflict) => {}
             Ok(application) => return Ok(application),
-            Err(error) => doubt = error.unknown(),
+            Err(error) => last_error = error.unknown(),
         }
     }
-    match attempts.call(found(store, id, change, seen)).await {
+    match attempts.call(read_outcome(store, id, change, seen)).await {
         Ok(Settled::Applied(application)) => Ok(application),
-        Ok(Settled::NotApplied | Settled::Unknown) | Err(_) => Err(doubt),
+        Ok(Settled::NotApplied | Settled::Unknown) | Err(_) => Err(last_error),
     }
 }
 
@@ -117,7 +117,7 @@ enum Settled {
     Unknown,
 }
 
-async fn found(
+async fn read_outcome(
     store: &SharedStore,
     id: SessionId,
     change: &Change,

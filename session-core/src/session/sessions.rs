@@ -46,7 +46,7 @@ pub(crate) struct Shared {
     /// The same store, for calls that are no sign of an outage.
     uninstrumented: SharedStore,
     pub(crate) clock: Arc<StoreClock>,
-    /// Set if the store was encrypted at the last look, and these sessions have no key.
+    /// Set if the store was encrypted at the last check, and these sessions have no key.
     pub(crate) lacks_key: AtomicBool,
     /// `None` unless the application has set them.
     pub(crate) timeouts: Option<Timeouts>,
@@ -65,8 +65,8 @@ pub(crate) struct Shared {
     pub(crate) observers: Observers,
     pub(crate) is_logged: bool,
     pub(crate) outages: Arc<Outages>,
-    pub(crate) upkeep: Option<Duration>,
-    pub(crate) has_upkeep: AtomicBool,
+    pub(crate) cleanup_interval: Option<Duration>,
+    pub(crate) is_cleanup_started: AtomicBool,
     /// Set once a timer was needed in a runtime that has none.
     pub(crate) has_no_timer: AtomicBool,
     /// The time at which the number of sessions was last estimated, in milliseconds.
@@ -170,8 +170,8 @@ impl Sessions {
                 observers: Observers::default(),
                 is_logged: true,
                 outages: Arc::default(),
-                upkeep: Some(Duration::from_secs(60)),
-                has_upkeep: AtomicBool::new(false),
+                cleanup_interval: Some(Duration::from_secs(60)),
+                is_cleanup_started: AtomicBool::new(false),
                 has_no_timer: AtomicBool::new(false),
                 #[cfg(feature = "metrics")]
                 estimated_at: 0.into(),
@@ -191,7 +191,7 @@ impl Sessions {
     /// ```
     #[must_use]
     pub fn open(&self, presented: Presented) -> SessionHandle {
-        self.start_upkeep();
+        self.start_cleanup();
         SessionHandle::open(self.clone(), presented)
     }
 
@@ -298,7 +298,8 @@ impl Sessions {
     /// ```
     /// # use session_core::adapter::{CookieAction, HandlerOutcome};
     /// # test_example::alice(async |session| {
-    /// if let CookieAction::Set { token, .. } = session.commit(HandlerOutcome::Answered).await.cookie {
+    /// let commit = session.commit(HandlerOutcome::Answered).await;
+    /// if let CookieAction::Set { token, .. } = commit.cookie {
     ///     let text = session.sessions().encode(&token);
     ///     println!("Set-Cookie: __Host-id={text}; Path=/; Secure; HttpOnly; SameSite=Lax");
     /// }
@@ -379,7 +380,8 @@ impl Sessions {
     }
 
     /// Logs the end of a session that is gone after a call whose reply was lost. Observers are not
-    /// told: another call may have ended and reported it, and they hear of an end at most once.
+    /// notified: another call may have ended and reported it, and they are notified of an end at
+    /// most once.
     pub(crate) fn log_probable_end(&self, cause: EndCause, id: SessionId, record: Option<&Record>) {
         if self.shared.is_logged {
             log::write(&self.event(EventKind::Destroyed(cause), id, record));
@@ -400,7 +402,7 @@ impl Sessions {
         }
     }
 
-    /// Counts an event, writes its line, and tells the observers.
+    /// Counts an event, writes its line, and notifies the observers.
     fn publish(&self, event: &Event) {
         metrics::count(event.kind);
         if self.shared.is_logged {

@@ -70,7 +70,7 @@ impl Sessions {
 
     /// Returns whether a request may apply these timeouts to a session: not to that of another
     /// cookie, or of tokens that other `Sessions` issue.
-    pub(crate) fn governs(&self, record: &Record, presented: &Presented) -> bool {
+    pub(crate) fn timeouts_apply_to(&self, record: &Record, presented: &Presented) -> bool {
         match presented.vouched {
             Some(_) => self.shared.tokens.get().is_some(),
             None => reserved::is_of_cookie(record, presented),
@@ -110,16 +110,16 @@ impl Sessions {
     }
 
     /// Returns whether a session that its store still holds has run out of shortened timeouts.
-    pub(crate) fn is_overdue(&self, record: &Record) -> bool {
+    pub(crate) fn has_timed_out(&self, record: &Record) -> bool {
         let expires_at = self.expires_at(record);
         expires_at < record.expires_at() && expires_at <= self.now()
     }
 
-    /// Ends a session that looks [overdue](Self::is_overdue), unless it has been used since.
-    /// Returns what is left of it.
+    /// Ends a session that appears to have [timed out](Self::has_timed_out), unless it has been
+    /// used since. Returns what is left of it.
     pub(crate) async fn expire(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
         match self.store().load(id, Freshness::Source).await? {
-            LoadOutcome::Live(record) if self.is_overdue(&record) => {
+            LoadOutcome::Live(record) if self.has_timed_out(&record) => {
                 if self.store().delete(id, Remember::Id).await? {
                     self.report_end(EventKind::Expired, id, Some(&record));
                     self.end_children_of(&record).await;

@@ -17,9 +17,9 @@ async fn a_subject_has_at_most_a_hundred_sessions_unless_the_application_says_ot
     assert_eq!(session.devices().await.unwrap().len(), 100);
 }
 
-/// Strangers cannot fill memory with a few requests; who signs in has room.
+/// Anonymous visitors cannot fill memory with a few requests; a signed-in user has a higher limit.
 #[tokio::test]
-async fn a_visitor_has_a_smaller_session_than_who_signed_in() {
+async fn an_anonymous_visitor_has_a_smaller_session_than_a_signed_in_user() {
     let world = World::new();
     let (mut jar, text) = (Jar::default(), "x".repeat(40 << 10));
     for (name, is_legal) in [("a", true), ("a", true), ("b", false)] {

@@ -25,15 +25,15 @@ async fn web_view(world: &World, phone: &Jar) -> Jar {
     view
 }
 
-async fn impersonating(world: &World, staff: &str, user: &str) -> Jar {
-    let mut jar = world.signed_in(staff).await;
+async fn impersonating(world: &World, impersonator: &str, user: &str) -> Jar {
+    let mut jar = world.signed_in(impersonator).await;
     let act = async |session: &SessionHandle| session.act_as(user).await;
     world.handle(&mut jar, act).await.unwrap();
     jar
 }
 
 #[tokio::test]
-async fn the_hook_is_asked_once_and_only_by_a_request_that_asks_who_is_signed_in() {
+async fn the_hook_is_called_once_and_only_by_a_request_that_needs_the_user() {
     let (world, db) = World::with_users();
     let mut jar = Jar::default();
     let sign_in = async |session: &SessionHandle| {

@@ -147,7 +147,7 @@ async fn a_cookie_lives_no_longer_than_a_session_that_is_shortened_at_once() {
 
 /// SECURITY 28: a page that polls, as its handler or its request says.
 #[tokio::test]
-async fn requests_that_are_no_use_tell_the_time_left_and_extend_nothing() {
+async fn polling_requests_report_the_time_left_and_do_not_extend_the_idle_timeout() {
     for by_handler in [false, true] {
         let world = World::new();
         let mut jar = world.signed_in("alice").await;
@@ -222,8 +222,8 @@ async fn a_visitors_session_lives_two_weeks_without_use_and_a_sign_in_half_an_ho
     let ticket = sessions.begin_sign_in(7).await.unwrap();
     session.sign_in(SignIn::new(ticket)).await.unwrap();
     assert_eq!(session.subject().await.unwrap().as_deref(), Some("7"));
-    let member = session.record().await.unwrap().unwrap();
-    let life = member.expires_at().since(sessions.now());
+    let signed_in = session.record().await.unwrap().unwrap();
+    let life = signed_in.expires_at().since(sessions.now());
     assert_eq!(Some(life), Timeouts::default().idle());
 }
 

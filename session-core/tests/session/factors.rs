@@ -46,7 +46,7 @@ async fn identity(world: &World, jar: &Jar) -> Identity {
 
 /// SECURITY 114
 #[tokio::test]
-async fn a_confirmation_keeps_the_session_and_its_terms_and_revokes_earlier_cookies() {
+async fn a_confirmation_keeps_the_session_and_its_settings_and_revokes_earlier_cookies() {
     let (world, _) = World::with_users();
     let mut jar = Jar::default();
     sign_in(&world, &mut jar, |it| {

@@ -30,7 +30,7 @@ async fn a_session_that_cannot_be_loaded_keeps_nobody_from_signing_in_or_out() {
         let session = world.request(&jar);
         world.store.fail(Verb::Load, fault);
         let destroyed = session.destroy().await;
-        // Only a store unreachable leaves something to tell: the session may live on.
+        // Only an unreachable store causes an error: the session may live on.
         assert_eq!(destroyed.is_err(), matches!(fault, Fault::Refused));
         world.answer(&session, &mut jar).await;
         assert_eq!(jar.0, None, "{fault:?}");
@@ -63,9 +63,10 @@ async fn a_predecessor_that_cannot_be_found_keeps_nobody_signed_in() {
     }
 }
 
-/// Of a session that may live on a node that does not answer, nobody knows: people get their pages.
+/// Of a session that may live on a node that does not respond, nobody knows: people get their
+/// pages.
 #[tokio::test]
-async fn an_uncertain_no_is_a_page_for_strangers_and_leaves_the_cookie() {
+async fn an_uncertain_load_is_served_anonymously_and_keeps_the_cookie() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     let before = jar.clone();
@@ -115,7 +116,7 @@ async fn a_sign_out_ends_the_session_whatever_became_of_the_one_before_it() {
     assert_eq!(alive, Vec::<String>::new());
 }
 
-/// A sign-in that fails in the end has ended a session in use to make room.
+/// A sign-in that fails in the end has ended a session in use by eviction.
 #[tokio::test]
 async fn a_sign_in_that_fails_signs_out_no_other_device() {
     let limit = SignInLimit {
@@ -138,7 +139,7 @@ async fn a_sign_in_that_fails_signs_out_no_other_device() {
     assert!(phone.is_some() || here.is_some(), "{signed_in:?}");
 }
 
-/// A cart must not be lost because the store did not answer once.
+/// A cart must not be lost because the store did not respond once.
 #[tokio::test]
 async fn a_cart_survives_a_sign_in_although_one_load_fails() {
     let world = World::new();
@@ -155,7 +156,7 @@ async fn a_cart_survives_a_sign_in_although_one_load_fails() {
 
 /// A counter that may fail takes an order with it, and the commit says that all is stored.
 #[tokio::test]
-async fn an_edit_is_not_lost_without_a_word_because_an_update_failed() {
+async fn an_edit_is_not_silently_lost_because_an_update_failed() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     let session = world.request(&jar);
@@ -202,7 +203,7 @@ async fn a_sign_in_after_a_sign_out_that_failed_replaces_the_session() {
     assert_eq!(world.who(&mut copied).await, None);
 }
 
-/// A full store has no room for a new secret, and a lost phone must be signed out all the same.
+/// A full store has no space for a new secret, and a lost phone must be signed out all the same.
 #[tokio::test]
 async fn a_secret_that_cannot_be_renewed_keeps_no_other_device_signed_in() {
     let world = World::new();

@@ -123,7 +123,7 @@ async fn an_upload_outlives_a_newer_sign_in_of_its_user_and_its_own_deadline() {
     assert_eq!(world.who(&mut tab).await, None);
 }
 
-/// SECURITY 28: a page that asks for news, and waits for them, is no use of the session.
+/// SECURITY 28: a long poll does not count as use of the session.
 #[tokio::test(start_paused = true)]
 async fn a_page_that_waits_and_does_not_use_its_session_signs_its_user_out_as_idle() {
     let world = World::new();

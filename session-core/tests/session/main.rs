@@ -1,4 +1,4 @@
-//! The lifecycle above a memory store: verdicts, sign-in, renewal, ends, lost answers, unknown
+//! The lifecycle above a memory store: verdicts, sign-in, renewal, ends, lost responses, unknown
 //! outcomes.
 
 #![allow(
@@ -13,27 +13,27 @@
     reason = "what a vouched id opens is tested here"
 )]
 
-mod acting;
+mod admin;
 mod bounds;
-mod bursts;
 mod clock_skew;
 mod current_user;
-mod ends;
 mod everyday;
 mod factors;
 mod failing_store;
-mod lag;
+mod group_commit;
+mod impersonation;
+mod interleavings;
 mod long_requests;
-mod orders;
 mod planted_cookies;
 mod providers;
 mod random_walks;
 mod renewal;
+mod replication_lag;
 mod rotation;
 mod shorter_timeouts;
 mod sign_in;
 mod sign_in_races;
-mod staff;
+mod sign_out;
 mod stolen_cookies;
 mod streams;
 mod support;

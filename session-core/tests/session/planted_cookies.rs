@@ -79,7 +79,7 @@ async fn a_planted_session_that_is_full_keeps_nobody_from_signing_in() {
 /// While the node that may hold the present session is down, a planted former cookie must not open
 /// another.
 #[tokio::test]
-async fn a_former_cookie_counts_for_nothing_while_the_present_one_is_uncertain() {
+async fn a_former_cookie_counts_for_nothing_while_the_current_one_is_uncertain() {
     let world = World::new();
     let victim = world.signed_in("alice").await;
     let planted = world.signed_in("mallory").await;
@@ -94,7 +94,7 @@ async fn a_former_cookie_counts_for_nothing_while_the_present_one_is_uncertain()
 
 /// The same for a late request, whose present cookie a newer one has replaced.
 #[tokio::test]
-async fn a_former_cookie_counts_for_nothing_while_the_present_one_is_superseded() {
+async fn a_former_cookie_counts_for_nothing_while_the_current_one_is_superseded() {
     let world = World::new();
     let old = world.signed_in("alice").await;
     let mut new = old.clone();

@@ -151,7 +151,7 @@ async fn a_short_session_does_not_shorten_the_index_of_a_long_one() {
 }
 
 #[tokio::test]
-async fn a_sign_in_under_way_is_refused() {
+async fn a_sign_in_in_progress_is_refused() {
     // Each call that signs in, of the index and of the session, is held back before and after it
     // takes effect.
     for (names, steps) in [
@@ -181,7 +181,7 @@ async fn a_sign_in_under_way_is_refused() {
 }
 
 #[tokio::test]
-async fn a_store_that_fails_in_the_middle_can_be_asked_again() {
+async fn a_logout_can_be_retried_after_a_store_failure() {
     for verb in [Verb::Ticket, Verb::SignIn, Verb::SessionsOf, Verb::Delete] {
         let world = World::new();
         let names = named(Some("2482"), Some("a"));

@@ -1,4 +1,4 @@
-//! Random walks: requests at the same time over a store that yields, fails and loses answers, and
+//! Random walks: requests at the same time over a store that yields, fails and loses responses, and
 //! promises that hold after each round. `SESSION_TEST_SEED=<seed>` plays one walk again.
 
 use std::collections::BTreeSet;
@@ -152,7 +152,7 @@ async fn round(
     for request in requests {
         answered.push(request.await.unwrap());
     }
-    // The answers arrive in any order.
+    // The responses arrive in any order.
     rng.shuffle(&mut answered);
     answered
 }
@@ -238,7 +238,7 @@ async fn with_a_thief(seed: u64, failing: u32) -> Result<(), String> {
                         }
                         let who = world.request(&jar).subject().await.unwrap();
                         if is_signed_in && (who.is_none() || !own.contains(&id)) {
-                            return broken("signed in, and a stranger".to_owned());
+                            return broken("signed in, and then anonymous".to_owned());
                         }
                     }
                     cookies.push(Cookie {
@@ -271,9 +271,9 @@ async fn no_cookie_opens_a_session_that_it_was_shut_out_of_over_a_store_that_fai
     hold(async |seed| with_a_thief(seed, 60).await).await;
 }
 
-/// One browser whose answers are lost or arrive in any order.
+/// One browser whose responses are lost or arrive in any order.
 #[tokio::test]
-async fn a_client_that_has_signed_in_stays_signed_in_whatever_answers_are_lost() {
+async fn a_client_that_has_signed_in_stays_signed_in_whatever_responses_are_lost() {
     hold(async |seed| {
         let world = World::new();
         world.store.yield_by(seed);
@@ -352,7 +352,7 @@ async fn clones_that_act_at_the_same_time_leave_no_session_behind() {
             let ends = went(Act::Destroy) || went(Act::SignOutEverywhere);
             let what = match (went(Act::SignIn), ends, &who) {
                 _ if left > 0 => format!("{left} sessions left behind"),
-                (true, false, None) => "signed in, and a stranger".to_owned(),
+                (true, false, None) => "signed in, and then anonymous".to_owned(),
                 (false, true, Some(_)) => "signed out, and still alice".to_owned(),
                 _ => continue,
             };

@@ -68,9 +68,9 @@ async fn reuse_of_an_old_secret_ends_the_session_if_the_application_wishes() {
     assert_eq!(world.who(&mut new).await, None);
 }
 
-/// The answer to a renewal is lost, again and again: nobody is signed out.
+/// The response to a renewal is lost, again and again: nobody is signed out.
 #[tokio::test]
-async fn lost_answers_to_renewals_sign_nobody_out() {
+async fn lost_responses_to_renewals_sign_nobody_out() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
@@ -82,9 +82,9 @@ async fn lost_answers_to_renewals_sign_nobody_out() {
     }
 }
 
-/// Two renewals of one secret, their answers in either order: the client stays signed in.
+/// Two renewals of one secret, their responses in either order: the client stays signed in.
 #[tokio::test]
-async fn answers_of_two_renewals_in_either_order_sign_nobody_out() {
+async fn responses_of_two_renewals_in_either_order_sign_nobody_out() {
     for late in [0, 1] {
         let world = World::new();
         let mut jar = Jar::default();
@@ -104,7 +104,7 @@ async fn answers_of_two_renewals_in_either_order_sign_nobody_out() {
     }
 }
 
-/// The client sent one request with the first answer's cookie, and then took in the second one's;
+/// The client sent one request with the first response's cookie, and then took in the second one's;
 /// the server sees the first later.
 #[tokio::test]
 async fn a_cookie_seen_late_does_not_sign_out_the_one_that_followed_it() {
@@ -191,7 +191,7 @@ async fn an_anonymous_session_and_a_prefetch_are_never_renewed_automatically() {
 }
 
 #[tokio::test]
-async fn a_secret_that_was_good_when_the_request_arrived_stays_good_for_it() {
+async fn a_secret_that_was_valid_when_the_request_arrived_stays_valid_for_it() {
     let world = World::new();
     let mut old = Jar::default();
     world.sign_in(&mut old, "alice").await;

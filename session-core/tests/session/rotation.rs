@@ -34,7 +34,7 @@ fn request(world: &World, id: SessionId) -> SessionHandle {
     world.sessions.open(Presented::vouched(id))
 }
 
-async fn trade(
+async fn exchange(
     world: &World,
     id: SessionId,
     number: u32,
@@ -55,10 +55,10 @@ async fn a_number_gives_the_next_and_the_same_again_within_the_window() {
     let world = World::new();
     let id = sign_in(&world).await;
     assert_eq!(request(&world, id).number().await.unwrap(), 0);
-    assert_eq!(trade(&world, id, 0, STRICT).await.unwrap(), 1);
+    assert_eq!(exchange(&world, id, 0, STRICT).await.unwrap(), 1);
     world.pass(29);
-    assert_eq!(trade(&world, id, 0, STRICT).await.unwrap(), 1);
-    assert_eq!(trade(&world, id, 1, STRICT).await.unwrap(), 2);
+    assert_eq!(exchange(&world, id, 0, STRICT).await.unwrap(), 1);
+    assert_eq!(exchange(&world, id, 1, STRICT).await.unwrap(), 2);
     assert_eq!(request(&world, id).number().await.unwrap(), 2);
 }
 
@@ -66,33 +66,33 @@ async fn a_number_gives_the_next_and_the_same_again_within_the_window() {
 async fn a_number_used_again_later_ends_the_session_and_says_so() {
     let world = World::new();
     let id = sign_in(&world).await;
-    trade(&world, id, 0, STRICT).await.unwrap();
+    exchange(&world, id, 0, STRICT).await.unwrap();
     world.pass(30);
     world.events();
-    let again = trade(&world, id, 0, STRICT).await;
+    let again = exchange(&world, id, 0, STRICT).await;
     assert!(matches!(again, Err(SessionError::Reused)));
     let reuse = EventKind::ReuseSuspected;
     let ended = EventKind::Destroyed(EndCause::ReuseSuspected);
     assert_eq!(world.events(), [reuse, ended]);
     assert!(!is_live(&world, id).await);
-    let successor = trade(&world, id, 1, STRICT).await;
+    let successor = exchange(&world, id, 1, STRICT).await;
     assert!(matches!(successor, Err(SessionError::NotSignedIn)));
 }
 
 #[tokio::test]
-async fn a_forgiven_answer_voids_the_successor_that_was_lost() {
+async fn a_forgiven_response_voids_the_successor_that_was_lost() {
     let world = World::new();
     let id = sign_in(&world).await;
-    assert_eq!(trade(&world, id, 0, FORGIVING).await.unwrap(), 1);
+    assert_eq!(exchange(&world, id, 0, FORGIVING).await.unwrap(), 1);
     world.pass(3600 / 4);
-    assert_eq!(trade(&world, id, 0, FORGIVING).await.unwrap(), 2);
-    let void = trade(&world, id, 1, FORGIVING).await;
+    assert_eq!(exchange(&world, id, 0, FORGIVING).await.unwrap(), 2);
+    let void = exchange(&world, id, 1, FORGIVING).await;
     assert!(matches!(void, Err(SessionError::Reused)));
     assert!(!is_live(&world, id).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fifty_trades_of_one_number_among_other_writes_give_one_successor() {
+async fn fifty_exchanges_of_one_number_among_other_writes_give_one_successor() {
     let world = Arc::new(World::new());
     let id = sign_in(&world).await;
     let writes = (0..20).map(|n| {
@@ -103,13 +103,13 @@ async fn fifty_trades_of_one_number_among_other_writes_give_one_successor() {
         })
     });
     let writes: Vec<_> = writes.collect();
-    let trades = (0..50).map(|_| {
+    let exchanges = (0..50).map(|_| {
         let world = Arc::clone(&world);
-        tokio::spawn(async move { trade(&world, id, 0, STRICT).await.unwrap() })
+        tokio::spawn(async move { exchange(&world, id, 0, STRICT).await.unwrap() })
     });
-    let trades: Vec<_> = trades.collect();
-    for trade in trades {
-        assert_eq!(trade.await.unwrap(), 1);
+    let exchanges: Vec<_> = exchanges.collect();
+    for exchange in exchanges {
+        assert_eq!(exchange.await.unwrap(), 1);
     }
     for write in writes {
         write.await.unwrap();
@@ -119,15 +119,15 @@ async fn fifty_trades_of_one_number_among_other_writes_give_one_successor() {
 }
 
 #[tokio::test]
-async fn a_trade_whose_outcome_is_unknown_is_settled_or_can_be_tried_again() {
+async fn an_exchange_whose_outcome_is_unknown_is_settled_or_can_be_tried_again() {
     let world = World::new();
     let id = sign_in(&world).await;
     for (number, fault) in [(0, Fault::AnswerLost), (1, Fault::CallLost)] {
         world.store.fail(Verb::Apply, fault);
-        let next = trade(&world, id, number, STRICT).await.unwrap();
+        let next = exchange(&world, id, number, STRICT).await.unwrap();
         assert_eq!(next, number + 1, "{fault:?}");
     }
-    // Neither the trade is answered, nor the question what became of it.
+    // Neither the exchange is answered, nor the question what became of it.
     world.store.fail(Verb::Apply, Fault::AnswerLost);
     let session = request(&world, id);
     session.id().await.unwrap();
@@ -136,11 +136,11 @@ async fn a_trade_whose_outcome_is_unknown_is_settled_or_can_be_tried_again() {
         session.rotate(2, STRICT).await,
         Err(SessionError::Store(_))
     ));
-    assert_eq!(trade(&world, id, 2, STRICT).await.unwrap(), 3);
+    assert_eq!(exchange(&world, id, 2, STRICT).await.unwrap(), 3);
 }
 
 #[tokio::test]
-async fn a_trade_goes_on_if_its_caller_is_dropped() {
+async fn an_exchange_goes_on_if_its_caller_is_dropped() {
     let world = World::new();
     let id = sign_in(&world).await;
     let mut pause = world.store.pause(&[Verb::Apply]);
@@ -158,7 +158,7 @@ async fn a_trade_goes_on_if_its_caller_is_dropped() {
 async fn clear_leaves_the_numbers_alone() {
     let world = World::new();
     let id = sign_in(&world).await;
-    trade(&world, id, 0, STRICT).await.unwrap();
+    exchange(&world, id, 0, STRICT).await.unwrap();
     let session = request(&world, id);
     session.clear().await.unwrap();
     session.insert("n", &1).await.unwrap();
@@ -166,14 +166,14 @@ async fn clear_leaves_the_numbers_alone() {
     assert_eq!(request(&world, id).number().await.unwrap(), 1);
 }
 
-/// Case 15: what was never presented is hidden from the list, and makes room first, after a minute.
+/// Case 15: what was never presented is hidden from the list, and is evicted first, after a minute.
 #[tokio::test]
 async fn the_first_token_presents_its_session() {
     for refreshes in [false, true] {
         let world = World::new();
         let id = sign_in(&world).await;
         if refreshes {
-            trade(&world, id, 0, STRICT).await.unwrap();
+            exchange(&world, id, 0, STRICT).await.unwrap();
         } else {
             let session = request(&world, id);
             session.subject().await.unwrap();
@@ -227,7 +227,7 @@ async fn what_a_dead_token_writes_is_not_stored() {
 }
 
 #[tokio::test]
-async fn a_part_of_the_store_that_does_not_answer_is_an_error_for_a_token() {
+async fn an_unreachable_shard_is_an_error_for_a_token() {
     let world = World::new();
     let id = sign_in(&world).await;
     world.store.fail(Verb::Load, Fault::Uncertain);

@@ -29,7 +29,7 @@ async fn signed_in_with(world: &World, terms: impl FnOnce(SignIn) -> SignIn) -> 
 
 /// SECURITY 107.
 #[tokio::test]
-async fn they_reach_exactly_the_sessions_that_took_the_defaults() {
+async fn shorter_timeouts_apply_to_exactly_the_sessions_that_took_the_defaults() {
     let before = long();
     let mut idle = before.signed_in("alice").await;
     let mut busy = before.signed_in("alice").await;
@@ -57,7 +57,7 @@ async fn they_reach_exactly_the_sessions_that_took_the_defaults() {
 }
 
 #[tokio::test]
-async fn a_program_that_sets_none_or_serves_other_clients_shortens_nothing() {
+async fn an_application_without_timeouts_or_for_other_clients_shortens_nothing() {
     let phones = long();
     phones.sessions.note_tokens("phones");
     let mut phone = phones.signed_in("alice").await;
@@ -72,7 +72,7 @@ async fn a_program_that_sets_none_or_serves_other_clients_shortens_nothing() {
 }
 
 #[tokio::test]
-async fn a_session_that_they_have_ended_does_not_count_towards_the_limit() {
+async fn a_timed_out_session_does_not_count_towards_the_limit() {
     let before = long();
     before.signed_in("alice").await;
     let world = shortened(&before);
@@ -86,7 +86,7 @@ async fn a_session_that_they_have_ended_does_not_count_towards_the_limit() {
 }
 
 #[tokio::test]
-async fn they_do_not_reach_the_session_of_another_cookie() {
+async fn shorter_timeouts_do_not_apply_to_the_session_of_another_cookie() {
     let of_cookie = |jar: &Jar, name: &str| jar.presented().of_cookie([name.into()].into());
     let (shop, mut jar) = (long(), Jar::default());
     let session = shop.sessions.open(of_cookie(&jar, "shop"));

@@ -78,9 +78,9 @@ async fn over_a_session_of_another_subject_nothing_is_taken_over_and_that_one_is
     assert_eq!(world.who(&mut alices).await, None);
 }
 
-/// The answer to a sign-in is lost: nobody is signed out who should not be, and no cart is gone.
+/// The response to a sign-in is lost: nobody is signed out who should not be, and no cart is gone.
 #[tokio::test]
-async fn a_lost_answer_to_a_sign_in_loses_no_cart() {
+async fn a_lost_response_to_a_sign_in_loses_no_cart() {
     let world = World::new();
     let mut jar = Jar::default();
     world.write(&mut jar, "cart", 3).await;
@@ -213,7 +213,7 @@ async fn the_cookie_of_a_completed_sign_in_or_renewal_goes_out_after_a_failed_ha
 }
 
 #[tokio::test]
-async fn a_sign_in_whose_answer_was_lost_leaves_the_list_of_devices_after_a_minute() {
+async fn a_sign_in_whose_response_was_lost_leaves_the_list_of_devices_after_a_minute() {
     let world = World::new();
     let (mut kept, mut lost) = (Jar::default(), Jar::default());
     world.sign_in(&mut kept, "alice").await;
@@ -377,7 +377,7 @@ async fn a_sign_in_makes_a_new_csrf_token() {
 
 /// SECURITY 41: each event once.
 #[tokio::test]
-async fn events_of_a_whole_life_are_told_once_each() {
+async fn events_of_a_whole_life_are_reported_once_each() {
     let world = World::new();
     let mut jar = Jar::default();
     world.write(&mut jar, "n", 1).await;

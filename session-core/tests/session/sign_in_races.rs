@@ -7,7 +7,7 @@ use crate::support::{Jar, World};
 
 /// A password is being hashed, and meanwhile the browser signs out.
 #[tokio::test]
-async fn a_sign_in_under_way_brings_nothing_back_that_was_signed_out() {
+async fn a_sign_in_in_progress_brings_nothing_back_that_was_signed_out() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     world.write(&mut jar, "secret", 1).await;
@@ -24,7 +24,7 @@ async fn a_sign_in_under_way_brings_nothing_back_that_was_signed_out() {
     assert_eq!(world.read(&mut jar, "own").await, Some(2));
 }
 
-/// The same, with the sign-out between the store's two answers to the sign-in.
+/// The same, with the sign-out between the store's two responses to the sign-in.
 #[tokio::test]
 async fn a_sign_out_while_the_store_admits_a_sign_in_is_as_final() {
     let world = World::new();
@@ -69,7 +69,7 @@ async fn a_cart_survives_two_sign_ins_at_once() {
 
 /// Signed in again, signed out, and then a slower sign-in ends that knew the first session.
 #[tokio::test]
-async fn a_sign_in_under_way_brings_nothing_back_of_a_session_that_was_replaced_and_then_signed_out()
+async fn a_sign_in_in_progress_brings_nothing_back_of_a_session_that_was_replaced_and_then_signed_out()
  {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
@@ -84,9 +84,9 @@ async fn a_sign_in_under_way_brings_nothing_back_of_a_session_that_was_replaced_
     assert_eq!(world.read(&mut slow_jar, "secret").await, None);
 }
 
-/// Two sign-ins in one request, whose answer is lost: the cookie that the client has still works.
+/// Two sign-ins in one request, whose response is lost: the cookie that the client has still works.
 #[tokio::test]
-async fn two_sign_ins_in_one_request_whose_answer_is_lost_sign_nobody_out() {
+async fn two_sign_ins_in_one_request_whose_response_is_lost_sign_nobody_out() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     let session = world.request(&jar);
@@ -102,7 +102,7 @@ async fn two_sign_ins_in_one_request_whose_answer_is_lost_sign_nobody_out() {
 
 /// A clone writes while the store admits the sign-in: accepted, and committed.
 #[tokio::test]
-async fn what_is_written_while_a_sign_in_is_under_way_is_stored() {
+async fn what_is_written_while_a_sign_in_is_in_progress_is_stored() {
     let world = World::new();
     let mut jar = Jar::default();
     let session = world.request(&jar);
@@ -123,10 +123,10 @@ async fn what_is_written_while_a_sign_in_is_under_way_is_stored() {
     assert_eq!(world.read(&mut jar, "order").await, Some(1));
 }
 
-/// An update whose closure takes its time, while a clone signs out: the answer removes the cookie
+/// An update whose closure takes its time, while a clone signs out: the response removes the cookie
 /// all the same.
 #[tokio::test]
-async fn a_sign_out_removes_the_cookie_although_an_update_was_under_way() {
+async fn a_sign_out_removes_the_cookie_although_an_update_was_in_progress() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     let session = world.request(&jar);
@@ -142,7 +142,7 @@ async fn a_sign_out_removes_the_cookie_although_an_update_was_under_way() {
 
 /// The same with a sign-in of somebody else: its cookie has to go out.
 #[tokio::test]
-async fn a_sign_in_sends_its_cookie_although_an_update_was_under_way() {
+async fn a_sign_in_sends_its_cookie_although_an_update_was_in_progress() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     let session = world.request(&jar);

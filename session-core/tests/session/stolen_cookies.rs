@@ -135,7 +135,7 @@ async fn a_thief_who_renewed_is_out_once_the_owner_signs_in_by_two_steps() {
     }
 }
 
-/// A thief has a slow request under way (its body takes minutes); the owner signs out all others;
+/// A thief has a slow request in progress (its body takes minutes); the owner signs out all others;
 /// then the thief's handler looks at its session for the first time.
 #[tokio::test]
 async fn a_request_that_waited_is_not_served_with_a_cookie_that_was_refused_since() {
@@ -159,7 +159,7 @@ async fn a_request_that_waited_is_not_served_with_a_cookie_that_was_refused_sinc
     assert_eq!(got, (None, None, None), "{wrote:?}");
 }
 
-/// The owner signs out all others while an upload of his own is under way, which then uses its
+/// The owner signs out all others while an upload of his own is in progress, which then uses its
 /// session.
 #[tokio::test]
 async fn a_slow_request_of_the_owner_is_not_taken_for_a_thief() {
@@ -223,7 +223,7 @@ async fn a_ticket_over_a_cookie_that_was_renewed_a_moment_ago_leaves_no_session_
 
 /// A browser sends two cookies of one name, an old one and the present one: that is no thief.
 #[tokio::test]
-async fn an_old_secret_beside_the_present_one_ends_no_session() {
+async fn an_old_secret_beside_the_current_one_ends_no_session() {
     let world = World::with(|it| it.on_reuse(ReusePolicy::EndSession));
     let old = world.signed_in("alice").await;
     let mut new = old.clone();

@@ -94,7 +94,7 @@ impl World {
         self.sessions.open(jar.presented())
     }
 
-    /// Answers a request, as its browser takes the answer.
+    /// Answers a request, as its browser takes the response.
     pub(crate) async fn answer(&self, session: &SessionHandle, jar: &mut Jar) -> Commit {
         let commit = session.commit(HandlerOutcome::Answered).await;
         jar.take(&commit, &self.sessions)
@@ -210,7 +210,7 @@ impl Jar {
         Presented::read(&TokenFormat::default(), texts)
     }
 
-    /// Takes an answer in as a browser does.
+    /// Takes a response in as a browser does.
     pub(crate) fn take(&mut self, commit: &Commit, sessions: &Sessions) -> Commit {
         match &commit.cookie {
             CookieAction::Set { token, .. } => self.set(token, sessions),

@@ -21,7 +21,7 @@ async fn increment(world: &World, jar: &Jar) -> Result<u32, SessionError> {
 }
 
 #[tokio::test]
-async fn a_write_whose_answer_was_lost_is_found_applied_and_not_sent_twice() {
+async fn a_write_whose_response_was_lost_is_found_applied_and_not_sent_twice() {
     let world = World::new();
     let mut jar = Jar::default();
     world.write(&mut jar, "n", 1).await;
@@ -134,7 +134,7 @@ async fn an_end_that_the_store_refuses_is_an_error_and_the_cookie_goes_all_the_s
     assert_eq!(world.who(&mut copied).await.as_deref(), Some("alice"));
 }
 
-/// A store whose nodes tell each other what has ended, while one of them does not answer.
+/// A store whose nodes tell each other what has ended, while one of them does not respond.
 #[derive(Debug)]
 struct Spreading {
     facts: StoreFacts,

@@ -39,7 +39,7 @@ async fn a_session_that_is_only_read_is_loaded_once_and_not_written() {
 
 /// SECURITY 4: an id that the server never issued is not adopted.
 #[tokio::test]
-async fn an_invented_token_gives_an_empty_session_and_a_write_makes_a_new_id() {
+async fn a_forged_token_gives_an_empty_session_and_a_write_makes_a_new_id() {
     let world = World::new();
     let token = invented();
     let mut jar = Jar(Some(world.sessions.encode(&token)));
@@ -99,7 +99,7 @@ async fn a_token_has_exactly_one_spelling() {
 }
 
 #[tokio::test]
-async fn a_token_with_a_mac_cannot_be_invented() {
+async fn a_token_with_a_mac_cannot_be_forged() {
     let format = TokenFormat::with_mac(&[1; 32]);
     let text = format.encode(&invented());
     assert!(format.decode(text.as_bytes()).is_some());
@@ -118,7 +118,7 @@ async fn a_token_with_a_mac_cannot_be_invented() {
 
 /// SECURITY 42: a store that cannot be reached is not an empty session.
 #[tokio::test]
-async fn a_store_out_of_reach_is_an_error_and_no_cookie() {
+async fn an_unreachable_store_is_an_error_and_sets_no_cookie() {
     let world = World::new();
     let mut jar = Jar::default();
     world.write(&mut jar, "n", 1).await;
@@ -159,7 +159,7 @@ async fn a_corrupt_record_is_a_new_session_or_by_choice_an_error() {
 /// While a site is updated, a server may find a session that only newer servers can read: it must
 /// neither open a new one nor replace the cookie.
 #[tokio::test]
-async fn a_record_of_a_newer_release_is_an_error_that_passes() {
+async fn a_record_of_a_newer_release_is_a_transient_error() {
     let world = World::new();
     let mut jar = Jar::default();
     world.write(&mut jar, "n", 1).await;
@@ -237,7 +237,7 @@ async fn at_most_eight_tokens_are_tried() {
 /// SECURITY 35: a cookie of a session that was signed out is worth nothing, and does not matter any
 /// more.
 #[tokio::test]
-async fn who_was_signed_out_begins_anew_with_the_next_request() {
+async fn a_signed_out_client_gets_a_new_session_with_the_next_request() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;

@@ -55,7 +55,7 @@ async fn a_code_opens_a_session_that_ends_with_the_phones() {
 
 /// SECURITY 102.
 #[tokio::test]
-async fn a_code_is_good_once_and_for_a_minute() {
+async fn a_code_is_valid_once_and_for_a_minute() {
     let world = World::new();
     let phone = world.signed_in("alice").await;
     let is_refused = async |code: &str| {
@@ -200,14 +200,14 @@ async fn a_web_view_takes_the_renewal_interval_of_its_phone() {
 }
 
 #[tokio::test]
-async fn it_replaces_both_sessions_of_somebody_who_acts_as_a_user() {
+async fn a_web_view_replaces_both_sessions_of_an_impersonator() {
     let world = World::new();
-    let mut staff = world.signed_in("bob").await;
-    let session = world.request(&staff);
+    let mut impersonator = world.signed_in("bob").await;
+    let session = world.request(&impersonator);
     session.act_as("carol").await.unwrap();
-    world.answer(&session, &mut staff).await;
+    world.answer(&session, &mut impersonator).await;
     let code = code(&world, &world.signed_in("alice").await).await;
-    open(&world, &mut staff, &code).await.unwrap();
+    open(&world, &mut impersonator, &code).await.unwrap();
     assert!(world.sessions.devices_of("bob").await.unwrap().is_empty());
 }
 

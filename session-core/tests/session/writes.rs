@@ -55,7 +55,7 @@ async fn clear_removes_entries_and_keeps_the_session_and_its_csrf_token() {
 }
 
 #[tokio::test]
-async fn reserved_names_are_out_of_reach() {
+async fn reserved_names_are_refused() {
     let world = World::new();
     let session = world.request(&Jar::default());
     let name = "session:csrf";
@@ -71,7 +71,7 @@ async fn reserved_names_are_out_of_reach() {
         .update_async(name, async |n: Option<u32>| n.unwrap_or(0))
         .await;
     assert!(matches!(update, Err(SessionError::Reserved(_))));
-    // Staff would neither see nor end the sessions of such a user.
+    // Administrators would neither see nor end the sessions of such a user.
     let user = world.sessions.begin_sign_in("session:eve").await;
     assert!(matches!(user, Err(SessionError::Reserved(_))));
 }
@@ -265,7 +265,7 @@ async fn a_value_over_the_bound_is_refused_before_it_is_stored() {
 
 /// F1: a page that is merely looked at is not refused for want of a newer cookie, and sets none.
 #[tokio::test]
-async fn a_page_that_is_looked_at_with_a_replaced_cookie_is_answered() {
+async fn a_page_view_with_a_replaced_cookie_is_served() {
     let world = World::new();
     let mut new = Jar::default();
     world.write(&mut new, "cart", 1).await;
@@ -306,7 +306,7 @@ async fn the_age_of_a_cookie_is_made_of_one_clock() {
     }
 }
 
-/// A late request renews, as one should when rights change, and writes: its answer replaces the
+/// A late request renews, as one should when rights change, and writes: its response replaces the
 /// newer cookie.
 #[tokio::test]
 async fn a_late_request_that_renews_and_writes_replaces_no_newer_cookie() {

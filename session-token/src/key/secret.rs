@@ -25,7 +25,7 @@ pub(crate) type Signature = Vec<u8>;
 pub struct Secret(Hmac<Sha256>);
 
 /// The minimum number of different bytes in a secret. One in 10^14 random secrets has fewer.
-const DIFFERENT: usize = 16;
+const MIN_DISTINCT_BYTES: usize = 16;
 
 impl Secret {
     /// Reads 64 lowercase hexadecimal digits, as `openssl rand -hex 32` prints them. Spaces,
@@ -52,7 +52,7 @@ impl Secret {
             }
         }
         let different: std::collections::BTreeSet<_> = bytes.iter().collect();
-        if different.len() < DIFFERENT {
+        if different.len() < MIN_DISTINCT_BYTES {
             return Err(InvalidKey::Weak);
         }
         Self::from_bytes(&bytes)

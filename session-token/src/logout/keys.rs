@@ -11,8 +11,8 @@ use tokio::sync::watch;
 use crate::error::InvalidKey;
 use crate::key::{VerifyingKey, read_set};
 
-/// The shortest time between two fetches, which anyone can cause with a made-up token.
-pub(super) const PAUSE: Duration = Duration::from_secs(10);
+/// The shortest time between two fetches, which anyone can cause with a forged token.
+pub(super) const FETCH_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The timeout of a fetch. The provider is waiting for our response meanwhile.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -27,7 +27,7 @@ pub(super) struct Keys(Arc<Mutex<State>>);
 struct State {
     current: Arc<[VerifyingKey]>,
     fetch: Option<Fetch>,
-    /// When the latest fetch began, and a channel that closes when it is over.
+    /// The start of the latest fetch, and a channel that closes when it is over.
     latest: Option<(Timestamp, watch::Receiver<()>)>,
 }
 
@@ -69,7 +69,7 @@ impl Keys {
         let fetch = state.fetch.clone()?;
         // In both directions: a clock that was set back must not prolong the pause.
         if let Some((began, over)) = &state.latest
-            && now.since(*began).max(began.since(now)) < PAUSE
+            && now.since(*began).max(began.since(now)) < FETCH_INTERVAL
         {
             return Some(over.clone());
         }

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use session_core::{SessionError, Sessions, Timestamp};
 
-use self::keys::{Keys, PAUSE};
+use self::keys::{FETCH_INTERVAL, Keys};
 pub use self::token::LogoutToken;
 use self::token::Refusal;
-use crate::access::CLOCKS;
+use crate::access::CLOCK_SKEW;
 use crate::error::{InvalidKey, InvalidToken};
 use crate::form::{FormAnswer, only};
 use crate::key::read_set;
@@ -28,7 +28,7 @@ use crate::key::read_set;
 /// use session_core::Sessions;
 /// use session_token::{FormAnswer, IdentityProvider};
 ///
-/// async fn signed_out(sessions: &Sessions, provider: &IdentityProvider, form: &[u8]) -> FormAnswer {
+/// async fn logout(sessions: &Sessions, provider: &IdentityProvider, form: &[u8]) -> FormAnswer {
 ///     provider.answer_logout(sessions, form).await
 /// }
 ///
@@ -113,11 +113,12 @@ impl IdentityProvider {
         LogoutToken::read(&payload, &self.issuer, &self.client, now)
     }
 
-    /// Answers the provider's request, whose body is `logout_token=…`: ends the sessions that the
-    /// token names, once, on all servers. Send the answer with `Cache-Control: no-store`.
+    /// Handles the provider's request, whose body is `logout_token=…`: ends the sessions that the
+    /// token names, once, on all servers. Send the response with `Cache-Control: no-store`.
     ///
     /// The status is 503 if the store fails or the token's key is unknown, so that the provider can
     /// try again, and 400 if the token is not valid. The log says why.
+    #[doc(alias = "back-channel logout")]
     pub async fn answer_logout(&self, sessions: &Sessions, form: &[u8]) -> FormAnswer {
         let Ok(Some(token)) = only(form, "logout_token") else {
             return self.refuse("the form has no `logout_token`, or several");
@@ -144,7 +145,7 @@ impl IdentityProvider {
                 ..
             }) => {
                 tracing::warn!(issuer = %self.issuer, %reason, "a logout token could not be checked");
-                FormAnswer::unavailable(PAUSE)
+                FormAnswer::unavailable(FETCH_INTERVAL)
             }
             Err(refusal) => self.refuse(&refusal.reason),
         }
@@ -161,7 +162,7 @@ impl IdentityProvider {
         }
         let ended = sessions.sign_out_by_provider(&token.session).await?;
         // Noted last: if anything failed, the provider can send the same token again.
-        let life = (token.expires_at + CLOCKS).since(sessions.now()) + CLOCKS;
+        let life = (token.expires_at + CLOCK_SKEW).since(sessions.now()) + CLOCK_SKEW;
         sessions.note_use(&id, life).await?;
         if ended == 0 {
             tracing::info!(issuer = %self.issuer, "a logout token matched no session");

@@ -6,21 +6,21 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use session_core::{ProviderSession, Timestamp};
 
-use crate::access::{Audience, CLOCKS};
+use crate::access::{Audience, CLOCK_SKEW};
 use crate::error::InvalidToken;
 use crate::jws::{Compact, Header, Object, present};
 use crate::key::{Algorithm, VerifyingKey};
 
 /// The longest lifetime of a logout token.
-const LONGEST: Duration = Duration::from_secs(10 * 60);
+const MAX_LIFETIME: Duration = Duration::from_secs(10 * 60);
 
 /// The lifetime that the specification recommends (section 4), used for tokens without `exp`. The
 /// specification requires `exp`, but releases of several providers leave it out, and their users
 /// must be signed out all the same.
-const RECOMMENDED: Duration = Duration::from_secs(2 * 60);
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(2 * 60);
 
 /// The most characters of a token's text that the log shows.
-const SHOWN: usize = 200;
+const MAX_LOGGED_CHARS: usize = 200;
 
 /// A logout token whose signature and claims have been checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,10 +34,10 @@ pub struct LogoutToken {
     pub expires_at: Timestamp,
 }
 
-/// Why a token is not accepted.
+/// The reason why a token is refused.
 pub(super) struct Refusal {
     pub(super) kind: InvalidToken,
-    /// For the log. Whatever it quotes from the token has passed through [`shown`].
+    /// For the log. Whatever it quotes from the token has passed through [`for_log`].
     pub(super) reason: String,
     /// A newer set of keys may have the one that signed the token.
     pub(super) may_be_new_key: bool,
@@ -66,10 +66,10 @@ pub(super) fn signed_payload(token: &str, keys: &[VerifyingKey]) -> Result<Vec<u
     let header = Header::read(parts.header)
         .map_err(|kind| Refusal::new(kind, "the header is malformed, or has `crit` or `b64`"))?;
     if !header.is_of_logout_token() {
-        let kind = shown(header.kind.as_deref().unwrap_or_default());
+        let kind = for_log(header.kind.as_deref().unwrap_or_default());
         return Err(refused(format!("`typ` is {kind}, not \"logout+jwt\"")));
     }
-    let algorithm = shown(&header.algorithm);
+    let algorithm = for_log(&header.algorithm);
     if !Algorithm::PUBLIC
         .iter()
         .any(|known| known.is_named(&header.algorithm))
@@ -84,7 +84,7 @@ pub(super) fn signed_payload(token: &str, keys: &[VerifyingKey]) -> Result<Vec<u
     if fitting.any(|key| key.has_signed(parts.signed, parts.signature)) {
         return Ok(parts.payload()?);
     }
-    let reason = match header.key_id.as_deref().map(shown) {
+    let reason = match header.key_id.as_deref().map(for_log) {
         Some(id) if kind == InvalidToken::Signature => {
             let reason = format!("the signature is not that of the key with `kid` {id}");
             return Err(Refusal::new(kind, reason));
@@ -142,11 +142,11 @@ impl LogoutToken {
 
         let sender: String = claims.iss.required("iss")?;
         if sender != issuer {
-            let reason = format!("`iss` is {}, not {issuer:?}", shown(&sender));
+            let reason = format!("`iss` is {}, not {issuer:?}", for_log(&sender));
             return Err(Refusal::new(InvalidToken::Issuer, reason));
         }
         if !claims.aud.required::<Audience<'_>>("aud")?.has(client) {
-            let audience = shown(claims.aud.0.map_or("", RawValue::get));
+            let audience = for_log(claims.aud.0.map_or("", RawValue::get));
             let reason = format!("`aud` is {audience}, which does not name {client:?}");
             return Err(Refusal::new(InvalidToken::Audience, reason));
         }
@@ -175,15 +175,15 @@ impl LogoutToken {
         let issued_at = date(claims.iat.required("iat")?);
         let not_before = claims.nbf.optional("nbf")?.map_or(issued_at, date);
         let expires_at = match claims.exp.optional("exp")? {
-            Some(exp) => date(exp).min(issued_at + LONGEST),
-            None => issued_at + RECOMMENDED,
+            Some(exp) => date(exp).min(issued_at + MAX_LIFETIME),
+            None => issued_at + DEFAULT_LIFETIME,
         };
-        if now >= expires_at + CLOCKS {
+        if now >= expires_at + CLOCK_SKEW {
             let reason = format!("it expired {} s ago", now.since(expires_at).as_secs());
             return Err(Refusal::new(InvalidToken::Expired, reason));
         }
         for (name, at) in [("iat", issued_at), ("nbf", not_before)] {
-            if at > now + CLOCKS {
+            if at > now + CLOCK_SKEW {
                 let reason = format!("`{name}` is {} s in the future", at.since(now).as_secs());
                 return Err(Refusal::new(InvalidToken::NotYet, reason));
             }
@@ -220,8 +220,8 @@ fn date(seconds: f64) -> Timestamp {
 }
 
 /// Returns a text from a token in a form that is safe in a log: short, quoted and escaped.
-fn shown(text: &str) -> String {
-    let start: String = text.chars().take(SHOWN).collect();
+fn for_log(text: &str) -> String {
+    let start: String = text.chars().take(MAX_LOGGED_CHARS).collect();
     let rest = if start.len() < text.len() { "…" } else { "" };
     format!("{start:?}{rest}")
 }

@@ -250,7 +250,7 @@ async fn a_token_has_one_spelling_and_a_bounded_length() {
 
 /// SECURITY 59.
 #[tokio::test]
-async fn a_life_ends_to_the_second_and_does_not_begin_in_the_future() {
+async fn a_lifetime_ends_to_the_second_and_does_not_begin_in_the_future() {
     let world = World::new();
     let verdict = |name: &str, value: u64| {
         let mut claims = world.claims();

@@ -126,7 +126,7 @@ async fn revoking_an_access_token_that_has_expired_signs_out() {
     assert!(world.tokens.refresh(refresh_of(&first)).await.is_err());
 }
 
-/// A client that is told to try again later would do so for ever.
+/// A client that is reported to try again later would do so for ever.
 #[tokio::test]
 async fn a_refresh_that_an_entry_of_the_session_prevents_stops_the_client() {
     for text in [format!("\"{}\"", "x".repeat(9_000)), "1e999".to_owned()] {
@@ -146,7 +146,7 @@ async fn a_refresh_that_an_entry_of_the_session_prevents_stops_the_client() {
 
 /// SECURITY 82.
 #[tokio::test]
-async fn introspection_tells_what_a_good_token_says_and_nothing_of_any_other() {
+async fn introspection_returns_the_claims_of_valid_tokens_only() {
     let world = World::new();
     let inactive = json!({ "active": false });
     let introspect = async |token: &str| {

@@ -15,7 +15,7 @@ use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Script, Verb};
 use test_servers::Provider;
 
-use crate::programs::{python, run};
+use crate::interop::{python, run};
 
 const ISSUER: &str = "https://login.example.com";
 const CLIENT: &str = "my-client-id";
@@ -235,7 +235,7 @@ async fn what_is_not_a_logout_token_of_this_provider_for_this_client_ends_nothin
 }
 
 #[tokio::test]
-async fn a_token_without_an_end_is_good_for_two_minutes() {
+async fn a_token_without_exp_is_valid_for_two_minutes() {
     let world = World::new();
     world.signed_in().await;
     let issued = |before| {

@@ -13,16 +13,16 @@
 )]
 
 mod access;
-mod cases;
+mod child_sessions;
 mod forms;
-mod hostile;
+#[cfg(feature = "public-keys")]
+mod interop;
 #[cfg(feature = "public-keys")]
 mod logout;
 mod options;
 #[cfg(feature = "public-keys")]
-mod programs;
-#[cfg(feature = "public-keys")]
 mod public_keys;
+mod random_input;
+mod refresh;
 mod support;
 mod users;
-mod within;

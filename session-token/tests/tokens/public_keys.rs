@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use session_core::Timestamp;
 use session_token::{Algorithm, InvalidKey, InvalidToken, SigningKey, Verifier, VerifyingKey};
 
-use crate::programs::{pems, run};
+use crate::interop::{pems, run};
 use crate::support::{ISSUER, SECRET, World};
 
 /// RFC 7515, A.1 to A.3, and RFC 8037, A.4: algorithm, key, token.

@@ -1,4 +1,4 @@
-//! Calls for staff and their tools: the sessions of any user, and all of them.
+//! Calls for administrators and their tools: the sessions of any user, and all of them.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -67,7 +67,7 @@ impl Sessions {
         let subject = Subject::new(user.to_string())?;
         self.require_visible(Hidden::Users).await?;
         let mut listed = self.store().sessions_of(&subject).await?;
-        listed.retain(|(_, record)| !self.is_overdue(record));
+        listed.retain(|(_, record)| !self.has_timed_out(record));
         listed.sort_by_key(|(id, record)| Reverse((record.created_at(), *id)));
         let mut ids = Vec::new();
         for (id, record) in listed {
@@ -147,8 +147,8 @@ impl Sessions {
         Ok(ended?)
     }
 
-    /// Returns the number of live sessions, of users and of visitors. The store looks through all
-    /// of them, which takes seconds if there are millions.
+    /// Returns the number of live sessions, of users and of visitors. The store scans all of them,
+    /// which takes seconds if there are millions.
     ///
     /// ```
     /// # test_example::alice(async |session| {

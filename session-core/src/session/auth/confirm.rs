@@ -36,14 +36,14 @@ impl SessionHandle {
         factor: &'static str,
     ) -> Result<(), SessionError> {
         let verified = self.sessions().describe(user)?;
-        self.require_own_page().await?;
+        self.check_csrf().await?;
         self.authenticate().await?;
         let current = self.current().await?.ok_or(SessionError::NotSignedIn)?;
         if current.digest != verified.digest {
             return Err(SessionError::AnotherUser);
         }
         self.immediately(move |session| async move {
-            let (sessions, (_, live)) = (session.sessions(), session.in_person()?);
+            let (sessions, (_, live)) = (session.sessions(), session.signed_in_as_self()?);
             let mut factors = factors_of(&live.record);
             factors.insert(factor.to_owned(), sessions.now());
             let (name, text) = reserved::entry(FACTORS, &factors)?;

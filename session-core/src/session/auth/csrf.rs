@@ -18,8 +18,8 @@ use crate::session::reserved::CSRF;
 /// The length of the random part, and of the mark of the user.
 const LENGTHS: (usize, usize) = (24, 8);
 
-/// Returns a random token. A signed-in user's token also has a mark, which tells this user's pages
-/// from those of others even after a renewal or another sign-in.
+/// Returns a random token. A signed-in user's token also has a mark, a hash of the user, which
+/// distinguishes this user's pages from those of others even after a renewal or another sign-in.
 pub(crate) fn new_token(subject: Option<&str>) -> String {
     let random = URL_SAFE_NO_PAD.encode(random::bytes::<18>());
     match subject {
@@ -59,6 +59,7 @@ impl SessionHandle {
     /// # Errors
     ///
     /// As [`SessionHandle::insert`].
+    #[doc(alias = "CSRF token", alias = "xsrf", alias = "anti-forgery")]
     pub async fn csrf_token(&self) -> Result<String, SessionError> {
         if let Some(text) = self.text(CSRF).await? {
             return decode(CSRF, &text);
@@ -84,6 +85,7 @@ impl SessionHandle {
     /// # Errors
     ///
     /// The store's failure to load.
+    #[doc(alias = "verify_csrf_token")]
     pub async fn is_csrf_token(&self, token: &str) -> Result<bool, SessionError> {
         let Some(text) = self.text(CSRF).await? else {
             return Ok(false);
@@ -115,11 +117,11 @@ impl SessionHandle {
         }
     }
 
-    /// Refuses a request that does not come from the application's own pages. Call this before an
-    /// action that another site must not be able to trigger through a visitor's browser.
-    /// `csrf_token` is the token from a form, if there is one: most requests are recognised by
-    /// their headers, and need none. A form with a token is also refused if it was made for another
-    /// user, who was signed in before.
+    /// CSRF protection: refuses a request that does not come from the application's own pages. Call
+    /// this before an action that another site must not be able to trigger through a visitor's
+    /// browser. `csrf_token` is the token from a form, if there is one: most requests are
+    /// recognised by their headers, and need none. A form with a token is also refused if it was
+    /// made for another user, who was signed in before.
     ///
     /// ```
     /// # test_example::visitor(async |session| {
@@ -134,6 +136,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::CrossOrigin`], which says what is missing; [`SessionError::AnotherUser`];
     /// the store's failure to load.
+    #[doc(alias = "CSRF protection")]
     pub async fn require_same_origin(&self, csrf_token: Option<&str>) -> Result<(), SessionError> {
         if let Some(token) = csrf_token
             && self.is_for_another_user(token).await?
@@ -163,7 +166,7 @@ impl SessionHandle {
     }
 
     /// Refuses to take credentials from a prefetch, or from another site.
-    pub(crate) async fn require_own_page(&self) -> Result<(), SessionError> {
+    pub(crate) async fn check_csrf(&self) -> Result<(), SessionError> {
         self.refuse_prefetch()?;
         self.require_same_origin(None).await
     }
@@ -174,8 +177,8 @@ impl SessionHandle {
         Ok(self.state(|state| Some(state.live()?.subject()?.to_owned())))
     }
 
-    /// Refuses to sign in or out in answer to a prefetch: nobody has followed the link yet, and any
-    /// page can ask for one.
+    /// Refuses to sign in or out in response to a prefetch: nobody has followed the link yet, and
+    /// any page can ask for one.
     pub(crate) fn refuse_prefetch(&self) -> Result<(), SessionError> {
         if !self.inner.presented.prefetch {
             return Ok(());

@@ -1,6 +1,6 @@
 //! The current user: loaded when a request asks who is signed in, and checked against the session.
 //!
-//! | the hook finds | the session |
+//! | the hook (`Users::load`) finds | the session |
 //! |---|---|
 //! | its owner, with the stamp of the sign-in | stays |
 //! | its owner, and the session has no stamp yet | stays, and takes this one |
@@ -52,7 +52,7 @@ impl Stamp {
     }
 }
 
-/// The result of checking the people of a session.
+/// The result of checking a session's owner and impersonated user against the hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Checked {
     Valid,
@@ -110,9 +110,9 @@ impl SessionHandle {
         sessions.require_users::<U>()?;
         self.refuse_prefetch()?;
         self.authenticate().await?;
-        let (subject, live) = self.in_person()?;
+        let (subject, live) = self.signed_in_as_self()?;
         let before = self.current().await?.ok_or(SessionError::NotSignedIn)?;
-        let owner = live.listed();
+        let owner = live.device_id();
 
         // Announced first, so that a concurrent request does not end the session for its new stamp.
         let changing = Stamp {
@@ -142,8 +142,9 @@ impl SessionHandle {
         .await
     }
 
-    /// Loads the session, and checks its people against the application's users, if there is a
-    /// hook. Whatever depends on who is signed in calls this instead of `load`.
+    /// Loads the session, and checks its owner and any impersonated user against the application's
+    /// users, if there is a hook. Whatever depends on who is signed in calls this instead of
+    /// `load`.
     pub(crate) async fn authenticate(&self) -> Result<(), SessionError> {
         self.load().await?;
         match self.sessions().shared.users {
@@ -185,12 +186,12 @@ impl SessionHandle {
         }
         let owner = match &live.link {
             None => live.record.clone(),
-            Some(link) => match sessions.store().load(link.outer, Freshness::Any).await? {
-                LoadOutcome::Live(outer) => outer,
+            Some(link) => match sessions.store().load(link.parent, Freshness::Any).await? {
+                LoadOutcome::Live(parent) => parent,
                 LoadOutcome::Ended(_) | LoadOutcome::Absent => return Ok(Checked::Ended),
             },
         };
-        if !self.has_valid_owner(live.listed(), &owner).await? {
+        if !self.has_valid_owner(live.device_id(), &owner).await? {
             return Ok(Checked::Ended);
         }
         match &live.link {
@@ -265,7 +266,7 @@ impl SessionHandle {
     }
 
     async fn replace_stamp(&self, id: SessionId, stamp: &Stamp) -> Result<(), SessionError> {
-        let record = self.sessions().found(id).await?;
+        let record = self.sessions().find_live(id).await?;
         let record = record.ok_or(SessionError::Ended)?;
         self.set_stamp(id, &record, Change::new(), stamp).await
     }

@@ -35,8 +35,9 @@ pub struct Device {
     pub expires_at: Timestamp,
     /// The labels that the application gave the session at its sign-in.
     pub labels: BTreeMap<String, String>,
-    /// The user that the owner of the session is [acting as](SessionHandle::act_as), if any.
+    /// The user that the owner of the session is [impersonating](SessionHandle::act_as), if any.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[doc(alias = "impersonating")]
     pub acting_as: Option<Subject>,
 }
 
@@ -52,8 +53,8 @@ impl Sessions {
     ) -> Result<Vec<Device>, StoreError> {
         let mut listed = self.store().sessions_of(subject).await?;
         // The sessions of another cookie have timeouts of their own.
-        let is_ours = |record: &Record| self.governs(record, presented);
-        listed.retain(|(_, record)| !(self.is_overdue(record) && is_ours(record)));
+        let is_ours = |record: &Record| self.timeouts_apply_to(record, presented);
+        listed.retain(|(_, record)| !(self.has_timed_out(record) && is_ours(record)));
         let now = self.now();
         listed.retain(|(id, record)| {
             Some(*id) == current || !digest.is_some_and(|it| Stamp::is_outdated(record, it, now))
@@ -71,11 +72,13 @@ impl Sessions {
         listed.sort_by_key(|(id, record)| std::cmp::Reverse((record.created_at(), *id)));
         let mut devices = Vec::new();
         for (id, record) in listed {
-            let mut acting = impersonation_of(&record);
-            if let Some(child) = acting.as_ref().map(|acting| acting.session)
+            let mut impersonation = impersonation_of(&record);
+            if let Some(child) = impersonation
+                .as_ref()
+                .map(|impersonation| impersonation.session)
                 && self.still_live(vec![child]).await?.is_empty()
             {
-                acting = None;
+                impersonation = None;
             }
             devices.push(Device {
                 id,
@@ -87,7 +90,7 @@ impl Sessions {
                     false => record.expires_at(),
                 },
                 labels: reserved::labels(&record),
-                acting_as: acting.map(|acting| acting.subject),
+                acting_as: impersonation.map(|impersonation| impersonation.subject),
             });
         }
         Ok(devices)
@@ -112,11 +115,12 @@ impl SessionHandle {
     /// # Errors
     ///
     /// [`SessionError::NotSignedIn`]; the store's failure.
+    #[doc(alias = "active sessions")]
     pub async fn devices(&self) -> Result<Vec<Device>, SessionError> {
         self.authenticate().await?;
         let (subject, live) = self.signed_in()?;
         let digest = self.current().await?.map(|user| user.digest);
-        let (current, presented) = (Some(live.listed()), &self.inner.presented);
+        let (current, presented) = (Some(live.device_id()), &self.inner.presented);
         let devices = (self.sessions()).devices(&subject, current, presented, digest.as_ref());
         Ok(devices.await?)
     }
@@ -141,7 +145,7 @@ impl SessionHandle {
     pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
         self.authenticate().await?;
         self.immediately(move |session| async move {
-            let (subject, _) = session.in_person()?;
+            let (subject, _) = session.signed_in_as_self()?;
             let loaded = session
                 .sessions()
                 .store()

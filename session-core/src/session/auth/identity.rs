@@ -7,7 +7,7 @@ use crate::session::error::SessionError;
 use crate::session::linked::child::ChildLink;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Live;
-use crate::session::reserved::{self, FACTORS, WITHIN};
+use crate::session::reserved::{self, FACTORS, PARENT};
 use crate::store::record::Record;
 use crate::time::Timestamp;
 
@@ -17,8 +17,8 @@ use crate::time::Timestamp;
 pub struct Identity {
     /// The user whose pages the session shows.
     pub subject: Subject,
-    /// The member of staff who [acts as](SessionHandle::act_as) that user; `None` if it is the
-    /// user.
+    /// The [impersonator](SessionHandle::act_as); `None` if the user is signed in themselves.
+    #[doc(alias = "impersonator")]
     pub actor: Option<Subject>,
     /// The time of the sign-in, or of the last [confirmation](SessionHandle::confirm). A web view
     /// begins with that of the phone.
@@ -34,7 +34,8 @@ pub(crate) fn factors_of(record: &Record) -> BTreeMap<String, Timestamp> {
 
 impl Identity {
     /// Reads who is signed in from a session's record; `None` if nobody is. A record has a
-    /// [subject](Record::subject) of its own only if its session is not within another one.
+    /// [subject](Record::subject) of its own only if it is not a child session (an impersonation or
+    /// a web view).
     ///
     /// ```
     /// # use session_core::Identity;
@@ -45,7 +46,7 @@ impl Identity {
     /// ```
     #[must_use]
     pub fn of(record: &Record) -> Option<Self> {
-        let (subject, actor, signed_in_at) = match reserved::read::<ChildLink>(record, WITHIN) {
+        let (subject, actor, signed_in_at) = match reserved::read::<ChildLink>(record, PARENT) {
             Some(link) => (link.subject, link.actor, link.authenticated_at),
             None => {
                 let subject = Subject::new(record.subject()?).ok()?;
@@ -63,7 +64,7 @@ impl Identity {
 }
 
 impl SessionHandle {
-    /// Returns who is signed in, and who acts as that user; `None` if nobody is signed in.
+    /// Returns who is signed in, and who impersonates that user; `None` if nobody is signed in.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -83,14 +84,14 @@ impl SessionHandle {
         Ok(self.state(|state| Identity::of(&state.live()?.record)))
     }
 
-    /// Returns the subject that is signed in; if a member of staff [acts](Self::act_as) as a user,
-    /// that user.
+    /// Returns the subject that is signed in; during an [impersonation](Self::act_as), the
+    /// impersonated user.
     ///
     /// ```
     /// # test_example::alice(async |session| {
     /// match session.subject().await? {
     ///     Some(user) => println!("Hello, {user}!"),
-    ///     None => println!("Hello, stranger!"),
+    ///     None => println!("Hello, guest!"),
     /// }
     /// # Ok(()) });
     /// ```
@@ -111,9 +112,8 @@ impl SessionHandle {
         Ok((Subject::new(subject)?, live))
     }
 
-    /// Like [`SessionHandle::signed_in`], for what a member of staff who acts as the user must not
-    /// do.
-    pub(crate) fn in_person(&self) -> Result<(Subject, Live), SessionError> {
+    /// Like [`SessionHandle::signed_in`], but fails during an impersonation.
+    pub(crate) fn signed_in_as_self(&self) -> Result<(Subject, Live), SessionError> {
         let (subject, live) = self.signed_in()?;
         match live.actor() {
             Some(_) => Err(SessionError::Acting),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::name::{EntryName, is_reserved};
-use crate::session::request::flash::{TOGETHER, is_flash};
+use crate::session::request::flash::{LEGACY_FLASHES, is_flash};
 use crate::store::Change;
 use crate::store::record::Record;
 use crate::value::JsonText;
@@ -24,7 +24,7 @@ pub enum Keep {
 
 /// The application's entries as a handle shows them, as names and JSON texts: those of the record,
 /// with the `pending` edits applied.
-pub(crate) fn shown<'a>(
+pub(crate) fn visible_entries<'a>(
     record: Option<&'a Record>,
     pending: &'a Change,
 ) -> BTreeMap<&'a str, &'a str> {
@@ -41,13 +41,13 @@ pub(crate) fn shown<'a>(
 }
 
 impl Keep {
-    /// Selects the entries to copy from those that a handle [shows](shown).
+    /// Selects the entries to copy from the [`visible_entries`].
     pub(crate) fn of(&self, entries: BTreeMap<&str, &str>) -> Vec<(EntryName, JsonText)> {
         let is_kept = |name: &str| match self {
             Self::All => true,
             Self::Keys(keys) => {
                 let name = if is_flash(name) {
-                    TOGETHER.name()
+                    LEGACY_FLASHES.name()
                 } else {
                     name
                 };

@@ -1,8 +1,8 @@
-//! Notices: what staff did from outside the application, for its log and its observers.
+//! Notices: what administrators did from outside the application, for its log and its observers.
 //!
-//! A command that ends a session in the store is another program: the application's caches hear of
+//! A command that ends a session in the store is another process: the application's caches learn of
 //! it through the store's feed, but its log does not say who did it. So the command leaves a
-//! notice, as [metadata](crate::store::metadata). The upkeep of one of the application's servers
+//! notice, as [metadata](crate::store::metadata). The cleanup of one of the application's servers
 //! takes it, and reports what it says.
 
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::session::sessions::Sessions;
 use crate::store::metadata::{self, Metadata, NOTICES, Stored};
 use crate::store::{Remember, StoreError};
 
-/// The time for which a notice waits for an application that does not run.
-const WAITS: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// The time for which a notice is kept while the application is not running.
+const RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// What staff did.
+/// The sessions that an administrator ended.
 #[derive(Debug, Serialize, Deserialize)]
 struct Notice {
     by: String,
@@ -34,13 +34,13 @@ impl Metadata for Notice {
 }
 
 impl Sessions {
-    /// Tells the application that uses the same store which sessions staff have ended from outside,
-    /// for programs such as the command `sessions`. `by` says who, and perhaps why. An empty list
-    /// stands for the sessions of everybody.
+    /// Tells the application that uses the same store which sessions an administrator has ended
+    /// from outside, for tools such as the command `sessions`. `by` says who, and perhaps why. An
+    /// empty list stands for the sessions of everybody.
     ///
     /// One of the application's servers logs it with its next
-    /// [upkeep](crate::SessionsBuilder::upkeep), within a minute by default, and reports each
-    /// session to its observers as ended by [staff](EndCause::Staff).
+    /// [cleanup](crate::SessionsBuilder::upkeep), within a minute by default, and reports each
+    /// session to its observers as ended by an [administrator](EndCause::Staff).
     ///
     /// ```
     /// # use session_core::Subject;
@@ -48,7 +48,8 @@ impl Sessions {
     /// # let sessions = session.sessions();
     /// let id = session.id().await?.ok_or("no session")?;
     /// sessions.end_session(id).await?;
-    /// sessions.leave_notice("root@ops-1: lost phone", &[(id, Some(Subject::new("alice")?))]).await?;
+    /// let ended = [(id, Some(Subject::new("alice")?))];
+    /// sessions.leave_notice("root@ops-1: lost phone", &ended).await?;
     /// # Ok(()) });
     /// ```
     ///
@@ -71,7 +72,7 @@ impl Sessions {
         };
         let store = &**self.store();
         let ticket = metadata::ticket(store, NOTICES).await?;
-        Ok(metadata::insert(store, &ticket, &notice, WAITS).await?)
+        Ok(metadata::insert(store, &ticket, &notice, RETENTION).await?)
     }
 
     /// Reports the notices that were left, each on one server alone.
@@ -84,9 +85,9 @@ impl Sessions {
             if !self.store().delete(id, Remember::Id).await? {
                 continue;
             }
-            // The events name staff as the client.
-            let staff = self.for_client(Client::staff(&by));
-            let by = staff.client().by.as_deref();
+            // The events name the administrator as the client.
+            let admin = self.for_client(Client::staff(&by));
+            let by = admin.client().by.as_deref();
             if ended.is_empty() {
                 tracing::warn!(target: TARGET, by, "staff ended everybody's sessions");
             } else {
@@ -94,7 +95,7 @@ impl Sessions {
             }
             for (id, subject) in ended {
                 let subject = subject.as_ref().map(Subject::as_str);
-                staff.report(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
+                admin.report(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
             }
         }
         Ok(())

@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use super::keep::Keep;
 use super::sign_in::Verified;
-use super::sign_in_options::{SignIn, Terms};
+use super::sign_in_options::{Options, SignIn};
 use super::users::Digest;
 use crate::limits::{LimitPolicy, SignInLimit, Size, Timeouts, check_limit};
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::linked::provider::ProviderSession;
 use crate::session::request::handle::{SessionHandle, decode};
-use crate::session::request::state::Base;
+use crate::session::request::state::Status;
 use crate::session::reserved;
 use crate::session::timeouts::timeouts;
 use crate::store::Change;
@@ -147,7 +147,7 @@ impl SessionHandle {
         &self,
     ) -> Result<SecondFactor<U>, SessionError> {
         self.sessions().require_users::<U>()?;
-        self.require_own_page().await?;
+        self.check_csrf().await?;
         self.load().await?;
         // Before the attempt is spent, so that an outage of the database costs none.
         let sign_in = self.pending()?.sign_in();
@@ -156,8 +156,8 @@ impl SessionHandle {
         let user = user.ok_or(SessionError::Revoked)?;
 
         let spend = |session: Self| async move {
-            // From the source: a copy may lack the last attempt.
-            let live = session.fresh().await?;
+            // Bypass caches: a cached copy may lack the last attempt.
+            let live = session.reload().await?;
             let mut pending = session.pending()?;
             if pending.ticket != sign_in.proof {
                 return Err(SessionError::Conflict);
@@ -242,9 +242,9 @@ impl SessionHandle {
             }
             session.state(|state| {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
-                state.outlived = live.or(state.outlived.take());
+                state.orphaned = live.or(state.orphaned.take());
                 if creates {
-                    state.base = Base::Empty;
+                    state.status = Status::Empty;
                 }
                 state.edit(keep);
             });
@@ -310,25 +310,25 @@ struct Pending {
 }
 
 impl Pending {
-    fn new(SignIn { proof, terms }: SignIn, return_to: &str, now: Timestamp) -> Self {
+    fn new(SignIn { proof, options }: SignIn, return_to: &str, now: Timestamp) -> Self {
         let limit = |it: SignInLimit| (it.max.get(), it.policy == LimitPolicy::Refuse);
         let timeouts = |it: Timeouts| (it.absolute(), it.idle(), it.renewal());
         Self {
             ticket: proof,
             attempts_left: ATTEMPTS,
             return_to: return_to.to_owned(),
-            factors: terms.factors_at(now),
-            digest: terms.digest,
-            labels: terms.labels,
-            is_remembered: terms.is_remembered,
-            provider: terms.provider,
-            keep: match terms.keep {
+            factors: options.factors_at(now),
+            digest: options.digest,
+            labels: options.labels,
+            is_remembered: options.is_remembered,
+            provider: options.provider,
+            keep: match options.keep {
                 Keep::All => None,
                 Keep::Keys(names) => Some(names),
                 Keep::None => Some(Vec::new()),
             },
-            limit: terms.limit.map(|it| it.map_or((0, false), limit)),
-            timeouts: terms.timeouts.map(timeouts),
+            limit: options.limit.map(|it| it.map_or((0, false), limit)),
+            timeouts: options.timeouts.map(timeouts),
         }
     }
 
@@ -341,7 +341,7 @@ impl Pending {
             NonZeroUsize::new(max).map(|max| SignInLimit { max, policy })
         };
         let factors = self.factors.iter();
-        let terms = Terms {
+        let options = Options {
             keep: self.keep.clone().map_or(Keep::All, Keep::Keys),
             limit: self.limit.map(limit),
             timeouts: (self.timeouts).map(|(life, idle, renewal)| timeouts(life, idle, renewal)),
@@ -355,6 +355,6 @@ impl Pending {
             digest: self.digest.clone(),
         };
         let proof = self.ticket.clone();
-        SignIn { proof, terms }
+        SignIn { proof, options }
     }
 }

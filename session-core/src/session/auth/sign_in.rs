@@ -3,8 +3,8 @@
 use futures_util::future::BoxFuture;
 
 use super::current_user::Stamp;
-use super::keep::shown;
-use super::sign_in_options::{SignIn, Terms};
+use super::keep::visible_entries;
+use super::sign_in_options::{Options, SignIn};
 use super::users::{Digest, User};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
@@ -30,15 +30,15 @@ impl SignIn<Verified> {
     /// Takes the ticket. It may come this late because the user is loaded once more after it: a
     /// password that was changed before shows in the stamp, and a later sign-out voids the ticket.
     pub(crate) async fn with_ticket(self) -> Result<(SessionHandle, SignIn), SessionError> {
-        let (Verified { session, user }, mut terms) = (self.proof, self.terms);
+        let (Verified { session, user }, mut options) = (self.proof, self.options);
         let user = user?;
-        if !terms.any_origin {
-            session.require_own_page().await?;
+        if !options.any_origin {
+            session.check_csrf().await?;
         }
         let proof = session.sessions().begin_sign_in(&user.id).await?;
         session.state(|state| state.users.remove(proof.subject()));
-        terms.digest = Some(user.digest);
-        Ok((session, SignIn { proof, terms }))
+        options.digest = Some(user.digest);
+        Ok((session, SignIn { proof, options }))
     }
 }
 
@@ -78,8 +78,8 @@ impl SessionHandle {
             session: self.clone(),
             user: sessions.describe(user),
         };
-        let terms = Terms::new();
-        SignIn { proof, terms }.label("device", sessions.client().device())
+        let options = Options::new();
+        SignIn { proof, options }.label("device", sessions.client().device())
     }
 
     /// Returns `true` if the user has asked to be [remembered](SignIn::remember) in this browser.
@@ -130,14 +130,17 @@ impl SessionHandle {
     /// which nobody is signed in.
     pub async fn sign_in(&self, sign_in: SignIn) -> Result<(), SessionError> {
         let mut sign_in = sign_in;
-        if !sign_in.terms.any_origin {
-            self.require_own_page().await?;
+        if !sign_in.options.any_origin {
+            self.check_csrf().await?;
         }
         let _ = self.load().await;
         let subject = sign_in.proof.subject().clone();
-        sign_in.terms.digest = self.check_signing_in(&sign_in).await?;
+        sign_in.options.digest = self.check_signing_in(&sign_in).await?;
         // A session whose password has changed passes nothing on. Another user's ends anyway.
-        if self.in_person().is_ok_and(|(owner, _)| owner == subject) {
+        if self
+            .signed_in_as_self()
+            .is_ok_and(|(owner, _)| owner == subject)
+        {
             self.authenticate().await?;
         }
         self.immediately(|session| async move {
@@ -153,7 +156,7 @@ impl SessionHandle {
         &self,
         sign_in: &SignIn,
     ) -> Result<Option<Digest>, SessionError> {
-        let (subject, verified) = (sign_in.proof.subject(), sign_in.terms.digest.as_ref());
+        let (subject, verified) = (sign_in.proof.subject(), sign_in.options.digest.as_ref());
         if self.sessions().shared.users.is_none() {
             return Ok(None);
         }
@@ -183,14 +186,14 @@ impl SessionHandle {
         let Some(record) = record.filter(|record| record.subject() == subject) else {
             return sign_in;
         };
-        let terms = &mut sign_in.terms;
+        let options = &mut sign_in.options;
         for (name, value) in reserved::labels(&record) {
-            terms.labels.entry(name).or_insert(value);
+            options.labels.entry(name).or_insert(value);
         }
-        if terms.timeouts.is_none() && reserved::is_remembered(&record) {
+        if options.timeouts.is_none() && reserved::is_remembered(&record) {
             let lifetime = self.sessions().lifetime(&record);
-            terms.timeouts = Some(lifetime.timeouts_from(record.created_at()));
-            terms.is_remembered = true;
+            options.timeouts = Some(lifetime.timeouts_from(record.created_at()));
+            options.is_remembered = true;
         }
         sign_in
     }
@@ -202,10 +205,10 @@ impl SessionHandle {
         let sessions = self.sessions();
         // Before the session exists, so that the provider can end it from its first moment on.
         let (ticket, mut logouts) = (&sign_in.proof, Vec::new());
-        if let Some(names) = &sign_in.terms.provider {
+        if let Some(names) = &sign_in.options.provider {
             logouts = sessions.check_logouts(names, ticket, None).await?;
             let life = sign_in
-                .terms
+                .options
                 .timeouts
                 .unwrap_or(sessions.timeouts())
                 .absolute();
@@ -231,8 +234,8 @@ impl SessionHandle {
             });
         })?;
         let live = Live::new(&token, record);
-        let kept = self.with_present_entries(&sign_in, &before, &live).await;
-        let valid = match &sign_in.terms.provider {
+        let kept = self.with_current_entries(&sign_in, &before, &live).await;
+        let valid = match &sign_in.options.provider {
             Some(names) => sessions.check_logouts(names, ticket, Some(&logouts)).await,
             None => Ok(Vec::new()),
         };
@@ -268,10 +271,10 @@ impl SessionHandle {
         before: &Previous,
     ) -> Result<(SessionToken, Record), SessionError> {
         let sessions = self.sessions();
-        let timeouts = sign_in.terms.timeouts.unwrap_or(sessions.timeouts());
-        let limit = sign_in.terms.limit.unwrap_or(sessions.shared.limit);
+        let timeouts = sign_in.options.timeouts.unwrap_or(sessions.timeouts());
+        let limit = sign_in.options.limit.unwrap_or(sessions.shared.limit);
         let kept = before.entries(sign_in, before.source.as_ref().map(|live| &live.record));
-        let of_terms = self.entries_of(&sign_in.terms)?;
+        let of_options = self.entries_of(&sign_in.options)?;
         let store = sessions.store();
         let subject = sign_in.proof.subject();
         let shard = store.facts().sharding.shard_of(subject);
@@ -279,7 +282,7 @@ impl SessionHandle {
         let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
         let mut attempts = Attempts::new(store.facts());
         loop {
-            // New in each attempt: an earlier one whose answer was lost may have taken the id.
+            // New in each attempt: an earlier one whose reply was lost may have taken the id.
             let token = SessionToken {
                 id: SessionId::generate(shard),
                 secret: SessionSecret::generate(),
@@ -290,10 +293,10 @@ impl SessionHandle {
                     subject,
                     &token.secret,
                     &self.inner.presented,
-                    &sign_in.terms.labels,
-                    sign_in.terms.is_remembered,
+                    &sign_in.options.labels,
+                    sign_in.options.is_remembered,
                 )?)
-                .with_entries(of_terms.iter().cloned())
+                .with_entries(of_options.iter().cloned())
                 .with_predecessor(before.replaces);
             match attempts
                 .call(store.sign_in(&ticket, token.id, &record, limit))
@@ -325,21 +328,24 @@ impl SessionHandle {
     }
 
     /// The reserved entries that only some sign-ins have.
-    fn entries_of(&self, terms: &Terms) -> Result<Vec<(EntryName, JsonText)>, SessionError> {
+    fn entries_of(&self, options: &Options) -> Result<Vec<(EntryName, JsonText)>, SessionError> {
         let sessions = self.sessions();
         let mut entries = Vec::new();
-        if let Some(names) = &terms.provider {
+        if let Some(names) = &options.provider {
             entries.push(reserved::entry(PROVIDER, names)?);
         }
-        if terms.timeouts.is_none() {
+        if options.timeouts.is_none() {
             let defaults = sessions.defaults(&self.inner.presented);
             entries.push(reserved::entry(DEFAULTS, &defaults)?);
         }
-        if let Some(digest) = &terms.digest {
+        if let Some(digest) = &options.digest {
             entries.push(reserved::entry(STAMP, &Stamp::new(digest.clone()))?);
         }
-        if !terms.factors.is_empty() {
-            entries.push(reserved::entry(FACTORS, &terms.factors_at(sessions.now()))?);
+        if !options.factors.is_empty() {
+            entries.push(reserved::entry(
+                FACTORS,
+                &options.factors_at(sessions.now()),
+            )?);
         }
         Ok(entries)
     }
@@ -349,24 +355,26 @@ impl SessionHandle {
     /// any.
     async fn end_stale(&self, sign_in: &SignIn) -> bool {
         let (sessions, user) = (self.sessions(), sign_in.proof.subject());
-        let mut has_room = false;
+        let mut has_ended_any = false;
         for (id, record) in sessions.store().sessions_of(user).await.unwrap_or_default() {
             let is_outdated = |digest| Stamp::is_outdated(&record, digest, sessions.now());
-            if sessions.is_overdue(&record) && sessions.governs(&record, &self.inner.presented) {
-                has_room |= matches!(sessions.expire(id).await, Ok(LoadOutcome::Absent));
-            } else if sign_in.terms.digest.as_ref().is_some_and(is_outdated) {
+            if sessions.has_timed_out(&record)
+                && sessions.timeouts_apply_to(&record, &self.inner.presented)
+            {
+                has_ended_any |= matches!(sessions.expire(id).await, Ok(LoadOutcome::Absent));
+            } else if sign_in.options.digest.as_ref().is_some_and(is_outdated) {
                 let ended = sessions
                     .end(id, EndCause::StampChanged, Some(&record))
                     .await;
-                has_room |= ended.is_ok();
+                has_ended_any |= ended.is_ok();
             }
         }
-        has_room
+        has_ended_any
     }
 
     /// Checks the previous session again, now that the new one exists. Its entries may have changed
     /// in the meantime. If it was signed out, none of its entries are kept.
-    async fn with_present_entries(
+    async fn with_current_entries(
         &self,
         sign_in: &SignIn,
         before: &Previous,
@@ -403,29 +411,29 @@ impl SessionHandle {
         let subject = sign_in.proof.subject().as_str();
         self.state(|state| {
             let pending = std::mem::take(&mut state.pending);
-            let outlived = state.outlived.as_ref().map(|(id, _)| *id);
+            let orphaned = state.orphaned.as_ref().map(|(id, _)| *id);
             let Some(live) = state.live().cloned() else {
                 return Previous {
-                    replaces: outlived,
-                    ends: outlived.into_iter().collect(),
+                    replaces: orphaned,
+                    ends: orphaned.into_iter().collect(),
                     source: None,
                     pending,
                     is_of_another: false,
                 };
             };
-            let acting = live.link.as_ref().filter(|link| link.actor.is_some());
-            let own = acting.map(|link| link.outer);
+            let impersonation = live.link.as_ref().filter(|link| link.actor.is_some());
+            let own = impersonation.map(|link| link.parent);
             let owner = live.subject();
             let is_of_another = own.is_some() || owner.is_some_and(|owner| owner != subject);
             let before = live.record.predecessor();
             let ends = [
                 is_of_another.then_some(live.id),
-                // The browser has lost the cookie of the member of staff who acted as a user.
+                // The browser has lost the cookie of the impersonator's own session.
                 own,
                 // The client has presented the cookie that replaced this session.
                 before.filter(|_| live.presented.is_some()),
-                reserved::outlived(&live.record),
-                outlived,
+                reserved::orphaned(&live.record),
+                orphaned,
             ];
             Previous {
                 replaces: Some(live.id),
@@ -458,7 +466,10 @@ impl Previous {
         if self.is_of_another {
             return Vec::new();
         }
-        sign_in.terms.keep.of(shown(record, &self.pending))
+        sign_in
+            .options
+            .keep
+            .of(visible_entries(record, &self.pending))
     }
 
     fn has_entries(&self) -> bool {

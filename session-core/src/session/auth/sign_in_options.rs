@@ -28,11 +28,11 @@ use crate::time::Timestamp;
 pub struct SignIn<P = Ticket> {
     /// The proof that the credentials were not revoked while they were verified.
     pub(crate) proof: P,
-    pub(crate) terms: Terms,
+    pub(crate) options: Options,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Terms {
+pub(crate) struct Options {
     pub(crate) keep: Keep,
     pub(crate) limit: Option<Option<SignInLimit>>,
     pub(crate) timeouts: Option<Timeouts>,
@@ -46,7 +46,7 @@ pub(crate) struct Terms {
     pub(crate) digest: Option<Digest>,
 }
 
-impl Terms {
+impl Options {
     pub(crate) const fn new() -> Self {
         Self {
             keep: Keep::All,
@@ -85,7 +85,7 @@ impl SignIn {
     pub const fn new(ticket: Ticket) -> Self {
         Self {
             proof: ticket,
-            terms: Terms::new(),
+            options: Options::new(),
         }
     }
 }
@@ -103,7 +103,7 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn from_any_origin(mut self) -> Self {
-        self.terms.any_origin = true;
+        self.options.any_origin = true;
         self
     }
 
@@ -120,7 +120,7 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn keep(mut self, keep: Keep) -> Self {
-        self.terms.keep = keep;
+        self.options.keep = keep;
         self
     }
 
@@ -136,7 +136,7 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn limit(mut self, limit: Option<SignInLimit>) -> Self {
-        self.terms.limit = Some(limit);
+        self.options.limit = Some(limit);
         self
     }
 
@@ -152,8 +152,8 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn remember(mut self, life: Duration) -> Self {
-        self.terms.is_remembered = true;
-        self.terms.timeouts = Some(Timeouts::new(life).without_idle());
+        self.options.is_remembered = true;
+        self.options.timeouts = Some(Timeouts::new(life).without_idle());
         self
     }
 
@@ -189,7 +189,7 @@ impl<P> SignIn<P> {
     /// ```
     #[doc(alias = "amr")]
     pub fn factor(mut self, name: &'static str) -> Self {
-        self.terms.factors.insert(name.to_owned(), None);
+        self.options.factors.insert(name.to_owned(), None);
         self
     }
 
@@ -206,7 +206,7 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn timeouts(mut self, timeouts: Timeouts) -> Self {
-        self.terms.timeouts = Some(timeouts);
+        self.options.timeouts = Some(timeouts);
         self
     }
 
@@ -223,7 +223,7 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn provider(mut self, session: ProviderSession) -> Self {
-        self.terms.provider = Some(session);
+        self.options.provider = Some(session);
         self
     }
 
@@ -242,7 +242,7 @@ impl<P> SignIn<P> {
         let mut value = value.into();
         let end = (0..=255).rev().find(|end| value.is_char_boundary(*end));
         value.truncate(end.unwrap_or(0));
-        self.terms.labels.insert(name.into(), value);
+        self.options.labels.insert(name.into(), value);
         self
     }
 }

@@ -2,7 +2,7 @@
 
 use futures_util::future::join;
 
-use super::keep::{Keep, shown};
+use super::keep::{Keep, visible_entries};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
@@ -10,7 +10,7 @@ use crate::session::linked::child::ChildLink;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::{Live, State};
-use crate::session::reserved::{self, WITHIN};
+use crate::session::reserved::{self, PARENT};
 use crate::session::retry::Attempts;
 use crate::session::sessions::Sessions;
 use crate::store::encryption::Hidden;
@@ -59,7 +59,7 @@ impl Sessions {
                 }
                 ended
             }
-            answer => answer?,
+            result => result?,
         };
         if ended {
             self.report_end(EventKind::Destroyed(cause), id, record);
@@ -89,7 +89,7 @@ impl Sessions {
         let (mut replaced, mut failed) = (Vec::new(), None);
         let mut next = record.predecessor();
         while let Some(id) = next.filter(|_| replaced.len() < MAX_CHAIN) {
-            next = match self.found(id).await {
+            next = match self.find_live(id).await {
                 Ok(Some(record)) => {
                     let before = record.predecessor();
                     replaced.push((id, record));
@@ -118,9 +118,9 @@ impl Sessions {
     }
 
     /// Finds a replaced session. A failure to find it must not keep its successor alive: nobody can
-    /// open a record that cannot be read, and a record in a part of the store that does not answer
+    /// open a record that cannot be read, and a record in a part of the store that is unreachable
     /// expires there.
-    pub(crate) async fn found(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
+    pub(crate) async fn find_live(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
         match self.store().load(id, Freshness::Source).await {
             Ok(LoadOutcome::Live(record)) => Ok(Some(record)),
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(None),
@@ -152,7 +152,8 @@ impl Sessions {
     /// ```
     /// # use session_core::Subject;
     /// # test_example::alice(async |session| {
-    /// # let (sessions, phone) = (session.sessions(), test_example::sign_in(session.sessions(), "alice").await?);
+    /// # let sessions = session.sessions();
+    /// # let phone = test_example::sign_in(sessions, "alice").await?;
     /// let alice = Subject::new("alice")?;
     /// let ended = sessions.sign_out_everywhere(&alice, session.id().await?).await?;
     /// assert_eq!(ended, [phone.id().await?.ok_or("no session")?]);
@@ -170,7 +171,7 @@ impl Sessions {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         // A revoke returns only ids, but the report of what has ended needs more.
-        let list = self.briefly(self.uninstrumented().sessions_of(subject));
+        let list = self.best_effort(self.uninstrumented().sessions_of(subject));
         let (is_visible, listed) = join(self.require_visible(Hidden::Users), list).await;
         is_visible?;
         let mut listed = listed.unwrap_or_default();
@@ -191,7 +192,7 @@ impl Sessions {
                 }
                 ended
             }
-            answer => answer?,
+            result => result?,
         };
         for id in &ended {
             self.report(
@@ -223,7 +224,7 @@ impl SessionHandle {
     /// Signs out: ends the session immediately. Pending edits are dropped, and a later write in the
     /// same request begins a new session. Does nothing if there is no session.
     ///
-    /// If a member of staff [acts](SessionHandle::act_as) as the user, the member is signed out.
+    /// During an [impersonation](SessionHandle::act_as), the impersonator is signed out.
     ///
     /// The response removes the cookie even if this call fails. If the presented cookie was already
     /// replaced, perhaps by a thief, its session is ended as well.
@@ -280,37 +281,37 @@ impl SessionHandle {
         let loaded = self.load().await;
         self.immediately(|session| async move {
             let max = session.sessions().shared.visitor_bytes;
-            // Somebody who signs out while acting as a user may leave the browser to others: both
+            // Somebody who signs out during an impersonation may leave the browser to others: both
             // sessions end.
-            let is_acting =
+            let is_impersonating =
                 session.state(|state| state.live().is_some_and(|it| it.actor().is_some()));
             let known = session.state(|state| {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
                 let record = live.as_ref().map(|(_, record)| record);
-                let keep = if is_acting { Keep::None } else { keep };
-                let kept = fitting(keep.of(shown(record, &state.pending)), max);
-                state.outlived = live.or(state.outlived.take());
+                let keep = if is_impersonating { Keep::None } else { keep };
+                let kept = fitting(keep.of(visible_entries(record, &state.pending)), max);
+                state.orphaned = live.or(state.orphaned.take());
                 state.note_sign_out();
                 let set = |change: Change, (name, text)| change.set(name, text);
                 state.pending = kept.into_iter().fold(Change::new(), set);
-                state.outlived.clone()
+                state.orphaned.clone()
             });
             loaded?;
             if let Some((id, record)) = known {
                 let sessions = session.sessions();
                 let ended = sessions.end_chain(id, &record, EndCause::SignOut).await;
                 // An old cookie does that too: the response with the new one may have been lost.
-                if let Some(link) = reserved::read::<ChildLink>(&record, WITHIN)
+                if let Some(link) = reserved::read::<ChildLink>(&record, PARENT)
                     && link.actor.is_some()
-                    && let Some(own) = sessions.found(link.outer).await?
-                    && (is_acting || link.is_confirmed_by(&own, id))
+                    && let Some(own) = sessions.find_live(link.parent).await?
+                    && (is_impersonating || link.is_confirmed_by(&own, id))
                 {
                     sessions
-                        .end_chain(link.outer, &own, EndCause::SignOut)
+                        .end_chain(link.parent, &own, EndCause::SignOut)
                         .await?;
                 }
                 ended?;
-                session.state(|state| state.outlived = None);
+                session.state(|state| state.orphaned = None);
             }
             if session.state(|state| state.committed) {
                 return Ok(());
@@ -342,12 +343,13 @@ impl SessionHandle {
     /// [`SessionError::Conflict`] if the presented cookie was replaced a moment ago: nothing is
     /// done, and the client can try again with its newer cookie. [`SessionError::NotSignedIn`];
     /// [`SessionError::Acting`]; [`SessionError::Ended`]; the store's failure. If it only had no
-    /// room for the new secret, the other sessions have ended all the same.
+    /// space for the new secret, the other sessions have ended all the same.
+    #[doc(alias = "logout_other_devices")]
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
         self.authenticate().await?;
         self.immediately(|session| async move {
-            let (subject, live) = session.in_person()?;
+            let (subject, live) = session.signed_in_as_self()?;
             // First, because this refuses a cookie that was replaced: its holder must not sign out
             // the owner.
             let renewed = match session.renew_with(Change::new()).await {
@@ -365,13 +367,13 @@ impl SessionHandle {
         .await
     }
 
-    /// Ends all sessions of a user but `live` and its outer one. Returns the number of devices.
+    /// Ends all sessions of a user but `live` and its parent. Returns the number of devices.
     pub(crate) async fn end_others(
         &self,
         user: &Subject,
         live: &Live,
     ) -> Result<usize, SessionError> {
-        let (sessions, own) = (self.sessions(), live.listed());
+        let (sessions, own) = (self.sessions(), live.device_id());
         let ended = sessions.sign_out_everywhere(user, Some(own)).await?;
         sessions.end_other_children(own, live.id).await?;
         Ok(ended.len())
@@ -380,7 +382,7 @@ impl SessionHandle {
     /// Returns whether no newer cookie has replaced the presented one, as far as the store can say.
     async fn has_newest_cookie(&self, live: &Live) -> bool {
         let sessions = self.sessions();
-        let Ok(Some(record)) = sessions.found(live.id).await else {
+        let Ok(Some(record)) = sessions.find_live(live.id).await else {
             return false;
         };
         matches!(
@@ -407,12 +409,12 @@ impl SessionHandle {
         self.refuse_prefetch()?;
         self.authenticate().await?;
         self.immediately(|session| async move {
-            let (subject, live) = session.in_person()?;
+            let (subject, live) = session.signed_in_as_self()?;
             let sessions = session.sessions();
             let ended = sessions.sign_out_everywhere(&subject, None).await?;
             session.state(State::note_sign_out);
             if let Some(id) = live.record.predecessor()
-                && let Some(record) = sessions.found(id).await?
+                && let Some(record) = sessions.find_live(id).await?
             {
                 sessions.end_chain(id, &record, EndCause::Replaced).await?;
             }

@@ -1,4 +1,4 @@
-//! Acting as a user: support staff see what the customer sees, and return to their own session with
+//! Impersonation: support staff see what the customer sees, and return to their own session with
 //! one click.
 
 use std::fmt;
@@ -8,7 +8,7 @@ use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
-use crate::session::reserved::{self, ACTING};
+use crate::session::reserved::{self, IMPERSONATION};
 use crate::session::retry;
 use crate::session::retry::TRIES;
 use crate::session::sessions;
@@ -17,17 +17,17 @@ use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome};
 use crate::token::{SessionSecret, SessionToken};
 
 impl SessionHandle {
-    /// Lets the member of staff who is signed in use the application as `user`. The application
-    /// decides who may do this, and for which users.
+    /// Starts an impersonation: the signed-in user, such as a support agent, uses the application
+    /// as `user`. The application decides who may do this, and for which users.
     ///
     /// The browser gets a separate session for this, with its own entries.
     /// [`identity`](Self::identity) names both people, and so do its [events](crate::Event::actor).
-    /// It ends with the member's own session. That one stays as it is, and the list of
-    /// [devices](Self::devices) shows which user its owner is acting as. Acting is not a sign-in of
-    /// the user: it does not count towards the user's limit, and does not appear in the user's
-    /// list.
+    /// It ends with the impersonator's own session. That one stays as it is, and the list of
+    /// [devices](Self::devices) shows which user its owner is impersonating. Impersonation is not a
+    /// sign-in of the user: it does not count towards the user's limit, and does not appear in the
+    /// user's list.
     ///
-    /// While the member acts as the user, whatever requires a recent sign-in is refused, and so are
+    /// During the impersonation, whatever requires a recent sign-in is refused, and so are
     /// all calls that sign the user out elsewhere.
     ///
     /// ```
@@ -44,47 +44,48 @@ impl SessionHandle {
     /// [`SessionError::Reserved`] and [`SessionError::CrossOrigin`], as for a sign-in;
     /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie, or only to a web view;
     /// [`SessionError::UnknownUser`] if [`Users`](crate::Users) does not find `user`;
-    /// [`SessionError::Acting`] if the member already acts as somebody;
+    /// [`SessionError::Acting`] during another impersonation;
     /// [`SessionError::Committed`]; the store's failure, after which nothing has changed.
     #[doc(alias = "impersonate")]
+    #[doc(alias = "impersonation", alias = "switch_user")]
     pub async fn act_as(&self, user: impl fmt::Display) -> Result<(), SessionError> {
         let user = sessions::user(user)?;
-        self.require_own_page().await?;
+        self.check_csrf().await?;
         self.authenticate().await?;
         if self.current().await?.is_some() && self.user_of(&user).await?.is_none() {
             return Err(SessionError::UnknownUser);
         }
-        self.immediately(|session| async move { session.act_as_now(user).await })
+        self.immediately(|session| async move { session.impersonate_now(user).await })
             .await
     }
 
-    async fn act_as_now(&self, user: Subject) -> Result<(), SessionError> {
+    async fn impersonate_now(&self, user: Subject) -> Result<(), SessionError> {
         if self.state(|state| state.committed) {
             return Err(SessionError::Committed);
         }
-        // What the member wrote belongs to the member's own session.
+        // What the impersonator wrote belongs to their own session.
         self.save_now().await?;
-        let (staff, own) = self.in_person()?;
+        let (impersonator, own) = self.signed_in_as_self()?;
         let (Some(secret), None) = (&own.own, &own.link) else {
             return Err(SessionError::NotSignedIn);
         };
         let link = ChildLink {
-            outer: own.id,
+            parent: own.id,
             subject: user.clone(),
-            actor: Some(staff),
+            actor: Some(impersonator),
             authenticated_at: own.record.created_at(),
         };
-        // Of the same lineage, so that going back can give the member's own session a secret of
-        // that lineage.
+        // Of the same lineage (see `reserved::LINEAGE`), so that stopping can give the
+        // impersonator's own session a secret of that lineage.
         let created = self.create_child(&own.record, &link, || secret.next());
         let (token, record) = created.await?;
-        let acting = Impersonation {
+        let impersonation = Impersonation {
             subject: user,
             session: token.id,
         };
-        let (name, text) = reserved::entry(ACTING, &acting)?;
+        let (name, text) = reserved::entry(IMPERSONATION, &impersonation)?;
         let change = self.with_use(Change::new().set(name, text), &own);
-        // Nobody can open the new session until the member's own session names it.
+        // Nobody can open the new session until the impersonator's own session names it.
         if let Err(error) = self.apply(&own, change).await {
             let sessions = self.sessions();
             let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
@@ -93,7 +94,7 @@ impl SessionHandle {
         // The commit would do this, but it only sees the new session.
         self.settle_predecessor().await;
         // The response to an earlier attempt was lost.
-        let earlier = impersonation_of(&own.record).map(|acting| acting.session);
+        let earlier = impersonation_of(&own.record).map(|impersonation| impersonation.session);
         let sessions = self.sessions();
         sessions
             .end_children(Vec::from_iter(earlier), EndCause::Replaced)
@@ -106,8 +107,8 @@ impl SessionHandle {
         Ok(())
     }
 
-    /// Stops [acting](Self::act_as) as a user, and returns the member of staff to their own
-    /// session. Returns `false` if nobody is acting as a user.
+    /// Stops an [impersonation](Self::act_as), and returns the impersonator to their own
+    /// session. Returns `false` if there is no impersonation.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -119,8 +120,9 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::CrossOrigin`] for a prefetch; [`SessionError::Ended`] if the member was
-    /// signed out meanwhile; [`SessionError::Committed`]; the store's failure.
+    /// [`SessionError::CrossOrigin`] for a prefetch; [`SessionError::Ended`] if the impersonator
+    /// was signed out meanwhile; [`SessionError::Committed`]; the store's failure.
+    #[doc(alias = "stop_impersonating", alias = "impersonation")]
     pub async fn stop_acting(&self) -> Result<bool, SessionError> {
         self.refuse_prefetch()?;
         match self.authenticate().await {
@@ -131,7 +133,7 @@ impl SessionHandle {
             }
             checked => checked?,
         }
-        self.immediately(|session| async move { session.stop_acting_now().await })
+        self.immediately(|session| async move { session.stop_impersonating_now().await })
             .await
     }
 
@@ -140,66 +142,67 @@ impl SessionHandle {
         if self.inner.presented.prefetch || self.state(|state| state.committed) {
             return Ok(());
         }
-        let stop = self.immediately(|session| async move { session.stop_acting_now().await });
+        let stop =
+            self.immediately(|session| async move { session.stop_impersonating_now().await });
         stop.await.map(drop)
     }
 
-    async fn stop_acting_now(&self) -> Result<bool, SessionError> {
+    async fn stop_impersonating_now(&self) -> Result<bool, SessionError> {
         if self.state(|state| state.committed) {
             return Err(SessionError::Committed);
         }
-        let acting = self.state(|state| state.live().cloned());
-        let Some(acting) = acting.filter(|live| live.actor().is_some()) else {
+        let impersonation = self.state(|state| state.live().cloned());
+        let Some(impersonation) = impersonation.filter(|live| live.actor().is_some()) else {
             return Ok(false);
         };
-        let (Some(link), Some(secret)) = (&acting.link, &acting.own) else {
+        let (Some(link), Some(secret)) = (&impersonation.link, &impersonation.own) else {
             return Ok(false);
         };
         let sessions = self.sessions();
         for _ in 0..TRIES {
-            // Bypass caches: the renewal must name the newest secret, which a copy may lack.
-            let loaded = sessions.store().load(link.outer, Freshness::Source);
+            // Bypass caches: the renewal must name the newest secret, which a cached copy may lack.
+            let loaded = sessions.store().load(link.parent, Freshness::Source);
             let own = match loaded.await? {
-                // This request may have been let in just before the acting was revoked.
-                LoadOutcome::Live(own) if link.is_confirmed_by(&own, acting.id) => own,
-                _ => return Err(self.note_end(SessionError::Ended, Some(acting.id))),
+                // This request may have been let in just before the impersonation was revoked.
+                LoadOutcome::Live(own) if link.is_confirmed_by(&own, impersonation.id) => own,
+                _ => return Err(self.note_end(SessionError::Ended, Some(impersonation.id))),
             };
             let is_newest =
                 |state| matches!(state, SecretState::Unpresented | SecretState::Current);
             let Some(newest) = own.slots().filter(|slot| is_newest(slot.state)).last() else {
-                return Err(self.note_end(SessionError::Ended, Some(acting.id)));
+                return Err(self.note_end(SessionError::Ended, Some(impersonation.id)));
             };
-            // The browser has lost the cookie of the member's own session. So that session gets a
-            // new secret, and copies of the old cookie stop working.
+            // The browser has lost the cookie of the impersonator's own session. So that session
+            // gets a new secret, and copies of the old cookie stop working.
             let secret: SessionSecret = secret.next();
             let change = Change::new()
                 .guarded_by(own.revision())
-                .remove(EntryName::new(ACTING)?);
+                .remove(EntryName::new(IMPERSONATION)?);
             let change = reserved::with_new_csrf_token(change, &own)?.renew(Renewal {
                 issue: secret.hash(),
                 replaces: newest.hash,
                 soft: false,
             });
-            match retry::apply(sessions.store(), link.outer, &change, &own).await? {
+            match retry::apply(sessions.store(), link.parent, &change, &own).await? {
                 ApplyOutcome::Applied { record, .. } => {
-                    sessions.report_of(EventKind::Renewed, link.outer, &record);
+                    sessions.report_of(EventKind::Renewed, link.parent, &record);
                     let token = SessionToken {
-                        id: link.outer,
+                        id: link.parent,
                         secret,
                     };
                     self.state(|state| {
                         state.pending = Change::new();
                         state.adopt(token, record);
                     });
-                    // The session for acting is over already: the member's own session does not
+                    // The impersonation is over already: the impersonator's own session does not
                     // name it.
-                    let (cause, record) = (EndCause::Replaced, Some(&acting.record));
-                    let _ = sessions.end(acting.id, cause, record).await;
+                    let (cause, record) = (EndCause::Replaced, Some(&impersonation.record));
+                    let _ = sessions.end(impersonation.id, cause, record).await;
                     return Ok(true);
                 }
                 ApplyOutcome::Conflict => {}
                 ApplyOutcome::Absent => {
-                    return Err(self.note_end(SessionError::Ended, Some(acting.id)));
+                    return Err(self.note_end(SessionError::Ended, Some(impersonation.id)));
                 }
             }
         }

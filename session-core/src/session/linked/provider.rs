@@ -37,7 +37,7 @@ const MARGIN: Duration = Duration::from_secs(60);
 /// ```
 /// use session_core::ProviderSession;
 ///
-/// let session = ProviderSession::new("https://login.example.com", Some("248289761001"), Some("08a5019c"));
+/// let session = ProviderSession::new("https://login.example.com", Some("2482"), Some("08a5"));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProviderSession {
@@ -91,7 +91,7 @@ impl OfProvider for Index {
     const PREFIX: &str = "session:provider:";
 }
 
-/// A logout, which is kept for as long as a sign-in can be under way.
+/// A logout, which is kept for as long as a sign-in can be in progress.
 #[derive(Serialize, Deserialize)]
 struct Logout {
     named: ProviderSession,
@@ -140,12 +140,12 @@ impl Sessions {
     /// Connect.
     ///
     /// ```
-    /// # use session_core::{ProviderSession, SignIn};
+    /// # use session_core::ProviderSession;
     /// # test_example::visitor(async |session| {
     /// # let sessions = session.sessions();
     /// let claims = ProviderSession::new("https://login.example.com", Some("2482"), Some("08a5"));
-    /// let ticket = sessions.begin_sign_in("alice").await?;
-    /// session.sign_in(SignIn::new(ticket).provider(claims)).await?;
+    /// # let user = test_example::User::new("alice");
+    /// session.sign_in_as(&user).provider(claims).await?;
     ///
     /// let named = ProviderSession::new("https://login.example.com", None, Some("08a5"));
     /// assert_eq!(sessions.sign_out_by_provider(&named).await?, 1);
@@ -213,7 +213,7 @@ impl Sessions {
                     continue;
                 }
                 // Lists leave out what a session holds, but observers are given it.
-                if let Some(record) = self.found(id).await?
+                if let Some(record) = self.find_live(id).await?
                     && self.end_chain(id, &record, EndCause::Provider).await?
                 {
                     ended += 1;
@@ -290,7 +290,7 @@ impl Sessions {
     /// The store's failure.
     #[doc(hidden)]
     pub async fn was_used(&self, text: &str) -> Result<bool, StoreError> {
-        let (_, id) = self.place_of(text);
+        let (_, id) = self.subject_and_id_of(text);
         let found = self.store().load(id, Freshness::Source).await?;
         Ok(!matches!(found, LoadOutcome::Absent))
     }
@@ -310,7 +310,7 @@ impl Sessions {
     /// The store's failure.
     #[doc(hidden)]
     pub async fn note_use(&self, text: &str, life: Duration) -> Result<bool, SessionError> {
-        let (name, id) = self.place_of(text);
+        let (name, id) = self.subject_and_id_of(text);
         let ticket = self.store().ticket(&Subject::new(name)?).await?;
         let record = metadata::record(life);
         let noted = self.store().sign_in(&ticket, id, &record, None).await?;
@@ -318,7 +318,7 @@ impl Sessions {
     }
 
     /// The name of the subject that stands for a text in the store, and the id of its only session.
-    fn place_of(&self, text: &str) -> (String, SessionId) {
+    fn subject_and_id_of(&self, text: &str) -> (String, SessionId) {
         let digest: [u8; 32] = Sha256::digest(text).into();
         let (name, random) = digest.split_at(18);
         let name = format!("session:used:{}", URL_SAFE_NO_PAD.encode(name));

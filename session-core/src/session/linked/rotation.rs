@@ -1,7 +1,7 @@
 //! One-time numbers, which make a refresh token valid for a single use.
 //!
-//! A token names its session and a number. The record holds the next number that can be traded, so
-//! a token that was traded before is recognised without a table of tokens.
+//! A token names its session and a number. The record holds the next number that can be exchanged,
+//! so a token that was exchanged before is recognised without a table of tokens.
 
 use std::time::Duration;
 
@@ -14,71 +14,72 @@ use crate::store::Change;
 use crate::store::record::Record;
 use crate::time::Timestamp;
 
-/// The entry that holds the [`Trades`] of a session. Without this entry the next number is 0.
+/// The entry that holds the [`Exchanges`] of a session. Without this entry the next number is 0.
 const REFRESH: &str = "session:refresh";
 
-/// The maximum number of attempts at a trade while other requests change the session.
+/// The maximum number of attempts at an exchange while other requests change the session.
 const TRIES: u32 = 8;
 
 /// The rules for a one-time number that is presented again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repeats {
-    /// The time after the first trade during which the same number gives the same successor again.
+    /// The time after the first exchange during which the same number gives the same successor
+    /// again.
     pub window: Duration,
-    /// `true` if the last traded number stays valid after the window until its successor is used.
-    /// It then gives a new successor, and the previous successor becomes invalid.
+    /// `true` if the last exchanged number stays valid after the window until its successor is
+    /// used. It then gives a new successor, and the previous successor becomes invalid.
     pub forgive: bool,
 }
 
-/// The number that can be traded next, the number that it was given for, and the time of that
-/// trade, in milliseconds by the clock of [`Sessions`](crate::Sessions).
+/// The number that can be exchanged next, the number that it was given for, and the time of that
+/// exchange, in milliseconds by the clock of [`Sessions`](crate::Sessions).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-struct Trades(u32, Option<u32>, u64);
+struct Exchanges(u32, Option<u32>, u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// The number is traded; these are the new numbers.
-    Next(Trades),
-    /// The number was traded a moment ago, for this successor.
+    /// The number is exchanged; these are the new numbers.
+    Next(Exchanges),
+    /// The number was exchanged a moment ago, for this successor.
     Again(u32),
-    /// The number was traded before, and is no longer valid.
+    /// The number was exchanged before, and is no longer valid.
     Reused,
 }
 
-fn step(numbers: Trades, presented: u32, now: Timestamp, repeats: Repeats) -> Step {
-    let Trades(current, from, at) = numbers;
-    let next = Trades(
+fn step(numbers: Exchanges, presented: u32, now: Timestamp, repeats: Repeats) -> Step {
+    let Exchanges(current, from, at) = numbers;
+    let next = Exchanges(
         current.max(presented).saturating_add(1),
         Some(presented),
         now.as_millis(),
     );
-    let is_last_traded = from == Some(presented);
+    let is_last_exchanged = from == Some(presented);
     // A number ahead of the record is genuine as well: the store has lost a write, or has yet to
     // receive it.
     if presented >= current {
         Step::Next(next)
-    } else if is_last_traded && now.since(Timestamp::from_millis(at)) < repeats.window {
+    } else if is_last_exchanged && now.since(Timestamp::from_millis(at)) < repeats.window {
         Step::Again(current)
-    } else if is_last_traded && repeats.forgive {
+    } else if is_last_exchanged && repeats.forgive {
         Step::Next(next)
     } else {
         Step::Reused
     }
 }
 
-fn numbers(record: &Record) -> Result<Trades, SessionError> {
+fn numbers(record: &Record) -> Result<Exchanges, SessionError> {
     record
         .get(REFRESH)
-        .map_or(Ok(Trades::default()), |text| decode(REFRESH, text))
+        .map_or(Ok(Exchanges::default()), |text| decode(REFRESH, text))
 }
 
 impl SessionHandle {
-    /// Returns the one-time number that can be traded next: 0 until the first
+    /// Returns the one-time number that can be exchanged next: 0 until the first
     /// [`SessionHandle::rotate`].
     ///
     /// ```
     /// # test_example::alice(async |session| {
-    /// assert_eq!(session.number().await?, 0); // nothing was traded yet
+    /// assert_eq!(session.number().await?, 0); // nothing was exchanged yet
     /// # Ok(()) });
     /// ```
     ///
@@ -88,15 +89,15 @@ impl SessionHandle {
     #[doc(hidden)]
     pub async fn number(&self) -> Result<u32, SessionError> {
         self.authenticate().await?;
-        let (_, live) = self.in_person()?;
+        let (_, live) = self.signed_in_as_self()?;
         Ok(numbers(&live.record)?.0)
     }
 
-    /// Trades a one-time number for the next one, immediately. A number that was traded before ends
-    /// the session, unless `repeats` allows it. The caller must have checked that this session
-    /// issued the number.
+    /// Exchanges a one-time number for the next one, immediately. A number that was exchanged
+    /// before ends the session, unless `repeats` allows it. The caller must have checked that this
+    /// session issued the number.
     ///
-    /// Requests that trade the same number at the same time, on any server, all get the same
+    /// Requests that exchange the same number at the same time, on any server, all get the same
     /// successor.
     ///
     /// ```
@@ -106,7 +107,7 @@ impl SessionHandle {
     /// let repeats = Repeats { window: Duration::from_secs(30), forgive: false };
     /// let first = session.number().await?;
     /// let second = session.rotate(first, repeats).await?;
-    /// assert_eq!(session.rotate(first, repeats).await?, second); // the answer was lost: the same again
+    /// assert_eq!(session.rotate(first, repeats).await?, second); // a retry gets the same
     /// # Ok(()) });
     /// ```
     ///
@@ -124,12 +125,12 @@ impl SessionHandle {
 
     async fn rotate_now(&self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
         let sessions = self.sessions();
-        let (subject, mut live) = self.in_person()?;
+        let (subject, mut live) = self.signed_in_as_self()?;
         let mut is_from_source = false;
         for attempt in 0..TRIES {
             match step(numbers(&live.record)?, presented, sessions.now(), repeats) {
                 Step::Next(next) => {
-                    // Guarded, so that of requests with the same number one trades it, and the
+                    // Guarded, so that of requests with the same number one exchanges it, and the
                     // others find its successor.
                     let change = Change::new()
                         .set(EntryName::new(REFRESH)?, encode(REFRESH, &next)?)
@@ -148,7 +149,7 @@ impl SessionHandle {
                         Err(error) => return Err(self.note_end(error, Some(live.id))),
                     }
                 }
-                // The record may be an outdated copy, so the source is read first.
+                // The record may be a stale cached copy, so the source is read first.
                 Step::Again(_) | Step::Reused if !is_from_source => {}
                 Step::Again(current) => return Ok(current),
                 // Nobody can tell the owner from the thief, so the session ends for both.
@@ -165,7 +166,7 @@ impl SessionHandle {
                     return Err(SessionError::Reused);
                 }
             }
-            live = self.fresh().await?;
+            live = self.reload().await?;
             is_from_source = true;
         }
         Err(SessionError::Conflict)
@@ -190,7 +191,7 @@ mod tests {
 
     /// A model of a session under these rules.
     struct Model {
-        numbers: Trades,
+        numbers: Exchanges,
         now: Timestamp,
         repeats: Repeats,
     }
@@ -198,7 +199,7 @@ mod tests {
     impl Model {
         fn new(repeats: Repeats) -> Self {
             Self {
-                numbers: Trades::default(),
+                numbers: Exchanges::default(),
                 now: Timestamp::from_millis(1_000_000),
                 repeats,
             }
@@ -225,14 +226,14 @@ mod tests {
         /// SECURITY 74: an owner who tries again after each lost response, however late, is never
         /// signed out.
         #[test]
-        fn an_honest_owner_is_never_signed_out_where_lost_answers_are_forgiven(
+        fn an_honest_owner_is_never_signed_out_where_lost_responses_are_forgiven(
             tries in prop::collection::vec((any::<bool>(), 0_u64..4000), 1..200)
         ) {
             let (mut model, mut held) = (Model::new(FORGIVING), 0);
-            for (is_answered, pause) in tries {
+            for (is_delivered, pause) in tries {
                 let next = model.present(held);
                 prop_assert!(next.is_some());
-                held = next.filter(|_| is_answered).unwrap_or(held);
+                held = next.filter(|_| is_delivered).unwrap_or(held);
                 model.now = model.now + seconds(pause);
             }
         }
@@ -240,7 +241,7 @@ mod tests {
         /// SECURITY 79: an owner who takes turns with a thief is found out within two refreshes
         /// each, at whatever point the token was copied.
         #[test]
-        fn two_holders_who_take_turns_are_found_out_within_two_refreshes_each(
+        fn two_holders_who_take_turns_are_detected_within_two_refreshes_each(
             before in prop::collection::vec((any::<bool>(), 0_u64..4000), 0..20),
             pauses in prop::collection::vec(30_u64..100_000, 4),
             forgive: bool,
@@ -248,9 +249,9 @@ mod tests {
         ) {
             let repeats = Repeats { window: WINDOW, forgive };
             let (mut model, mut held) = (Model::new(repeats), 0);
-            for (is_answered, pause) in before {
-                let is_answered = is_answered || !forgive;
-                held = model.present(held).filter(|_| is_answered).unwrap_or(held);
+            for (is_delivered, pause) in before {
+                let is_delivered = is_delivered || !forgive;
+                held = model.present(held).filter(|_| is_delivered).unwrap_or(held);
                 model.now = model.now + seconds(pause);
             }
             let mut holders = [held, held];
@@ -298,7 +299,7 @@ mod tests {
 
     /// SECURITY 75: without a window, a number is valid for a single use.
     #[test]
-    fn without_a_window_a_number_is_good_for_one_use() {
+    fn without_a_window_a_number_is_valid_for_one_use() {
         let mut model = Model::new(Repeats {
             window: Duration::ZERO,
             forgive: false,
@@ -315,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_number_of_all_can_still_be_traded() {
+    fn the_last_number_of_all_can_still_be_exchanged() {
         let mut model = Model::new(STRICT);
         assert_eq!(model.present(u32::MAX), Some(u32::MAX));
         assert_eq!(model.present(u32::MAX), Some(u32::MAX));

@@ -22,10 +22,10 @@ use crate::time::Timestamp;
 use crate::token::{SessionSecret, SessionToken};
 
 /// The time within which a code can be used.
-const LIFE: Duration = Duration::from_secs(60);
+const CODE_LIFETIME: Duration = Duration::from_secs(60);
 
-/// The number of web views that a phone can have open. One more ends the oldest.
-const MOST_VIEWS: usize = 16;
+/// The number of web views that a phone can have open. One more evicts the oldest.
+const MAX_VIEWS: usize = 16;
 
 /// The entry of a session for which a code was issued. A newer code replaces it.
 #[derive(Serialize, Deserialize)]
@@ -64,7 +64,7 @@ impl Sessions {
         let secret = SessionSecret::generate();
         let code = Code {
             hash: *secret.hash().as_bytes(),
-            until: self.now() + LIFE,
+            until: self.now() + CODE_LIFETIME,
         };
         let (name, text) = reserved::entry(CODE, &code)?;
         let change = change.set(name, text);
@@ -74,7 +74,7 @@ impl Sessions {
         }
     }
 
-    /// Returns the session for which a code was issued, if the code is still good.
+    /// Returns the session for which a code was issued, if the code is still valid.
     async fn issuer_of(&self, code: &SessionToken) -> Result<Record, SessionError> {
         let loaded = self.store().load(code.id, Freshness::Source).await?;
         let LoadOutcome::Live(record) = loaded else {
@@ -82,15 +82,15 @@ impl Sessions {
         };
         let issued = reserved::read::<Code>(&record, CODE).filter(|issued| {
             let is_same = issued.hash.ct_eq(code.secret.hash().as_bytes());
-            bool::from(is_same) && self.now() < issued.until && !self.is_overdue(&record)
+            bool::from(is_same) && self.now() < issued.until && !self.has_timed_out(&record)
         });
         issued.map(|_| record).ok_or(SessionError::InvalidCode)
     }
 
-    /// Spends a code on a web view. Of several requests with the same code, on any server, one
-    /// succeeds. In a cluster, two nodes may both do this before they hear of each other. But only
-    /// one of the two lists of web views survives, and so only one web view.
-    async fn spend(
+    /// Redeems a code for a web view. Of several requests with the same code, on any server, one
+    /// succeeds. In a cluster, two nodes may both do this before their changes are replicated. But
+    /// only one of the two lists of web views survives, and so only one web view.
+    async fn redeem(
         &self,
         code: &SessionToken,
         mut phone: Record,
@@ -98,11 +98,11 @@ impl Sessions {
     ) -> Result<(), SessionError> {
         for _ in 0..TRIES {
             let mut views = views_of(&phone);
-            if views.len() >= MOST_VIEWS {
+            if views.len() >= MAX_VIEWS {
                 views = self.still_live(views).await?;
             }
             views.push(view);
-            let newest = views.split_off(views.len().saturating_sub(MOST_VIEWS));
+            let newest = views.split_off(views.len().saturating_sub(MAX_VIEWS));
             let (name, text) = reserved::entry(VIEWS, &newest)?;
             // The web view records its use of the phone's session only after a while.
             let change = Change::new()
@@ -145,7 +145,7 @@ impl SessionHandle {
     pub async fn web_view_code(&self) -> Result<String, SessionError> {
         self.authenticate().await?;
         self.immediately(|session| async move {
-            let (_, live) = session.in_person()?;
+            let (_, live) = session.signed_in_as_self()?;
             if live.own.is_none() {
                 return Err(SessionError::NotSignedIn);
             }
@@ -159,13 +159,14 @@ impl SessionHandle {
     /// Signs this browser in as the user for whose phone the code was issued. The session ends with
     /// the phone's, and the list of devices shows one entry for both.
     ///
-    /// Only a request with an unsafe method can spend a code, so a page that is merely fetched, for
-    /// a preview or in advance, signs nobody in and does not use up the code.
+    /// Only a request with an unsafe method can redeem a code, so a page that is merely fetched,
+    /// for a preview or in advance, signs nobody in and does not use up the code.
     ///
     /// ```
     /// # test_example::alice(async |session| {
     /// # let web_view = session.sessions().open(session_core::adapter::Presented::nothing());
-    /// let code = session.web_view_code().await?; web_view.open_web_view(&code).await?;
+    /// let code = session.web_view_code().await?;
+    /// web_view.open_web_view(&code).await?;
     /// assert!(web_view.open_web_view(&code).await.is_err()); // a code works once
     /// # Ok(()) });
     /// ```
@@ -202,7 +203,7 @@ impl SessionHandle {
             return Err(SessionError::InvalidCode);
         }
         let link = ChildLink {
-            outer: code.id,
+            parent: code.id,
             subject: Subject::new(subject)?,
             actor: None,
             authenticated_at: phone.created_at(),
@@ -210,7 +211,7 @@ impl SessionHandle {
         let created = self.create_child(&phone, &link, SessionSecret::generate);
         let (token, record) = created.await?;
         // Nobody can open the new session until the phone's session names it.
-        if let Err(error) = sessions.spend(&code, phone, token.id).await {
+        if let Err(error) = sessions.redeem(&code, phone, token.id).await {
             let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
             return Err(error);
         }
@@ -223,10 +224,11 @@ impl SessionHandle {
             state.is_new = true;
             before
         });
-        // The browser has lost the cookie of its session, and that of a member of staff who acted.
+        // The browser has lost the cookie of its session, and that of an impersonator's own
+        // session.
         let replaced = before.iter().flat_map(|before| {
-            let staff = before.actor().map(|_| before.listed());
-            [Some(before.id), staff]
+            let impersonator = before.actor().map(|_| before.device_id());
+            [Some(before.id), impersonator]
         });
         let replaced: Vec<_> = replaced.flatten().filter(|id| *id != code.id).collect();
         for id in replaced {

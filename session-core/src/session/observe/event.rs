@@ -23,10 +23,11 @@ pub struct Event {
     pub session: Option<SessionId>,
     /// The subject of the session, if there is one.
     pub subject: Option<Subject>,
-    /// The client whose request caused the event: staff, if they end a user's session. Empty if no
-    /// request did.
+    /// The client whose request caused the event: an administrator, if they end a user's session.
+    /// Empty if no request did.
     pub client: Client,
-    /// The member of staff who [acts as](crate::SessionHandle::act_as) the subject in this session.
+    /// The [impersonator](crate::SessionHandle::act_as) of the subject in this session.
+    #[doc(alias = "impersonator")]
     pub actor: Option<Subject>,
     /// The last state of a session that ended or expired: a shop, for example, can release the
     /// stock that a cart had reserved. `None` for other events, and if the session was ended by a
@@ -46,7 +47,8 @@ pub enum EventKind {
     /// A sign-in was refused, although the application had accepted it: the subject was signed out
     /// everywhere meanwhile, or has as many sessions as allowed.
     SignInRefused,
-    /// A member of staff began to [act as](crate::SessionHandle::act_as) the subject.
+    /// An [impersonation](crate::SessionHandle::act_as) of the subject began.
+    #[doc(alias = "ImpersonationStarted")]
     ActingBegan,
     /// A session was given a new secret.
     Renewed,
@@ -62,8 +64,8 @@ pub enum EventKind {
     /// An entry was read that holds another type than the application expects. It was treated as
     /// absent.
     UnreadableEntry,
-    /// A sign-in, or another request that must come from the application's own pages, was refused
-    /// because nothing shows that it does.
+    /// CSRF protection refused a sign-in, or another request that must come from the application's
+    /// own pages, because nothing shows that it does.
     CrossOriginRefused,
     /// A secret was presented long after it was replaced: it may have been stolen.
     ReuseSuspected,
@@ -134,19 +136,21 @@ pub enum EndCause {
     SignOutEverywhere,
     /// A sign-in replaced the session.
     Replaced,
-    /// The session made room for another one, or came from a sign-in attempt whose response was
-    /// lost.
+    /// The session was evicted at the limit on concurrent sessions, or came from a sign-in attempt
+    /// whose response was lost.
+    #[doc(alias = "Evicted")]
     Limit,
     /// A secret of the session was presented that may have been stolen.
     ReuseSuspected,
-    /// Staff ended the session: [`Sessions::end_session`](crate::Sessions::end_session), or a
-    /// sign-out everywhere on behalf of [staff](crate::Client::staff).
+    /// An administrator ended the session: [`Sessions::end_session`](crate::Sessions::end_session),
+    /// or a sign-out everywhere on behalf of an [administrator](crate::Client::staff).
+    #[doc(alias = "Administrator")]
     Staff,
     /// The identity provider signed the user out:
     /// [`Sessions::sign_out_by_provider`](crate::Sessions::sign_out_by_provider).
     Provider,
-    /// The session existed within another one, which ended: that of a member of staff who acted as
-    /// a user, or of a phone that had opened a web view.
+    /// The parent session ended: that of an impersonator, or of a phone that had opened a web view.
+    #[doc(alias = "ParentEnded")]
     WithOuter,
     /// [`Users::load`](crate::Users::load) did not find the user: they are banned or deleted.
     UserGone,

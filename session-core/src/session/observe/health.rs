@@ -5,29 +5,29 @@ use std::time::Duration;
 
 use futures_util::future::join3;
 
-use super::outage::{Demand, News};
+use super::outage::{Operation, OutageReport};
 use crate::id::{SessionId, Shard};
 use crate::session::sessions::Sessions;
 use crate::store::{ErrorKind, Freshness, StoreError, StoreStatus};
 
-/// The time limit for the store to answer a probe.
-const LIMIT: Duration = Duration::from_secs(2);
+/// The timeout of the store's calls in a health check.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The share of a store's capacity above which it is reported as nearly full.
 const NEARLY_FULL: f64 = 0.8;
 
 /// The share of a store's capacity below which a new visitor's session certainly fits.
-const ROOMY: f64 = 0.75;
+const HAS_SPACE: f64 = 0.75;
 
 /// The health of an application's sessions on this server: [`Sessions::health`]. Its `Display` form
 /// is `ready` or `not ready`, then a line for each problem. It contains no secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Health {
-    /// `true` if this server can answer requests that use a session. It may still have problems: a
+    /// `true` if this server can serve requests that use a session. It may still have problems: a
     /// store that is full refuses new sessions, and serves the others.
     pub is_ready: bool,
-    /// The problems, in words.
+    /// Descriptions of the problems.
     pub problems: Vec<String>,
 }
 
@@ -42,7 +42,7 @@ impl fmt::Display for Health {
 }
 
 impl Sessions {
-    /// Checks whether this server can answer requests that use a session, and if not, why. Takes at
+    /// Checks whether this server can serve requests that use a session, and if not, why. Takes at
     /// most four seconds.
     ///
     /// The adapters have a handler for it, `healthz`.
@@ -56,49 +56,50 @@ impl Sessions {
     /// # });
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
+    #[doc(alias = "readiness", alias = "health check")]
     pub async fn health(&self) -> Health {
         let not_ready = |problems| Health {
             is_ready: false,
             problems,
         };
-        let out_of_reach = |error: &StoreError| {
+        let unreachable = |error: &StoreError| {
             // On a server that receives only probes, nothing else would report the outage.
-            let news = self
+            let report = self
                 .shared
                 .outages
-                .failed(Demand::Read, error, || self.now());
-            news.into_iter().for_each(News::write);
+                .failed(Operation::Read, error, || self.now());
+            report.into_iter().for_each(OutageReport::write);
             not_ready(vec![error.in_words()])
         };
         let status = match self.status().await {
             Ok(status) => status,
-            Err(error) => return out_of_reach(&error),
+            Err(error) => return unreachable(&error),
         };
         if let Some(obstacles) = status.obstacles.as_ref().filter(|it| !it.is_empty()) {
             return not_ready(obstacles.clone());
         }
         let probe = async {
-            // Only a call can tell. No session has this id, but the store must answer to say so.
+            // Only a call can tell. No session has this id, but the store must respond to say so.
             if status.obstacles.is_none() {
                 let nobody = SessionId::generate(Shard::random());
                 with_timeout(self.store().load(nobody, Freshness::Source), self).await?;
             }
             Ok::<_, StoreError>(())
         };
-        let keys = with_timeout(self.look_for_keys(), self);
+        let keys = with_timeout(self.check_encryption(), self);
         if let (Err(error), ..) = join3(probe, keys, self.sync_clock()).await
             && error.kind() != ErrorKind::Uncertain
         {
-            return out_of_reach(&error);
+            return unreachable(&error);
         }
         if let Err(error) = self.require_key() {
             return not_ready(vec![error.in_words()]);
         }
         // Otherwise a store that was full would be reported as full until the next new visitor
         // arrives.
-        if status.fullness.is_some_and(|fullness| fullness < ROOMY) {
-            let news = self.shared.outages.has_room(|| self.now());
-            news.into_iter().for_each(News::write);
+        if status.fullness.is_some_and(|fullness| fullness < HAS_SPACE) {
+            let report = self.shared.outages.has_space(|| self.now());
+            report.into_iter().for_each(OutageReport::write);
         }
         let fullness = status.fullness.filter(|fullness| *fullness > NEARLY_FULL);
         let fullness = fullness.map(|fullness| {
@@ -124,14 +125,14 @@ impl Sessions {
     }
 }
 
-/// Applies the time limit to a call that is made for a probe or for metrics.
+/// Applies the timeout to a call that is made for a probe or for metrics.
 pub(crate) async fn with_timeout<T>(
     call: impl Future<Output = Result<T, StoreError>>,
     sessions: &Sessions,
 ) -> Result<T, StoreError> {
     let late = |_| {
         let error = StoreError::new(sessions.store().facts().name, ErrorKind::Unavailable);
-        error.because("no answer within two seconds")
+        error.because("no reply within two seconds")
     };
-    tokio::time::timeout(LIMIT, call).await.map_err(late)?
+    tokio::time::timeout(TIMEOUT, call).await.map_err(late)?
 }

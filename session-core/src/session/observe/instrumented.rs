@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::metrics::Stopwatch;
-use super::outage::{Demand, News, Outages};
+use super::outage::{Operation, OutageReport, Outages};
 use crate::id::SessionId;
 use crate::limits::SignInLimit;
 use crate::name::Subject;
@@ -18,7 +18,7 @@ use crate::store::{
 use crate::ticket::Ticket;
 use crate::time::Clock as _;
 
-/// A store whose calls are watched.
+/// A store whose calls are measured, and tracked for outages.
 #[derive(Debug)]
 pub(crate) struct Instrumented {
     pub(crate) inner: SharedStore,
@@ -35,21 +35,24 @@ impl Instrumented {
     async fn call<T>(
         &self,
         name: &'static str,
-        demand: Demand,
+        operation: Operation,
         call: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> Result<T, StoreError> {
         let stopwatch = Stopwatch::start();
-        let answer = call.await;
-        stopwatch.stop(name, answer.as_ref().err());
+        let result = call.await;
+        stopwatch.stop(name, result.as_ref().err());
         let now = || self.clock.now();
-        match &answer {
-            Ok(_) => self.outages.succeeded(demand, now).for_each(News::write),
+        match &result {
+            Ok(_) => self
+                .outages
+                .succeeded(operation, now)
+                .for_each(OutageReport::write),
             Err(error) => {
-                let news = self.outages.failed(demand, error, now);
-                news.into_iter().for_each(News::write);
+                let report = self.outages.failed(operation, error, now);
+                report.into_iter().for_each(OutageReport::write);
             }
         }
-        answer
+        result
     }
 }
 
@@ -66,12 +69,12 @@ impl SessionStore for Instrumented {
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
         let call = self.store().create(id, record);
-        self.call("create", Demand::Visitor, call).await
+        self.call("create", Operation::Visitor, call).await
     }
 
     async fn load(&self, id: SessionId, freshness: Freshness) -> Result<LoadOutcome, StoreError> {
         let call = self.store().load(id, freshness);
-        self.call("load", Demand::Read, call).await
+        self.call("load", Operation::Read, call).await
     }
 
     async fn apply(
@@ -81,17 +84,17 @@ impl SessionStore for Instrumented {
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
         let call = self.store().apply(id, change, seen);
-        self.call("apply", Demand::Change, call).await
+        self.call("apply", Operation::Change, call).await
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         let call = self.store().delete(id, remember);
-        self.call("delete", Demand::Change, call).await
+        self.call("delete", Operation::Change, call).await
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         let (sent, call) = (wait::now(), self.store().ticket(subject));
-        let ticket = self.call("ticket", Demand::Read, call).await?;
+        let ticket = self.call("ticket", Operation::Read, call).await?;
         if self.clock.follows(self.store()) {
             self.clock.observe(ticket.issued_at(), sent);
         }
@@ -106,12 +109,12 @@ impl SessionStore for Instrumented {
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
         let call = self.store().sign_in(ticket, id, record, limit);
-        self.call("sign_in", Demand::SignIn, call).await
+        self.call("sign_in", Operation::SignIn, call).await
     }
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let call = self.store().sessions_of(subject);
-        self.call("sessions_of", Demand::Read, call).await
+        self.call("sessions_of", Operation::Read, call).await
     }
 
     async fn revoke(
@@ -120,6 +123,6 @@ impl SessionStore for Instrumented {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         let call = self.store().revoke(subject, except);
-        self.call("revoke", Demand::Change, call).await
+        self.call("revoke", Operation::Change, call).await
     }
 }

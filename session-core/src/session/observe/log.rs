@@ -9,17 +9,17 @@ use crate::session::request::client::one_line;
 pub(crate) const TARGET: &str = "sessions";
 
 /// The longest name of a user that is written, in characters.
-const LONGEST: usize = 100;
+const MAX_CHARS: usize = 100;
 
 /// Writes the line for an event.
 ///
 /// Routine events of visitors and cookies are written at `DEBUG`. `WARN` is for what somebody
 /// should look at.
 pub(crate) fn write(event: &Event) {
-    let is_member = event.subject.is_some();
+    let is_signed_in = event.subject.is_some();
     macro_rules! line {
         ($level:ident) => {{
-            let name = |subject: &Subject| one_line(subject.as_str(), LONGEST).into_owned();
+            let name = |subject: &Subject| one_line(subject.as_str(), MAX_CHARS).into_owned();
             let (user, actor) = (event.subject.as_ref().map(name), event.actor.as_ref().map(name));
             tracing::$level!(
                 target: TARGET,
@@ -44,7 +44,7 @@ pub(crate) fn write(event: &Event) {
         | EventKind::SignInRefused
         | EventKind::WriteRefused => line!(info),
         EventKind::Destroyed(EndCause::Replaced) if event.actor.is_none() => line!(debug),
-        EventKind::Destroyed(_) | EventKind::Expired if is_member => line!(info),
+        EventKind::Destroyed(_) | EventKind::Expired if is_signed_in => line!(info),
         // A more detailed line is written where these happen.
         EventKind::CrossOriginRefused | EventKind::UnreadableEntry => {}
         _ => line!(debug),

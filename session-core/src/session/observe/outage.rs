@@ -12,22 +12,22 @@ use crate::time::Timestamp;
 
 /// An outage is over once a call has succeeded and none has failed for this time. If only part of a
 /// store fails, successes and failures alternate.
-const CALM: Duration = Duration::from_secs(5);
+const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
 /// An outage is over if no call has failed for this time, even if nobody has retried what failed.
-const FORGOTTEN: Duration = Duration::from_secs(10 * 60);
+const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
 
-/// The demand of a call on a store, from least to most: one that is full or read-only can still
-/// meet the first demands.
+/// The kind of a call, from the least to the most demanding: a store that is full or read-only can
+/// still do the first kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Demand {
+pub(crate) enum Operation {
     Read,
     Change,
     SignIn,
     Visitor,
 }
 
-impl Demand {
+impl Operation {
     const fn below(self) -> Option<Self> {
         match self {
             Self::Read => None,
@@ -48,37 +48,37 @@ impl Demand {
     }
 }
 
-/// Watches the calls of a store for outages. A full store and a store unreachable are separate
+/// Tracks the calls of a store for outages. A full store and an unreachable store are separate
 /// outages: each has its own beginning and end.
 #[derive(Debug, Default)]
 pub(crate) struct Outages {
-    reach: Watch,
-    room: Watch,
+    availability: Tracker,
+    capacity: Tracker,
 }
 
 #[derive(Debug, Default)]
-struct Watch {
-    is_out: AtomicBool,
-    present: Mutex<Option<Outage>>,
+struct Tracker {
+    is_active: AtomicBool,
+    current: Mutex<Option<Outage>>,
 }
 
 #[derive(Debug)]
 struct Outage {
     since: Timestamp,
     failed_at: Timestamp,
-    /// The most that has worked since the last failure.
-    works: Option<Demand>,
-    /// The most that has failed.
-    failed: Demand,
+    /// The most demanding operation that has worked since the last failure.
+    works: Option<Operation>,
+    /// The most demanding operation that has failed.
+    failed: Operation,
     /// The instant since which everything that had failed works again.
     back_at: Option<Timestamp>,
     calls: u64,
-    /// The reasons that were reported, and the least demand that was reported.
-    told: (Vec<String>, Demand),
+    /// The reasons that were reported, and the least demanding operation that was reported.
+    reported: (Vec<String>, Operation),
     /// The causes that were reported, in the driver's words, and the instant of the last report.
     causes: (Vec<String>, Timestamp),
-    /// The last failure, in words.
-    problem: (Demand, String),
+    /// The last failure, and its description.
+    problem: (Operation, String),
 }
 
 /// The number of reasons that are reported for one outage.
@@ -86,7 +86,7 @@ const REASONS: usize = 8;
 
 /// A message to the operator about an outage: it has begun, has another reason, or is over.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum News {
+pub(crate) enum OutageReport {
     Problem(String),
     Over {
         since: Timestamp,
@@ -95,7 +95,7 @@ pub(crate) enum News {
     },
 }
 
-impl News {
+impl OutageReport {
     /// Writes the line for the log.
     pub(crate) fn write(self) {
         match self {
@@ -114,151 +114,154 @@ impl News {
 }
 
 impl Outages {
-    /// Notes that a call has succeeded, and returns the news to report, if any.
+    /// Notes that a call has succeeded, and returns what to report, if anything.
     pub(crate) fn succeeded(
         &self,
-        demand: Demand,
+        operation: Operation,
         now: impl Fn() -> Timestamp,
-    ) -> impl Iterator<Item = News> {
-        let watches = [&self.reach, &self.room];
-        let news = watches.map(|watch| watch.succeeded(demand, &now));
-        news.into_iter().flatten()
+    ) -> impl Iterator<Item = OutageReport> {
+        let trackers = [&self.availability, &self.capacity];
+        let report = trackers.map(|tracker| tracker.succeeded(operation, &now));
+        report.into_iter().flatten()
     }
 
     /// Notes that a call has failed. Errors that concern a single session are not an outage.
     pub(crate) fn failed(
         &self,
-        demand: Demand,
+        operation: Operation,
         error: &StoreError,
         now: impl Fn() -> Timestamp,
-    ) -> Option<News> {
+    ) -> Option<OutageReport> {
         match error.kind() {
             ErrorKind::Full => {
                 // Small changes may still fit.
-                let demand = demand.max(Demand::SignIn);
-                self.room.failed(demand, "full".to_owned(), error, now())
+                let operation = operation.max(Operation::SignIn);
+                self.capacity
+                    .failed(operation, "full".to_owned(), error, now())
             }
             ErrorKind::Unavailable if !error.is_contention() => {
                 // A store that can change sessions can also begin them, unless it is full.
-                let demand = demand.min(Demand::Change);
-                self.reach
-                    .failed(demand, "out of reach".to_owned(), error, now())
+                let operation = operation.min(Operation::Change);
+                self.availability
+                    .failed(operation, "unreachable".to_owned(), error, now())
             }
             ErrorKind::Config => {
                 // Each mistake needs a remedy of its own.
-                let demand = demand.min(Demand::Change);
-                self.reach.failed(demand, error.in_words(), error, now())
+                let operation = operation.min(Operation::Change);
+                self.availability
+                    .failed(operation, error.in_words(), error, now())
             }
             _ => None,
         }
     }
 
-    /// Notes that a store has room again, even if nobody has tried what needs it, and returns the
-    /// news to report, if any.
-    pub(crate) fn has_room(&self, now: impl Fn() -> Timestamp) -> Option<News> {
-        self.room.succeeded(Demand::Visitor, now)
+    /// Notes that a store has space again, even if nobody has tried what needs it, and returns what
+    /// to report, if anything.
+    pub(crate) fn has_space(&self, now: impl Fn() -> Timestamp) -> Option<OutageReport> {
+        self.capacity.succeeded(Operation::Visitor, now)
     }
 
     /// Returns `false` if the last call that read a session has failed.
     #[cfg(feature = "metrics")]
     pub(crate) fn can_read(&self) -> bool {
-        let present = self.reach.present.lock();
-        present.as_ref().is_none_or(|outage| outage.works.is_some())
+        let current = self.availability.current.lock();
+        current.as_ref().is_none_or(|outage| outage.works.is_some())
     }
 
-    /// Returns what does not work, in words.
+    /// Returns descriptions of what does not work.
     pub(crate) fn problems(&self) -> impl Iterator<Item = String> {
-        let watches = [&self.reach, &self.room];
-        watches.map(Watch::problem).into_iter().flatten()
+        let trackers = [&self.availability, &self.capacity];
+        trackers.map(Tracker::problem).into_iter().flatten()
     }
 }
 
-impl Watch {
-    fn succeeded(&self, demand: Demand, now: impl Fn() -> Timestamp) -> Option<News> {
-        if !self.is_out.load(Ordering::Relaxed) {
+impl Tracker {
+    fn succeeded(&self, operation: Operation, now: impl Fn() -> Timestamp) -> Option<OutageReport> {
+        if !self.is_active.load(Ordering::Relaxed) {
             return None;
         }
-        let mut present = self.present.lock();
-        let outage = present.as_mut()?;
+        let mut current = self.current.lock();
+        let outage = current.as_mut()?;
         let now = now();
-        outage.works = outage.works.max(Some(demand));
+        outage.works = outage.works.max(Some(operation));
         if outage.works >= Some(outage.failed) {
             outage.back_at.get_or_insert(now);
         }
-        let calm = now.since(outage.failed_at);
-        if (outage.back_at.is_none() || calm < CALM) && calm < FORGOTTEN {
+        let quiet = now.since(outage.failed_at);
+        if (outage.back_at.is_none() || quiet < QUIET_PERIOD) && quiet < MAX_SILENCE {
             return None;
         }
-        let outage = present.take()?;
-        self.is_out.store(false, Ordering::Relaxed);
+        let outage = current.take()?;
+        self.is_active.store(false, Ordering::Relaxed);
         let back_at = outage.back_at.unwrap_or(outage.failed_at);
-        Some(News::Over {
+        Some(OutageReport::Over {
             since: outage.since,
             lasted: back_at.since(outage.since),
             calls: outage.calls,
         })
     }
 
-    /// Two errors with the same `reason` are the same news, unless the second comes later and has
+    /// Two errors with the same `reason` are reported once, unless the second comes later and has
     /// another cause: a server that was down may come back read-only. In the first moments, a
     /// single fault shows in many ways.
     fn failed(
         &self,
-        demand: Demand,
+        operation: Operation,
         reason: String,
         error: &StoreError,
         now: Timestamp,
-    ) -> Option<News> {
-        let mut present = self.present.lock();
-        let outage = present.get_or_insert_with(|| Outage {
+    ) -> Option<OutageReport> {
+        let mut current = self.current.lock();
+        let outage = current.get_or_insert_with(|| Outage {
             since: now,
             failed_at: now,
-            works: demand.below(),
-            failed: demand,
+            works: operation.below(),
+            failed: operation,
             back_at: None,
             calls: 0,
-            told: (Vec::new(), demand),
+            reported: (Vec::new(), operation),
             causes: (Vec::new(), now),
-            problem: (demand, String::new()),
+            problem: (operation, String::new()),
         });
-        self.is_out.store(true, Ordering::Relaxed);
+        self.is_active.store(true, Ordering::Relaxed);
         outage.failed_at = now;
         outage.calls += 1;
         // The outage is over only once a call as demanding as the hardest one that failed has
         // succeeded.
         outage.back_at = None;
-        outage.failed = outage.failed.max(demand);
-        outage.works = outage.works.min(demand.below());
-        let problem = format!("{}: {}", demand.effect(), error.in_words());
+        outage.failed = outage.failed.max(operation);
+        outage.works = outage.works.min(operation.below());
+        let problem = format!("{}: {}", operation.effect(), error.in_words());
         // Probes always show the latest problem, whether or not it is logged.
-        outage.problem = (demand, problem.clone());
+        outage.problem = (operation, problem.clone());
 
         // The log gets a line for a new reason, for a new cause, and when easier calls begin to
         // fail as well.
-        let (reasons, least) = &mut outage.told;
+        let (reasons, least) = &mut outage.reported;
         let is_known = reasons.contains(&reason) || reasons.len() >= REASONS;
-        let (causes, told_at) = &mut outage.causes;
+        let (causes, reported_at) = &mut outage.causes;
         let cause = error.source().map(ToString::to_string).unwrap_or_default();
-        let has_changed =
-            now.since(*told_at) >= CALM && causes.len() < REASONS && !causes.contains(&cause);
-        if is_known && *least <= demand && !has_changed {
+        let has_changed = now.since(*reported_at) >= QUIET_PERIOD
+            && causes.len() < REASONS
+            && !causes.contains(&cause);
+        if is_known && *least <= operation && !has_changed {
             return None;
         }
         causes.push(cause);
-        *told_at = now;
+        *reported_at = now;
         if !is_known {
             reasons.push(reason);
         }
-        *least = demand.min(*least);
-        Some(News::Problem(problem))
+        *least = operation.min(*least);
+        Some(OutageReport::Problem(problem))
     }
 
     fn problem(&self) -> Option<String> {
-        let present = self.present.lock();
-        let outage = present.as_ref()?;
-        let (demand, problem) = &outage.problem;
-        let is_present = outage.works < Some(*demand);
-        is_present.then(|| format!("{problem} (at {})", outage.failed_at))
+        let current = self.current.lock();
+        let outage = current.as_ref()?;
+        let (operation, problem) = &outage.problem;
+        let is_current = outage.works < Some(*operation);
+        is_current.then(|| format!("{problem} (at {})", outage.failed_at))
     }
 }
 
@@ -266,34 +269,39 @@ impl Watch {
 mod tests {
     use super::*;
 
-    /// Plays calls, each with its second, and returns what is told.
-    fn told(calls: &[(u64, Demand, Option<ErrorKind>)]) -> Vec<String> {
+    /// Plays calls, each with its second, and returns what is reported.
+    fn reported(calls: &[(u64, Operation, Option<ErrorKind>)]) -> Vec<String> {
         let outages = Outages::default();
-        let news = calls.iter().flat_map(|(second, demand, error)| {
+        let report = calls.iter().flat_map(|(second, operation, error)| {
             let now = || Timestamp::MIN + Duration::from_secs(*second);
-            let news: Vec<_> = match error {
-                None => outages.succeeded(*demand, now).collect(),
+            let report: Vec<_> = match error {
+                None => outages.succeeded(*operation, now).collect(),
                 Some(kind) => {
                     let error = StoreError::new("redis", *kind);
-                    outages.failed(*demand, &error, now).into_iter().collect()
+                    outages
+                        .failed(*operation, &error, now)
+                        .into_iter()
+                        .collect()
                 }
             };
-            news.into_iter().map(|news| match news {
-                News::Problem(problem) => problem,
-                News::Over { lasted, calls, .. } => format!("{calls} in {} s", lasted.as_secs()),
+            report.into_iter().map(|report| match report {
+                OutageReport::Problem(problem) => problem,
+                OutageReport::Over { lasted, calls, .. } => {
+                    format!("{calls} in {} s", lasted.as_secs())
+                }
             })
         });
-        news.collect()
+        report.collect()
     }
 
-    use Demand::{Change, Read, SignIn, Visitor};
+    use Operation::{Change, Read, SignIn, Visitor};
 
     const DOWN: Option<ErrorKind> = Some(ErrorKind::Unavailable);
     const FULL: Option<ErrorKind> = Some(ErrorKind::Full);
 
     #[test]
-    fn an_outage_is_told_when_it_begins_and_when_it_is_over() {
-        let told = told(&[
+    fn an_outage_is_reported_when_it_begins_and_when_it_is_over() {
+        let reported = reported(&[
             (0, Read, None),
             (1, Read, DOWN),
             (2, Change, DOWN),
@@ -303,7 +311,7 @@ mod tests {
             (12, Read, None),
         ]);
         assert_eq!(
-            told,
+            reported,
             [
                 "sessions cannot be read: redis store: out of reach",
                 "3 in 10 s"
@@ -316,7 +324,7 @@ mod tests {
         let calls: Vec<_> = (0..100)
             .map(|second| (second, Read, [DOWN, None][usize::from(second % 2 == 1)]))
             .collect();
-        assert_eq!(told(&calls).len(), 1);
+        assert_eq!(reported(&calls).len(), 1);
     }
 
     #[test]
@@ -331,53 +339,53 @@ mod tests {
             "new visitors get no session: redis store: full",
             "nobody can sign in: redis store: full",
         ];
-        assert_eq!(told(&calls), full);
+        assert_eq!(reported(&calls), full);
         calls.push((62, Visitor, None));
-        assert_eq!(told(&calls).last().unwrap(), "2 in 62 s");
+        assert_eq!(reported(&calls).last().unwrap(), "2 in 62 s");
     }
 
     #[test]
-    fn a_store_that_has_room_again_has_no_problem() {
+    fn a_store_that_has_space_again_has_no_problem() {
         let at = |second| move || Timestamp::MIN + Duration::from_secs(second);
         let outages = Outages::default();
         let full = StoreError::new("memory", ErrorKind::Full);
         assert!(outages.failed(Visitor, &full, at(0)).is_some());
         assert_eq!(outages.problems().count(), 1);
-        assert_eq!(outages.has_room(at(1)), None);
+        assert_eq!(outages.has_space(at(1)), None);
         assert_eq!(outages.problems().count(), 0);
         assert!(matches!(
-            outages.has_room(at(6)),
-            Some(News::Over { calls: 1, .. })
+            outages.has_space(at(6)),
+            Some(OutageReport::Over { calls: 1, .. })
         ));
     }
 
     #[test]
-    fn another_reason_is_told_as_well() {
+    fn another_reason_is_reported_as_well() {
         let refused = Some(ErrorKind::Config);
-        let told = told(&[
+        let reported = reported(&[
             (0, Read, DOWN),
             (1, Read, refused),
             (2, Read, DOWN),
             (700, Read, None),
         ]);
-        assert!(told[1].contains("configuration refused"));
-        assert_eq!(told.len(), 3);
+        assert!(reported[1].contains("configuration refused"));
+        assert_eq!(reported.len(), 3);
     }
 
     #[test]
-    fn a_later_cause_is_told_once_and_only_a_few_are() {
+    fn a_later_cause_is_reported_once_and_only_a_few_are() {
         let outages = Outages::default();
-        let is_told = |second: u64, cause: &str| {
+        let is_reported = |second: u64, cause: &str| {
             let error = StoreError::new("redis", ErrorKind::Unavailable).because(cause);
             let now = || Timestamp::MIN + Duration::from_secs(second);
             outages.failed(Change, &error, now).is_some()
         };
-        assert!(is_told(0, "refused"));
-        assert!(!is_told(1, "read-only"));
-        assert!(is_told(5, "read-only"));
-        assert!(!is_told(20, "read-only"));
-        assert!(!is_told(30, "refused"));
-        let more = (40..400).filter(|second| is_told(*second, &second.to_string()));
+        assert!(is_reported(0, "refused"));
+        assert!(!is_reported(1, "read-only"));
+        assert!(is_reported(5, "read-only"));
+        assert!(!is_reported(20, "read-only"));
+        assert!(!is_reported(30, "refused"));
+        let more = (40..400).filter(|second| is_reported(*second, &second.to_string()));
         assert_eq!(more.count(), REASONS - 2);
     }
 
@@ -389,10 +397,10 @@ mod tests {
             ErrorKind::TooLarge,
             ErrorKind::Uncertain,
         ] {
-            assert_eq!(told(&[(0, Read, Some(kind))]), [""; 0]);
+            assert_eq!(reported(&[(0, Read, Some(kind))]), [""; 0]);
         }
         let busy = StoreError::new("redis", ErrorKind::Unavailable).contention();
-        let news = Outages::default().failed(Change, &busy, || Timestamp::MIN);
-        assert_eq!(news, None);
+        let report = Outages::default().failed(Change, &busy, || Timestamp::MIN);
+        assert_eq!(report, None);
     }
 }

@@ -1,4 +1,5 @@
-//! The use of a session: when it is recorded, and how a request under way keeps its session alive.
+//! The use of a session: when it is recorded, and how a request in progress keeps its session
+//! alive.
 
 use std::convert::Infallible;
 use std::panic::catch_unwind;
@@ -18,17 +19,17 @@ use crate::store::record::SecretState;
 use crate::store::{Change, Freshness, LoadOutcome, StoreError};
 use crate::time::Timestamp;
 
-/// The age at which a request under way first has its session checked and kept alive, and the
+/// The age at which a request in progress first has its session checked and kept alive, and the
 /// shortest time until the next check.
-const LOOK: Duration = Duration::from_secs(1);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The longest time by which a sign-out is delayed for what it can do without.
-const BRIEFLY: Duration = Duration::from_millis(500);
+/// The timeout of a call that a sign-out can do without.
+const BEST_EFFORT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The checks that the session of a request under way still needs.
-enum Ahead {
-    MoreLooks,
-    Nothing,
+/// The next step in keeping the session of a running request alive.
+enum KeepAlive {
+    Continue,
+    Stop,
 }
 
 impl SessionHandle {
@@ -44,6 +45,7 @@ impl SessionHandle {
     /// assert_eq!(unread, 0);
     /// # Ok(()) });
     /// ```
+    #[doc(alias = "idle timeout", alias = "polling")]
     pub fn leave_idle(&self) {
         self.inner.leaves_idle.store(true, Ordering::Relaxed);
     }
@@ -55,13 +57,14 @@ impl SessionHandle {
     /// # test_example::alice(async |session| {
     /// session.leave_idle();
     /// let left = session.time_left().await?.unwrap_or_default();
-    /// assert_eq!(left.as_secs().div_ceil(60), 30); // half an hour, unless the session is used again
+    /// assert_eq!(left.as_secs().div_ceil(60), 30); // the default idle timeout
     /// # Ok(()) });
     /// ```
     ///
     /// # Errors
     ///
     /// The store's failure to load.
+    #[doc(alias = "idle timeout", alias = "ttl", alias = "expires_in")]
     pub async fn time_left(&self) -> Result<Option<Duration>, SessionError> {
         let expires_at = self.expires_at().await?;
         Ok(expires_at.map(|expires_at| expires_at.since(self.sessions().now())))
@@ -109,53 +112,54 @@ impl SessionHandle {
     /// was valid on arrival still counts, however late the handler uses it. From then on the
     /// request counts as use, except one with a [safe
     /// method](crate::adapter::Presented::with_safe_method) whose handler has not used the session:
-    /// a page that waits for news must not keep its user signed in.
+    /// a long poll must not keep its user signed in.
     ///
     /// ```
     /// # use session_core::adapter::HandlerOutcome;
     /// # test_example::alice(async |session| {
-    /// let answer = session.keep_alive_during(async { "the response of the handler" }).await;
+    /// let response = session.keep_alive_during(async { "the response of the handler" }).await;
     /// session.commit(HandlerOutcome::Answered).await;
-    /// assert_eq!(answer, "the response of the handler");
+    /// assert_eq!(response, "the response of the handler");
     /// # Ok(()) });
     /// ```
     pub async fn keep_alive_during<F: Future>(&self, handler: F) -> F::Output {
         // Most handlers are done before anything has to be kept alive.
         let keep_alive = lazy(|_| Box::pin(self.keep_alive())).flatten();
         match select(pin!(handler), pin!(keep_alive)).await {
-            Either::Left((answer, _)) => answer,
+            Either::Left((output, _)) => output,
             Either::Right((never, _)) => match never {},
         }
     }
 
     async fn keep_alive(&self) -> Infallible {
-        let Some(first) = self.sessions().timer(LOOK) else {
+        let Some(first) = self.sessions().timer(KEEP_ALIVE_INTERVAL) else {
             return std::future::pending().await;
         };
         first.await;
-        // After a failure, the store may answer the next time.
-        while !matches!(Box::pin(self.look_after()).await, Ok(Ahead::Nothing)) {
+        // After a failure, the store may respond the next time.
+        while !matches!(Box::pin(self.keep_alive_once()).await, Ok(KeepAlive::Stop)) {
             let pause = self.state(|state| self.touch_interval(state.live()));
-            tokio::time::sleep(pause.max(LOOK)).await;
+            tokio::time::sleep(pause.max(KEEP_ALIVE_INTERVAL)).await;
         }
         std::future::pending().await
     }
 
-    async fn look_after(&self) -> Result<Ahead, SessionError> {
+    /// Checks the session of a running request, and records its use if that is due.
+    async fn keep_alive_once(&self) -> Result<KeepAlive, SessionError> {
         self.peek().await?;
         let is_use = self.was_used() || !self.inner.presented.is_safe;
         let is_due = |live: &Live| self.is_touch_due(live, self.sessions().now());
         if !is_use || !self.state(|state| state.live().is_some_and(is_due)) {
-            return Ok(Ahead::MoreLooks);
+            return Ok(KeepAlive::Continue);
         }
         self.immediately(|session| async move {
             let Some(live) = session.state(|state| state.live().cloned()) else {
-                return Ok(Ahead::MoreLooks);
+                return Ok(KeepAlive::Continue);
             };
             let change = session.with_use(Change::new(), &live);
             match session.apply(&live, change).await {
                 Err(SessionError::Ended) => {}
-                applied => return applied.map(|_| Ahead::MoreLooks),
+                applied => return applied.map(|_| KeepAlive::Continue),
             }
             // A request keeps its rights when the session's deadline passes, and when its client
             // signs in again.
@@ -169,7 +173,7 @@ impl SessionHandle {
                     }
                 });
             }
-            Ok(Ahead::Nothing)
+            Ok(KeepAlive::Stop)
         })
         .await
     }
@@ -255,11 +259,11 @@ impl Sessions {
     }
 
     /// Returns the result of a call that a sign-out must not depend on, if it succeeds promptly.
-    pub(crate) async fn briefly<T>(
+    pub(crate) async fn best_effort<T>(
         &self,
         call: impl Future<Output = Result<T, StoreError>>,
     ) -> Option<T> {
-        self.timeout(BRIEFLY, call).await?.ok()
+        self.timeout(BEST_EFFORT_TIMEOUT, call).await?.ok()
     }
 
     /// Returns the result of a call, or `None` if it takes longer than `limit`.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 /// The longest `User-Agent` that is kept, in characters.
-const LONGEST: usize = 200;
+const MAX_CHARS: usize = 200;
 
 /// The marks of browsers in a `User-Agent`, and their names. The first that is found counts:
 /// browsers also name those that they are compatible with.
@@ -43,7 +43,7 @@ pub struct Client {
     pub address: Option<IpAddr>,
     /// The header `User-Agent`: at most 200 characters, all in one line. The client chose it.
     pub browser: Option<Arc<str>>,
-    /// The member of staff who uses a tool such as the command `sessions`, and perhaps the reason.
+    /// The administrator who uses a tool such as the command `sessions`, and perhaps the reason.
     pub by: Option<Arc<str>>,
 }
 
@@ -52,7 +52,7 @@ impl Client {
     ///
     /// ```
     /// # use session_core::Client;
-    /// let client = Client::new("192.0.2.7".parse().ok(), Some(b"Mozilla/5.0 (X11; Linux x86_64)"));
+    /// let client = Client::new("192.0.2.7".parse().ok(), Some(b"Mozilla/5.0 (X11; Linux)"));
     /// assert!(client.address.is_some());
     /// ```
     #[must_use]
@@ -61,7 +61,7 @@ impl Client {
         Self {
             // A dual-stack socket reports an IPv4 address as an IPv6 one.
             address: address.map(|address| address.to_canonical()),
-            browser: browser.map(|browser| one_line(&browser, LONGEST).into()),
+            browser: browser.map(|browser| one_line(&browser, MAX_CHARS).into()),
             by: None,
         }
     }
@@ -70,11 +70,8 @@ impl Client {
     /// list of devices.
     ///
     /// ```
-    /// # use session_core::SignIn;
     /// # test_example::visitor(async |session| {
-    /// # let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// let device = session.sessions().client().device();
-    /// session.sign_in(SignIn::new(ticket).label("device", device)).await?;
+    /// println!("a request from {}", session.sessions().client().device());
     /// # Ok(()) });
     /// ```
     #[must_use]
@@ -88,18 +85,19 @@ impl Client {
         }
     }
 
-    /// Describes a member of staff who uses a tool. A user who is signed out everywhere [for this
-    /// client](crate::Sessions::for_client) is reported as signed out by
-    /// [staff](crate::EndCause::Staff).
+    /// Describes an administrator who uses a tool. A user who is signed out everywhere [for this
+    /// client](crate::Sessions::for_client) is reported as signed out by an
+    /// [administrator](crate::EndCause::Staff).
     ///
     /// ```
     /// let client = session_core::Client::staff("root@ops-1: lost phone");
     /// assert_eq!(client.by.as_deref(), Some("root@ops-1: lost phone"));
     /// ```
     #[must_use]
+    #[doc(alias = "administrator")]
     pub fn staff(by: &str) -> Self {
         Self {
-            by: Some(one_line(by, LONGEST).into()),
+            by: Some(one_line(by, MAX_CHARS).into()),
             ..Self::default()
         }
     }
@@ -141,7 +139,7 @@ mod tests {
             browser
                 .starts_with("a\u{fffd}\u{fffd}INFO forged \u{fffd}[2J\u{fffd}\u{fffd}é\u{fffd}x")
         );
-        assert_eq!(browser.chars().count(), LONGEST);
+        assert_eq!(browser.chars().count(), MAX_CHARS);
         let client = Client::new(None, Some(b"\xff"));
         assert_eq!(client.browser.as_deref(), Some("\u{fffd}"));
     }

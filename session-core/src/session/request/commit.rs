@@ -6,7 +6,7 @@ use std::sync::atomic::{Ordering, fence};
 use std::time::Duration;
 
 use super::handle::SessionHandle;
-use super::state::{Base, Cookie, Live, State};
+use super::state::{Cookie, Live, State, Status};
 use crate::id::{SessionId, Shard};
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
@@ -41,8 +41,8 @@ pub struct Commit {
     /// response may then depend on the cookie, although the session has not been used yet.
     pub may_be_used_later: bool,
     /// `true` if the request changed entries of a session that the client already had. For as long
-    /// as the store's [`copies`](crate::store::StoreFacts::copies) may miss the change, the
-    /// client's requests should bypass those copies.
+    /// as the store's cached [`copies`](crate::store::StoreFacts::copies) may miss the change, the
+    /// client's requests should bypass the caches.
     pub has_changed: bool,
     /// `true` if somebody is signed in, or was at any time during the request. The response may
     /// then show that user's data.
@@ -113,9 +113,9 @@ impl SessionHandle {
     }
 
     /// Commits the request if there is nothing to store. Returns `None` if there is, or if an
-    /// immediate operation is still under way.
+    /// immediate operation is still in progress.
     fn commit_unchanged(&self) -> Option<Commit> {
-        let _turn = self.free_turn()?;
+        let _guard = self.try_lock_operations()?;
         self.state(|state| {
             let is_unchanged = state.pending.is_empty()
                 && state.live().is_none_or(|live| self.has_nothing_due(live));
@@ -127,7 +127,7 @@ impl SessionHandle {
     }
 
     async fn commit_changes(&self, handler: HandlerOutcome) -> Commit {
-        let _turn = self.turn().await;
+        let _guard = self.lock_operations().await;
         let id = self.state(|state| {
             // An edit that another task makes from now on would miss the commit.
             state.committed = true;
@@ -186,7 +186,7 @@ impl SessionHandle {
     /// ```
     /// # test_example::visitor(async |session| {
     /// session.insert("step", &2).await?;
-    /// session.save().await?; // before something that takes long, or that another request has to see
+    /// session.save().await?; // before slow work, or so that another request sees it
     /// assert!(session.id().await?.is_some());
     /// # Ok(()) });
     /// ```
@@ -204,18 +204,18 @@ impl SessionHandle {
     }
 
     /// Returns whether [`SessionHandle::save`] has nothing to do. An immediate operation that is
-    /// under way may still leave something.
+    /// in progress may still leave something.
     fn has_nothing_to_save(&self) -> bool {
-        let turn = self.free_turn();
-        let is_open = |state: &State| !matches!(state.base, Base::Superseded | Base::Ended);
-        turn.is_some() && self.state(|state| is_open(state) && !state.pending.has_edits())
+        let guard = self.try_lock_operations();
+        let is_open = |state: &State| !matches!(state.status, Status::Superseded | Status::Ended);
+        guard.is_some() && self.state(|state| is_open(state) && !state.pending.has_edits())
     }
 
     pub(crate) async fn save_now(&self) -> Result<(), SessionError> {
-        match self.state(|state| state.base.clone()) {
-            Base::Superseded => return Err(SessionError::Superseded),
-            Base::Ended => return Err(SessionError::Ended),
-            Base::Unread | Base::Empty | Base::Scratch | Base::Live(_) => {}
+        match self.state(|state| state.status.clone()) {
+            Status::Superseded => return Err(SessionError::Superseded),
+            Status::Ended => return Err(SessionError::Ended),
+            Status::NotLoaded | Status::Empty | Status::Transient | Status::Live(_) => {}
         }
         let id = self.state(|state| state.live().map(|live| live.id));
         self.store_pending()
@@ -238,7 +238,7 @@ impl SessionHandle {
         if !answered {
             self.state(|state| state.pending = Change::new());
         }
-        let Base::Live(live) = self.state(|state| state.base.clone()) else {
+        let Status::Live(live) = self.state(|state| state.status.clone()) else {
             // Rare paths are boxed to keep this future small: every request that writes copies it.
             return Box::pin(self.store_pending()).await;
         };
@@ -255,7 +255,7 @@ impl SessionHandle {
                 replaces,
                 soft: true,
             });
-            change = reserved::with_present_cookie(change, &live.record, &self.inner.presented)?;
+            change = reserved::with_current_cookie(change, &live.record, &self.inner.presented)?;
         }
         change = self.with_use(change, &live);
         if !change.is_empty() {
@@ -289,20 +289,20 @@ impl SessionHandle {
 
     /// Stores pending edits in the existing session, or in a new one.
     pub(crate) async fn store_pending(&self) -> Result<(), SessionError> {
-        let (base, pending) = self.state(|state| match state.base {
+        let (status, pending) = self.state(|state| match state.status {
             // Only this request sees these edits, so they must stay pending.
-            Base::Scratch => (Base::Scratch, Change::new()),
-            _ => (state.base.clone(), std::mem::take(&mut state.pending)),
+            Status::Transient => (Status::Transient, Change::new()),
+            _ => (state.status.clone(), std::mem::take(&mut state.pending)),
         });
         if !pending.has_edits() {
             return Ok(());
         }
-        let stored = match base {
-            Base::Live(live) => {
+        let stored = match status {
+            Status::Live(live) => {
                 let change = self.with_use(pending.clone(), &live);
                 self.apply(&live, change).await.map(drop)
             }
-            Base::Empty => {
+            Status::Empty => {
                 let entries: Vec<_> = pending
                     .edits()
                     .iter()
@@ -314,7 +314,7 @@ impl SessionHandle {
                     self.create(entries).await
                 }
             }
-            Base::Unread | Base::Scratch | Base::Superseded | Base::Ended => Ok(()),
+            Status::NotLoaded | Status::Transient | Status::Superseded | Status::Ended => Ok(()),
         };
         if stored.is_err() {
             // The edits are pending again, ahead of those that were made since.
@@ -335,7 +335,7 @@ impl SessionHandle {
         {
             ApplyOutcome::Applied { record, .. } => {
                 if change.touches() {
-                    Box::pin(self.sessions().touch_outer(live)).await;
+                    Box::pin(self.sessions().touch_parent(live)).await;
                 }
                 self.state(|state| {
                     state.has_changed |= change.has_edits();
@@ -355,10 +355,10 @@ impl SessionHandle {
     ) -> Result<(), SessionError> {
         let sessions = self.sessions();
         sessions.require_key()?;
-        let outlived = self.state(|state| state.outlived.as_ref().map(|(id, _)| *id));
+        let orphaned = self.state(|state| state.orphaned.as_ref().map(|(id, _)| *id));
         let new = || {
             let secret = SessionSecret::generate();
-            let reserved = reserved::of_anonymous(&secret, &self.inner.presented, outlived)?;
+            let reserved = reserved::of_anonymous(&secret, &self.inner.presented, orphaned)?;
             let record = NewRecord::new(secret.hash(), sessions.shared.visitor_timeouts);
             let record = record.with_entries(entries.iter().cloned());
             Ok((secret, record.with_entries(reserved)))

@@ -10,7 +10,7 @@ use crate::session::error::SessionError;
 const PREFIX: &str = "flashes:";
 
 /// The entry in which earlier versions kept all messages together.
-pub(crate) const TOGETHER: Key<Vec<String>> = Key::new("flashes");
+pub(crate) const LEGACY_FLASHES: Key<Vec<String>> = Key::new("flashes");
 
 /// The maximum number of waiting messages; the oldest are dropped first.
 const MAX_FLASHES: usize = 16;
@@ -74,7 +74,7 @@ impl SessionHandle {
         if self.inner.presented.prefetch {
             return Ok(Vec::new());
         }
-        let mut messages = self.remove(TOGETHER).await?.unwrap_or_default();
+        let mut messages = self.remove(LEGACY_FLASHES).await?.unwrap_or_default();
         for name in self.waiting().await? {
             messages.extend(self.remove::<String>(name.as_str()).await?);
         }

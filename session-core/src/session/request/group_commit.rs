@@ -26,7 +26,7 @@ const WAITING: usize = 4096;
 /// and promote. So the request of a revoked cookie cannot join that of a valid one.
 type Key = (SessionId, [Option<[u8; 32]>; 2]);
 
-type Answer = Result<ApplyOutcome, StoreError>;
+type Reply = Result<ApplyOutcome, StoreError>;
 
 /// The queues of the sessions that are being changed.
 #[derive(Debug, Default)]
@@ -43,23 +43,23 @@ struct Waiter {
     change: Change,
     seen: Record,
     /// `None` tells the waiter to send its change alone.
-    answer: oneshot::Sender<Option<Answer>>,
+    reply: oneshot::Sender<Option<Reply>>,
 }
 
 enum Admission {
     Send(Permit),
-    Wait(oneshot::Receiver<Option<Answer>>),
+    Wait(oneshot::Receiver<Option<Reply>>),
     Refuse,
 }
 
 impl Sessions {
-    /// Like [`retry::apply`]. The record in the answer may include other changes of the group.
+    /// Like [`retry::apply`]. The record in the reply may include other changes of the group.
     pub(crate) async fn apply_in_group(
         &self,
         id: SessionId,
         change: &Change,
         seen: &Record,
-    ) -> Answer {
+    ) -> Reply {
         let admission = change
             .can_merge()
             .then(|| self.admit_change(id, change, seen));
@@ -67,8 +67,8 @@ impl Sessions {
             None => None,
             Some(Admission::Send(permit)) => Some(permit),
             // Boxed, because it is rare, and would make the future of every change larger.
-            Some(Admission::Wait(answer)) => {
-                return Box::pin(self.wait_for_group(answer, id, change, seen)).await;
+            Some(Admission::Wait(reply)) => {
+                return Box::pin(self.wait_for_group(reply, id, change, seen)).await;
             }
             Some(Admission::Refuse) => return Err(self.busy()),
         };
@@ -88,49 +88,49 @@ impl Sessions {
         if queue.waiting.len() >= WAITING {
             return Admission::Refuse;
         }
-        let (answer, receiver) = oneshot::channel();
+        let (reply, receiver) = oneshot::channel();
         let (change, seen) = (change.clone(), seen.clone());
         queue.waiting.push(Waiter {
             change,
             seen,
-            answer,
+            reply,
         });
         Admission::Wait(receiver)
     }
 
-    /// Waits for the answer to the group. The time in the queue counts towards the store's limit.
+    /// Waits for the reply to the group. The time in the queue counts towards the store's timeout.
     async fn wait_for_group(
         &self,
-        answer: oneshot::Receiver<Option<Answer>>,
+        reply: oneshot::Receiver<Option<Reply>>,
         id: SessionId,
         change: &Change,
         seen: &Record,
-    ) -> Answer {
-        let answer = async {
-            match answer.await.ok()? {
-                Some(answer) => Some(answer),
+    ) -> Reply {
+        let reply = async {
+            match reply.await.ok()? {
+                Some(reply) => Some(reply),
                 None => Some(retry::apply(self.store(), id, change, seen).await),
             }
         };
         let deadline = Deadline::after(self.store().facts().time_limit);
-        let answer = deadline.within(answer).await.flatten();
-        answer.unwrap_or_else(|| Err(self.busy().unknown()))
+        let reply = deadline.within(reply).await.flatten();
+        reply.unwrap_or_else(|| Err(self.busy().unknown()))
     }
 
-    /// Stores the changes of a group as one, and answers each of them.
+    /// Stores the changes of a group as one, and replies to each of them.
     async fn commit_group(&self, id: SessionId, mut group: Vec<Waiter>) {
-        group.retain(|waiter| !waiter.answer.is_closed());
+        group.retain(|waiter| !waiter.reply.is_closed());
         let changes = group.iter().map(|waiter| &waiter.change);
         let (Some(merged), Some(last)) = (Change::merge(changes), group.last()) else {
             return;
         };
-        let answer = retry::apply(self.store(), id, &merged, &last.seen).await;
+        let reply = retry::apply(self.store(), id, &merged, &last.seen).await;
         // One change that is too large must not take the others with it.
-        let lacks_room = answer
+        let is_too_large = reply
             .as_ref()
             .is_err_and(|error| error.is_for_want_of_room() && error.applied() == Applied::No);
         for waiter in group {
-            let _ = waiter.answer.send((!lacks_room).then(|| answer.clone()));
+            let _ = waiter.reply.send((!is_too_large).then(|| reply.clone()));
         }
     }
 

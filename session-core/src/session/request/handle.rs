@@ -11,7 +11,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::key::Named;
 use super::presented::Presented;
-use super::state::{Base, State};
+use super::state::{State, Status};
 use super::verdict::Verdict;
 use crate::id::SessionId;
 use crate::limits::{Size, TooLarge, check_limit};
@@ -72,7 +72,7 @@ pub(crate) struct Inner {
     /// Allows one load at a time: of the session, then of its user.
     pub(crate) loading: Semaphore,
     /// Allows one immediate operation at a time.
-    turn: Semaphore,
+    operations: Semaphore,
 }
 
 impl SessionHandle {
@@ -87,7 +87,7 @@ impl SessionHandle {
             used: AtomicBool::new(false),
             state: Mutex::new(state),
             loading: Semaphore::new(1),
-            turn: Semaphore::new(1),
+            operations: Semaphore::new(1),
         };
         Self {
             inner: Arc::new(inner),
@@ -98,7 +98,7 @@ impl SessionHandle {
     ///
     /// ```
     /// # test_example::visitor(async |session| {
-    /// assert_eq!(session.id().await?, None); // nothing is stored for a visitor who only looks
+    /// assert_eq!(session.id().await?, None); // nothing is stored for a visitor who only reads
     /// session.insert("language", &"de").await?;
     /// session.save().await?;
     /// println!("session {}", session.id().await?.ok_or("no session")?);
@@ -194,12 +194,11 @@ impl SessionHandle {
     /// cookie. Otherwise a sign-in fails where no cookie can be set.
     ///
     /// ```
-    /// # use session_core::SignIn;
     /// # test_example::visitor(async |session| {
-    /// // In a handler that answers with tokens of its own, instead of a cookie:
-    /// let ticket = session.sessions().begin_sign_in("alice").await?;
+    /// # let user = test_example::User::new("alice");
+    /// // In a handler that responds with tokens of its own, instead of a cookie:
     /// session.note_token();
-    /// session.sign_in(SignIn::new(ticket)).await?;
+    /// session.sign_in_as(&user).await?;
     /// # Ok(()) });
     /// ```
     #[doc(hidden)]
@@ -245,11 +244,9 @@ impl SessionHandle {
     /// Returns the [`Sessions`] that this session belongs to.
     ///
     /// ```
-    /// # use session_core::SignIn;
     /// # test_example::visitor(async |session| {
-    /// // A handler needs no other way to the application's sessions:
-    /// let ticket = session.sessions().begin_sign_in("alice").await?;
-    /// session.sign_in(SignIn::new(ticket)).await?;
+    /// // In a handler for administrators:
+    /// session.sessions().sign_out("mallory").await?;
     /// # Ok(()) });
     /// ```
     #[must_use]
@@ -305,7 +302,7 @@ impl SessionHandle {
         let judgement = Box::pin(judgement).await?;
         self.state(|state| {
             // A sign-in does not wait for a load, and may have been faster.
-            if matches!(state.base, Base::Unread) {
+            if matches!(state.status, Status::NotLoaded) {
                 state.open(judgement);
             }
         });
@@ -318,7 +315,7 @@ impl SessionHandle {
     }
 
     pub(crate) fn was_loaded(&self) -> bool {
-        self.state(|state| !matches!(state.base, Base::Unread))
+        self.state(|state| !matches!(state.status, Status::NotLoaded))
     }
 
     pub(crate) fn state<R>(&self, read: impl FnOnce(&mut State) -> R) -> R {
@@ -334,10 +331,10 @@ impl SessionHandle {
             if state.committed {
                 return Err(SessionError::Committed);
             }
-            match state.base {
-                Base::Superseded => Err(SessionError::Superseded),
-                Base::Ended => Err(SessionError::Ended),
-                Base::Unread | Base::Empty | Base::Scratch | Base::Live(_) => {
+            match state.status {
+                Status::Superseded => Err(SessionError::Superseded),
+                Status::Ended => Err(SessionError::Ended),
+                Status::NotLoaded | Status::Empty | Status::Transient | Status::Live(_) => {
                     state.edit(edit);
                     Ok(())
                 }
@@ -372,15 +369,15 @@ impl SessionHandle {
     {
         let session = self.clone();
         let mut work = Box::pin(async move {
-            let _turn = session.turn().await;
+            let _guard = session.lock_operations().await;
             work(session.clone()).await
         });
         // A store in memory never waits, and a task would take longer than the rest.
-        if let Some(answer) = (&mut work).now_or_never() {
-            return answer;
+        if let Some(result) = (&mut work).now_or_never() {
+            return result;
         }
         match tokio::spawn(work).await {
-            Ok(answer) => answer,
+            Ok(result) => result,
             Err(stopped) if stopped.is_panic() => std::panic::resume_unwind(stopped.into_panic()),
             Err(_) => Err(SessionError::from(
                 crate::StoreError::new("session", crate::ErrorKind::Unavailable).unknown(),
@@ -388,13 +385,13 @@ impl SessionHandle {
         }
     }
 
-    /// Returns a turn if no immediate operation is under way.
-    pub(crate) fn free_turn(&self) -> Option<SemaphorePermit<'_>> {
-        self.inner.turn.try_acquire().ok()
+    /// Takes the lock of immediate operations, if no immediate operation is in progress.
+    pub(crate) fn try_lock_operations(&self) -> Option<SemaphorePermit<'_>> {
+        self.inner.operations.try_acquire().ok()
     }
 
-    pub(crate) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
-        self.inner.turn.acquire().await.ok()
+    pub(crate) async fn lock_operations(&self) -> Option<SemaphorePermit<'_>> {
+        self.inner.operations.acquire().await.ok()
     }
 }
 

@@ -42,7 +42,7 @@ pub struct Presented {
 /// another site could sign a visitor in to an attacker's account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RequestOrigin {
-    /// The application's own pages, or a program whose requests no browser imitates.
+    /// The application's own pages, or an API client whose requests no browser imitates.
     #[default]
     Own,
     /// An unknown origin: only the session's CSRF token can prove that the request comes from the
@@ -64,6 +64,7 @@ impl Presented {
     ///
     /// Such a request gets no cookie. Its writes are not stored if there is no live session.
     #[must_use]
+    #[doc(alias = "bearer")]
     pub fn vouched(id: SessionId) -> Self {
         Self {
             vouched: Some(id),
@@ -122,6 +123,7 @@ impl Presented {
     /// Sets whether it is impossible to send a cookie back. If it is, no session is created for the
     /// request's writes.
     #[must_use]
+    #[doc(alias = "without_cookie")]
     pub fn without_answer(self, gets_no_cookie: bool) -> Self {
         Self {
             gets_no_cookie,
@@ -130,8 +132,9 @@ impl Presented {
     }
 
     /// Sets whether the client has just changed its session, perhaps through another server. If it
-    /// has, copies that may miss the change are bypassed.
+    /// has, cached copies that may miss the change are bypassed.
     #[must_use]
+    #[doc(alias = "bypass_cache")]
     pub fn past_copies(self, past_copies: bool) -> Self {
         Self {
             past_copies,

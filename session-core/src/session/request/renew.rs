@@ -1,12 +1,12 @@
 //! New secrets for a session, and the end of old ones.
 
 use super::handle::SessionHandle;
-use super::state::Base;
+use super::state::Status;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::session::linked::child::impersonation_of;
 use crate::session::observe::event::{EndCause, EventKind};
-use crate::session::reserved::{self, ACTING};
+use crate::session::reserved::{self, IMPERSONATION};
 use crate::store::Change;
 use crate::store::record::Renewal;
 use crate::token::{SessionSecret, SessionToken};
@@ -20,7 +20,7 @@ impl SessionHandle {
     ///
     /// ```
     /// # test_example::alice(async |session| {
-    /// // Alice has become an administrator. A copy of her earlier cookie must not become one as well:
+    /// Alice has become an administrator. A copy of her old cookie must not gain that role:
     /// session.insert("role", &"admin").await?;
     /// session.renew().await?;
     /// # Ok(()) });
@@ -32,10 +32,14 @@ impl SessionHandle {
     /// already replaced; [`SessionError::Ended`]; [`SessionError::Committed`]; the store's failure.
     #[doc(alias = "cycle_id")]
     #[doc(alias = "regenerate")]
+    #[doc(alias = "rotate", alias = "session fixation")]
     pub async fn renew(&self) -> Result<(), SessionError> {
         self.load().await?;
         self.immediately(|session| async move {
-            if matches!(session.state(|state| state.base.clone()), Base::Superseded) {
+            if matches!(
+                session.state(|state| state.status.clone()),
+                Status::Superseded
+            ) {
                 return Err(SessionError::Superseded);
             }
             session.renew_with(Change::new()).await.map(drop)
@@ -49,22 +53,24 @@ impl SessionHandle {
         if self.state(|state| state.committed) {
             return Err(SessionError::Committed);
         }
-        let live = match self.state(|state| state.base.clone()) {
-            Base::Live(live) => live,
-            Base::Unread | Base::Empty | Base::Scratch | Base::Superseded => return Ok(false),
-            Base::Ended => return Err(SessionError::Ended),
+        let live = match self.state(|state| state.status.clone()) {
+            Status::Live(live) => live,
+            Status::NotLoaded | Status::Empty | Status::Transient | Status::Superseded => {
+                return Ok(false);
+            }
+            Status::Ended => return Err(SessionError::Ended),
         };
         // A client with tokens has no cookie to renew.
         let Some(secret) = live.own.as_ref().map(SessionSecret::next) else {
             return Ok(false);
         };
         let mut change = reserved::with_new_csrf_token(change, &live.record)?;
-        // Whoever began to act as a user with a copy of the cookie could return to this session.
+        // Whoever began an impersonation with a copy of the cookie could return to this session.
         if live.record.subject().is_some() {
-            change = change.remove(EntryName::new(ACTING)?);
+            change = change.remove(EntryName::new(IMPERSONATION)?);
         }
         let presented = &self.inner.presented;
-        let change = reserved::with_present_cookie(change, &live.record, presented)?;
+        let change = reserved::with_current_cookie(change, &live.record, presented)?;
         let renewal = Renewal {
             issue: secret.hash(),
             replaces: live.secret,
@@ -79,9 +85,11 @@ impl SessionHandle {
             secret,
         };
         self.state(|state| state.adopt(token, record));
-        let acting = Vec::from_iter(impersonation_of(&live.record).map(|acting| acting.session));
+        let impersonation = Vec::from_iter(
+            impersonation_of(&live.record).map(|impersonation| impersonation.session),
+        );
         self.sessions()
-            .end_children(acting, EndCause::WithOuter)
+            .end_children(impersonation, EndCause::WithOuter)
             .await;
         Ok(true)
     }

@@ -7,11 +7,11 @@ use super::verdict::{Judgement, Verdict};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
 use crate::session::auth::current_user::Checked;
-use crate::session::auth::keep::shown;
+use crate::session::auth::keep::visible_entries;
 use crate::session::auth::users::User;
 use crate::session::error::SessionError;
 use crate::session::linked::child::ChildLink;
-use crate::session::reserved::{self, WITHIN, outlives_browser};
+use crate::session::reserved::{self, PARENT, outlives_browser};
 use crate::store::Change;
 use crate::store::record::{Record, SecretState};
 use crate::token::{SecretHash, SessionSecret, SessionToken};
@@ -31,7 +31,7 @@ pub(crate) struct Live {
     /// The state of the presented secret when it was loaded; `None` if this request created the
     /// secret.
     pub(crate) presented: Option<SecretState>,
-    /// The outer session, if this one exists within another.
+    /// The link to the parent, if this is a child session.
     pub(crate) link: Option<ChildLink>,
 }
 
@@ -40,7 +40,7 @@ impl Live {
     pub(crate) fn new(token: &SessionToken, record: Record) -> Self {
         Self {
             id: token.id,
-            link: reserved::read(&record, WITHIN),
+            link: reserved::read(&record, PARENT),
             record,
             own: Some(token.secret.clone()),
             secret: token.secret.hash(),
@@ -60,7 +60,7 @@ impl Live {
         };
         Some(Self {
             id,
-            link: reserved::read(&record, WITHIN),
+            link: reserved::read(&record, PARENT),
             record,
             own: None,
             secret: last.hash,
@@ -76,14 +76,14 @@ impl Live {
         }
     }
 
-    /// The member of staff who acts as that user.
+    /// The impersonator of that user, if any.
     pub(crate) fn actor(&self) -> Option<&Subject> {
         self.link.as_ref()?.actor.as_ref()
     }
 
     /// The session that stands for this one in the user's list of devices.
-    pub(crate) fn listed(&self) -> SessionId {
-        self.link.as_ref().map_or(self.id, |link| link.outer)
+    pub(crate) fn device_id(&self) -> SessionId {
+        self.link.as_ref().map_or(self.id, |link| link.parent)
     }
 
     /// Returns whether the client's cookie is revoked in a later `record` of the session. Routine
@@ -102,15 +102,15 @@ impl Live {
     }
 }
 
-/// The session of a request.
+/// The status of a request's session: whether there is one, and what a write does.
 #[derive(Clone, Debug)]
-pub(crate) enum Base {
+pub(crate) enum Status {
     /// Not loaded yet.
-    Unread,
+    NotLoaded,
     /// No session; a write creates one.
     Empty,
     /// No session, and a write creates none: only this request sees its writes.
-    Scratch,
+    Transient,
     /// No session, and a write is refused: the client has, or is about to receive, a newer cookie.
     Superseded,
     /// A live session.
@@ -133,11 +133,11 @@ pub(crate) enum Cookie {
 
 #[derive(Debug)]
 pub(crate) struct State {
-    pub(crate) base: Base,
+    pub(crate) status: Status,
     pub(crate) verdict: Verdict,
-    /// A live session for which the client presented a secret that is no longer accepted, but once
-    /// was: a sign-out ends it, and a sign-in replaces it.
-    pub(crate) outlived: Option<(SessionId, Record)>,
+    /// An orphaned session: one that is live, but for which the client has only a secret that is no
+    /// longer accepted. A sign-out ends it, and a sign-in replaces it.
+    pub(crate) orphaned: Option<(SessionId, Record)>,
     pub(crate) pending: Change,
     pub(crate) cookie: Cookie,
     /// `true` if this request created its session.
@@ -153,7 +153,7 @@ pub(crate) struct State {
     pub(crate) has_token: bool,
     /// The results of the application's hook in this request.
     pub(crate) users: BTreeMap<Subject, Result<Option<User>, SessionError>>,
-    /// The session whose people were checked against these.
+    /// The session that was checked against these users, and the result.
     pub(crate) checked: Option<(SessionId, Checked)>,
     /// `true` if no cookie can be sent back.
     gets_no_cookie: bool,
@@ -162,9 +162,9 @@ pub(crate) struct State {
 impl State {
     pub(crate) fn new(gets_no_cookie: bool) -> Self {
         Self {
-            base: Base::Unread,
+            status: Status::NotLoaded,
             verdict: Verdict::None,
-            outlived: None,
+            orphaned: None,
             pending: Change::new(),
             cookie: Cookie::None,
             is_new: false,
@@ -182,14 +182,14 @@ impl State {
     /// Sets the session that the presented tokens open.
     pub(crate) fn open(&mut self, judgement: Judgement) {
         self.verdict = judgement.verdict;
-        self.base = judgement.base;
-        self.outlived = judgement.outlived;
+        self.status = judgement.status;
+        self.orphaned = judgement.orphaned;
         self.saw_subject |= self.live().is_some_and(|live| live.subject().is_some());
     }
 
     pub(crate) const fn live(&self) -> Option<&Live> {
-        match &self.base {
-            Base::Live(live) => Some(live),
+        match &self.status {
+            Status::Live(live) => Some(live),
             _ => None,
         }
     }
@@ -209,7 +209,7 @@ impl State {
     /// ones.
     pub(crate) fn names(&self) -> Vec<String> {
         let record = self.live().map(|live| &live.record);
-        let entries = shown(record, &self.pending);
+        let entries = visible_entries(record, &self.pending);
         entries.into_keys().map(str::to_owned).collect()
     }
 
@@ -232,7 +232,7 @@ impl State {
             return None;
         }
         let record = self.live().map(|live| &live.record);
-        let mut entries = shown(record, &self.pending);
+        let mut entries = visible_entries(record, &self.pending);
         let before = entries.insert(name.as_str(), value.as_str());
         if before.is_some_and(|before| before.len() >= value.as_str().len()) {
             return None;
@@ -252,7 +252,7 @@ impl State {
     /// Adopts a session that this request created, or a new secret for the existing one.
     pub(crate) fn adopt(&mut self, token: SessionToken, record: Record) {
         let secret = token.secret.hash();
-        self.outlived = None;
+        self.orphaned = None;
         // Both times are the store's, so a difference between its clock and ours does not matter.
         let issued = record.slots().find(|slot| slot.hash == secret);
         let issued_at = issued.map_or(record.last_seen_at(), |slot| slot.issued_at);
@@ -260,7 +260,7 @@ impl State {
         let outlives_browser = outlives_browser(&record);
         let live = Live::new(&token, record);
         self.saw_subject |= live.subject().is_some();
-        self.base = Base::Live(live);
+        self.status = Status::Live(live);
         self.cookie = Cookie::Set {
             token,
             max_age,
@@ -277,7 +277,7 @@ impl State {
 
     /// Takes a newer record of this request's session.
     pub(crate) fn refresh(&mut self, id: SessionId, record: Record) {
-        if let Base::Live(live) = &mut self.base
+        if let Status::Live(live) = &mut self.status
             && live.id == id
         {
             if record
@@ -296,13 +296,13 @@ impl State {
         if self.live().is_none_or(|live| live.id != id) {
             return;
         }
-        self.base = Base::Ended;
+        self.status = Status::Ended;
         self.pending = Change::new();
         self.cookie = Cookie::None;
         self.is_new = false;
     }
 
-    /// Records the check of a session's people. If it ended the session, the request goes on like
+    /// Records the check of a session's users. If it ended the session, the request goes on like
     /// one with an unknown cookie.
     pub(crate) fn note_checked(&mut self, id: SessionId, checked: Checked) {
         let live = self.live().map(|live| live.id);
@@ -322,11 +322,11 @@ impl State {
 
     /// Records that this request ends the session: a write begins a new one.
     pub(crate) fn note_sign_out(&mut self) {
-        let has_cookie = self.verdict != Verdict::None || !matches!(self.base, Base::Empty);
-        self.base = if self.gets_no_cookie {
-            Base::Scratch
+        let has_cookie = self.verdict != Verdict::None || !matches!(self.status, Status::Empty);
+        self.status = if self.gets_no_cookie {
+            Status::Transient
         } else {
-            Base::Empty
+            Status::Empty
         };
         self.pending = Change::new();
         self.cookie = if has_cookie {

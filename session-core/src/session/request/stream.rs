@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::handle::SessionHandle;
-use super::state::{Base, Live};
+use super::state::{Live, Status};
 use crate::session::auth::current_user::Checked;
 use crate::session::error::SessionError;
 use crate::store::feed::FeedItem;
@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 impl SessionHandle {
     /// Records immediately that the session is in use. Call this for a socket or a stream, whose
-    /// request was answered long ago, so that its user is not signed out as idle.
+    /// response began long ago, so that its user is not signed out as idle.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -35,16 +35,18 @@ impl SessionHandle {
     pub async fn touch(&self) -> Result<(), SessionError> {
         self.load().await?;
         self.immediately(|session| async move {
-            let live = match session.state(|state| state.base.clone()) {
-                Base::Live(live) => live,
-                Base::Ended => return Err(SessionError::Ended),
-                Base::Unread | Base::Empty | Base::Scratch | Base::Superseded => return Ok(()),
+            let live = match session.state(|state| state.status.clone()) {
+                Status::Live(live) => live,
+                Status::Ended => return Err(SessionError::Ended),
+                Status::NotLoaded | Status::Empty | Status::Transient | Status::Superseded => {
+                    return Ok(());
+                }
             };
             let change = Change::new().presenting(live.secret).touch();
             let touched = async {
                 let sessions = session.sessions();
                 // A touch would revive a session that has run out of shortened timeouts.
-                let is_over = sessions.is_overdue(&live.record)
+                let is_over = sessions.has_timed_out(&live.record)
                     && !matches!(sessions.expire(live.id).await?, LoadOutcome::Live(_));
                 let is_over = is_over
                     || live.is_revoked_in(&session.apply(&live, change).await?)
@@ -64,15 +66,15 @@ impl SessionHandle {
     /// Waits until the session has ended, on any server, or has expired, or the cookie that this
     /// request presented is [revoked](Self::renew). Automatic renewals do not count. Use this for
     /// sockets and streams that outlive their request. Returns immediately if there is no session.
-    /// If the feed has a gap, or the store has no feed, the store is asked every half minute.
+    /// If the feed has a gap, or the store has no feed, the store is polled every 30 s.
     /// So are the application's [`Users`](crate::Users), in any case.
     ///
     /// ```
     /// # test_example::alice(async |session| {
-    /// # let news = async { std::future::pending::<()>().await };
+    /// # let message = async { std::future::pending::<()>().await };
     /// # session.sessions().sign_out("alice").await?;
     /// tokio::select! {
-    ///     () = news => println!("a message for this socket"),
+    ///     () = message => println!("a message for this socket"),
     ///     () = session.ended() => println!("signed out: close the socket"),
     /// }
     /// # Ok(()) });
@@ -84,7 +86,7 @@ impl SessionHandle {
         let Some(live) = self.state(|state| state.live().cloned()) else {
             return;
         };
-        let concerns = |changed| changed == live.id || changed == live.listed();
+        let concerns = |changed| changed == live.id || changed == live.device_id();
         let sessions = self.sessions();
         // Subscribed before the store is asked, so that no end between the two is missed.
         let mut feed = sessions
@@ -99,7 +101,7 @@ impl SessionHandle {
                 // An outage is not an end.
                 Err(_) => POLL_INTERVAL,
             };
-            let news = async {
+            let notification = async {
                 match &mut feed {
                     Some(feed) => loop {
                         match feed.next().await {
@@ -117,14 +119,14 @@ impl SessionHandle {
                 }
             };
             let wait = wait.clamp(Duration::from_millis(1), POLL_INTERVAL);
-            // Neither the news nor the time decides anything: in every case, the store knows the
-            // current state.
-            let _ = tokio::time::timeout(wait, news).await;
+            // Neither the notification nor the time decides anything: in every case, the store
+            // knows the current state.
+            let _ = tokio::time::timeout(wait, notification).await;
             self.state(|state| state.users.clear());
         }
     }
 
-    /// The record as it is now, unless the session or the one around it has ended, or the client's
+    /// The record as it is now, unless the session or its parent has ended, or the client's
     /// cookie was revoked.
     async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, SessionError> {
         let sessions = self.sessions();

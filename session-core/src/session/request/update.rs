@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 
 use super::handle::{SessionHandle, encode, writable};
 use super::key::Named;
-use super::state::{Base, Live};
+use super::state::{Live, Status};
 use crate::session::error::SessionError;
 use crate::store::record::EntryName;
 use crate::store::{Change, Freshness, LoadOutcome};
@@ -18,7 +18,7 @@ impl SessionHandle {
     /// Replaces the value of an entry with the result of `f`, atomically: a hundred concurrent
     /// increments add a hundred. Returns the new value.
     ///
-    /// ChildLink one process, updates of one session take turns, and each waits for at most 30 s.
+    /// Within one process, updates of one session take turns, and each waits for at most 30 s.
     /// `f` runs again if the session has changed since this request loaded it, at most 64 times: it
     /// should have no other effects. Pending edits are stored first.
     ///
@@ -84,18 +84,18 @@ impl SessionHandle {
         };
         let turn = self.sessions().shared.turns.turn(id).await;
         let turn = turn.ok_or(SessionError::Conflict)?;
-        // The write is guarded, so the copy that this request has loaded is good enough to begin
+        // The write is guarded, so the record that this request has loaded is good enough to begin
         // with, unless it is certainly outdated.
         let mut is_fresh = turn.had_to_wait();
         let mut live = if is_fresh {
-            self.fresh().await?
+            self.reload().await?
         } else {
             self.loaded()?
         };
         for attempt in 0..TRIES {
             let next = self.next_value(&key, &name, &live, &mut f).await;
             if next.is_err() && !std::mem::replace(&mut is_fresh, true) {
-                live = self.fresh().await?;
+                live = self.reload().await?;
                 continue;
             }
             let (value, text) = next?;
@@ -118,7 +118,7 @@ impl SessionHandle {
                 Err(error) => return Err(self.note_end(error, Some(id))),
                 Ok(_) => return Ok(value),
             }
-            live = self.fresh().await?;
+            live = self.reload().await?;
         }
         Err(SessionError::Conflict)
     }
@@ -163,15 +163,17 @@ impl SessionHandle {
 
     /// Returns the session as this request has loaded it.
     fn loaded(&self) -> Result<Live, SessionError> {
-        self.state(|state| match &state.base {
-            Base::Live(live) => Ok(live.clone()),
-            Base::Superseded => Err(SessionError::Superseded),
-            Base::Unread | Base::Empty | Base::Scratch | Base::Ended => Err(SessionError::Ended),
+        self.state(|state| match &state.status {
+            Status::Live(live) => Ok(live.clone()),
+            Status::Superseded => Err(SessionError::Superseded),
+            Status::NotLoaded | Status::Empty | Status::Transient | Status::Ended => {
+                Err(SessionError::Ended)
+            }
         })
     }
 
     /// Loads the current state of the session from the source.
-    pub(crate) async fn fresh(&self) -> Result<Live, SessionError> {
+    pub(crate) async fn reload(&self) -> Result<Live, SessionError> {
         let live = self.loaded()?;
         match self
             .sessions()

@@ -1,19 +1,19 @@
-//! "May this cookie use its session?"
+//! The verdict on a request's cookie: whether it may use its session.
 //!
 //! | the cookie | [`Verdict`] | a page view gets | a change gets |
 //! |---|---|---|---|
 //! | belongs to a live session | `Accepted` | the session | the session |
 //! | was replaced by a newer one of the same client less than a minute ago | `Superseded` | no session, and stores nothing | 409 |
 //! | belongs to a session that ended after the request had arrived | `Unknown` | no session, and stores nothing | 409 |
-//! | belongs to a session that may be in a part of the store that does not answer | `Uncertain` | no session | a new session |
+//! | belongs to a session that may be in a part of the store that does not respond | `Uncertain` | no session | a new session |
 //! | is not accepted, and the request is over a minute old: what replaced it may be forgotten | `Superseded` | no session, and stores nothing | 409 |
 //! | is older, forged or malformed, or its session is over | `Unknown` | no session | a new session |
 //! | is missing | `None` | no session | a new session |
-//! | cannot be judged, because the store does not answer | none | 503 | 503 |
+//! | cannot be judged, because the store does not respond | none | 503 | 503 |
 //!
 //! A page view is a request with a safe method. Where no cookie can be sent back, a new session
 //! would be lost, so a change stores nothing either. The code calls what a request gets its
-//! [`Base`].
+//! [`Status`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::presented::Presented;
-use super::state::{Base, Live};
+use super::state::{Live, Status};
 use crate::id::SessionId;
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
@@ -54,8 +54,8 @@ pub enum Verdict {
     /// if the request arrived more than a minute ago: a newer cookie may have replaced it since.
     Superseded,
     /// The store cannot tell whether the session exists, because a part of the store does not
-    /// answer ([`ErrorKind::Uncertain`]). The request continues without a session. Its cookie stays
-    /// unless a write begins a new session.
+    /// respond ([`ErrorKind::Uncertain`]). The request continues without a session. Its cookie
+    /// stays unless a write begins a new session.
     Uncertain,
 }
 
@@ -102,37 +102,37 @@ impl Found {
     }
 }
 
-/// The answer for a whole request.
+/// The result for all tokens of a request.
 pub(crate) struct Judgement {
     pub(crate) verdict: Verdict,
-    pub(crate) base: Base,
+    pub(crate) status: Status,
     /// A live session for which a secret was presented that is no longer accepted.
-    pub(crate) outlived: Option<(SessionId, Record)>,
+    pub(crate) orphaned: Option<(SessionId, Record)>,
 }
 
 impl Judgement {
     fn accepted(live: Live) -> Self {
         Self {
             verdict: Verdict::Accepted,
-            base: Base::Live(live),
-            outlived: None,
+            status: Status::Live(live),
+            orphaned: None,
         }
     }
 
     /// No session. A change begins a new one, if the client can learn of it; or it is refused with
     /// `refusal`, if a new session would replace a newer cookie of the client, or hide from it that
     /// the session has ended.
-    fn none(verdict: Verdict, refusal: Option<Base>, presented: &Presented) -> Self {
-        let base = match refusal {
-            Some(_) if presented.is_safe => Base::Scratch,
+    fn none(verdict: Verdict, refusal: Option<Status>, presented: &Presented) -> Self {
+        let status = match refusal {
+            Some(_) if presented.is_safe => Status::Transient,
             Some(refusal) => refusal,
-            None if presented.gets_no_cookie => Base::Scratch,
-            None => Base::Empty,
+            None if presented.gets_no_cookie => Status::Transient,
+            None => Status::Empty,
         };
         Self {
             verdict,
-            base,
-            outlived: None,
+            status,
+            orphaned: None,
         }
     }
 }
@@ -164,7 +164,7 @@ impl Sessions {
         // The store may have forgotten by now what replaced the secret since the request arrived.
         let is_late = now >= arrived_at + REMEMBERED;
         let arrived_at = arrived_at.max(now - LONGEST_REQUEST);
-        let (mut superseded, mut outlived) = (None, None);
+        let (mut superseded, mut orphaned) = (None, None);
         let (mut failed, mut is_uncertain, mut has_ended) = (None, false, false);
         for tokens in [&presented.tokens, &presented.former] {
             // Browsers send all cookies of a name that fit, and another site of the domain may have
@@ -180,7 +180,7 @@ impl Sessions {
                     Ok(Found::Accepted(live)) => accepted = Some(self.latest(accepted, live)),
                     Ok(Found::Superseded(id, record)) => {
                         superseded = Some(id);
-                        outlived = record.map(|record| (id, record)).or(outlived);
+                        orphaned = record.map(|record| (id, record)).or(orphaned);
                     }
                     Ok(Found::Reused(id, record)) => reused.push((id, record)),
                     Ok(Found::Ended) => has_ended = true,
@@ -200,7 +200,7 @@ impl Sessions {
                 if !is_late {
                     Box::pin(self.reused(id, &record)).await?;
                 }
-                outlived = Some((id, record));
+                orphaned = Some((id, record));
             }
             // Former cookies are tried only after a plain "no" to the current cookie.
             if superseded.is_some() || is_uncertain || has_ended {
@@ -209,28 +209,32 @@ impl Sessions {
         }
         // What the client does next depends on the strongest reason: with a newer cookie it only
         // has to try again.
-        let (told, verdict, refusal) = if superseded.is_some() {
-            let refusal = Some(Base::Superseded);
+        let (event, verdict, refusal) = if superseded.is_some() {
+            let refusal = Some(Status::Superseded);
             (EventKind::SupersededToken, Verdict::Superseded, refusal)
         } else if is_uncertain {
             (EventKind::UncertainToken, Verdict::Uncertain, None)
         } else if has_ended {
-            (EventKind::UnknownToken, Verdict::Unknown, Some(Base::Ended))
+            (
+                EventKind::UnknownToken,
+                Verdict::Unknown,
+                Some(Status::Ended),
+            )
         } else if is_late {
-            let refusal = Some(Base::Superseded);
+            let refusal = Some(Status::Superseded);
             (EventKind::UnknownToken, Verdict::Superseded, refusal)
         } else {
             (EventKind::UnknownToken, Verdict::Unknown, None)
         };
-        self.report(told, superseded, None);
+        self.report(event, superseded, None);
         Ok(Judgement {
-            outlived,
+            orphaned,
             ..Judgement::none(verdict, refusal, presented)
         })
     }
 
-    /// Finds the session that a signed token identifies. If a part of the store does not answer,
-    /// this is an error: a program tries again, where a page would continue without its session.
+    /// Finds the session that a signed token identifies. If a part of the store does not respond,
+    /// this is an error: an API client retries, whereas a page would continue without its session.
     async fn find_vouched(
         &self,
         id: SessionId,
@@ -239,7 +243,7 @@ impl Sessions {
     ) -> Result<Option<Live>, SessionError> {
         let live = match self.load(id, freshness, Some(presented)).await {
             Ok(LoadOutcome::Live(record)) => match Live::vouched(id, record) {
-                // No tokens are issued to somebody who acts as a user.
+                // No tokens are issued to an impersonator.
                 Some(live)
                     if live.actor().is_none() && self.is_linked(&live, freshness).await? =>
                 {
@@ -274,8 +278,8 @@ impl Sessions {
                 Err(Box::pin(self.refuse_encrypted()).await)
             }
             LoadOutcome::Live(record)
-                if self.is_overdue(&record)
-                    && presented.is_none_or(|it| self.governs(&record, it)) =>
+                if self.has_timed_out(&record)
+                    && presented.is_none_or(|it| self.timeouts_apply_to(&record, it)) =>
             {
                 Box::pin(self.expire(id)).await
             }
@@ -289,7 +293,7 @@ impl Sessions {
         error.kind() == ErrorKind::Corrupt && self.shared.on_corrupt == CorruptPolicy::StartAnew
     }
 
-    /// Judges one token, and then the session within which its session exists, if there is one.
+    /// Judges one token, and then the parent of its session, if there is one.
     async fn find(
         &self,
         token: &SessionToken,

@@ -16,18 +16,18 @@ use tokio::time::{sleep, timeout};
 
 use crate::support::{Jar, World};
 
-/// The time limit of the store.
-const LIMIT: Duration = Duration::from_secs(5);
+/// The timeout of the store.
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A store that takes one write at a time, each in 40 ms, or that never answers them.
 #[derive(Debug, Default)]
-struct Far {
+struct SlowStore {
     turn: tokio::sync::Mutex<()>,
     hangs: Arc<AtomicBool>,
 }
 
 #[async_trait]
-impl Interceptor<MemoryStore> for Far {
+impl Interceptor<MemoryStore> for SlowStore {
     async fn around<T, C>(&self, verb: Verb, call: C) -> Result<T, StoreError>
     where
         T: Send,
@@ -45,13 +45,13 @@ impl Interceptor<MemoryStore> for Far {
             call.await
         };
         let late = StoreError::new("far", ErrorKind::Unavailable).unknown();
-        timeout(LIMIT, write).await.unwrap_or(Err(late))
+        timeout(TIMEOUT, write).await.unwrap_or(Err(late))
     }
 }
 
-/// A site on a [`Far`] store, the switch that lets it hang, and a browser that has signed in.
-async fn far_site() -> (World, Arc<AtomicBool>, Jar) {
-    let (mut world, far) = (World::new(), Far::default());
+/// A site on a [`SlowStore`] store, the switch that lets it hang, and a browser that has signed in.
+async fn slow_site() -> (World, Arc<AtomicBool>, Jar) {
+    let (mut world, far) = (World::new(), SlowStore::default());
     let hangs = far.hangs.clone();
     let store = Intercept::new(world.store.inner.clone(), far);
     world.sessions = Sessions::builder(store).build();
@@ -77,7 +77,7 @@ async fn is_stored(session: &SessionHandle) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn changes_that_wait_are_stored_together() {
-    let (world, _, mut jar) = far_site().await;
+    let (world, _, mut jar) = slow_site().await;
     let writers = writers(&world, &jar, 200).await;
     let stored = join_all(writers.iter().map(is_stored));
     let stored = timeout(Duration::from_millis(500), stored).await.unwrap();
@@ -90,7 +90,7 @@ async fn changes_that_wait_are_stored_together() {
 
 #[tokio::test(start_paused = true)]
 async fn a_group_in_which_a_renewal_is_due_gets_one_new_cookie() {
-    let (world, _, mut jar) = far_site().await;
+    let (world, _, mut jar) = slow_site().await;
     let before = jar.clone();
     world.pass(world.sessions.timeouts().renewal().unwrap().as_secs());
     let writers = writers(&world, &jar, 20).await;
@@ -107,8 +107,8 @@ async fn a_group_in_which_a_renewal_is_due_gets_one_new_cookie() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_that_go_away_do_not_take_the_others_with_them() {
-    let (world, _, mut jar) = far_site().await;
+async fn cancelled_requests_do_not_cancel_the_rest_of_their_group() {
+    let (world, _, mut jar) = slow_site().await;
     let writers = writers(&world, &jar, 20).await;
     let patience = |number| Duration::from_millis(if number < 10 { 1 } else { 1000 });
     let commits = (0..).zip(&writers);
@@ -121,7 +121,7 @@ async fn requests_that_go_away_do_not_take_the_others_with_them() {
 
 #[tokio::test(start_paused = true)]
 async fn a_change_that_does_not_fit_fails_alone() {
-    let (world, _, mut jar) = far_site().await;
+    let (world, _, mut jar) = slow_site().await;
     let writers = writers(&world, &jar, 10).await;
     // Each of the two fits without the other.
     for (writer, prefix) in [(&writers[7], "a"), (&writers[8], "b")] {
@@ -138,7 +138,7 @@ async fn a_change_that_does_not_fit_fails_alone() {
 
 #[tokio::test(start_paused = true)]
 async fn a_revoked_cookie_cannot_join_the_changes_of_a_valid_one() {
-    let (world, _, mut jar) = far_site().await;
+    let (world, _, mut jar) = slow_site().await;
     let thief = world.request(&jar);
     thief.insert("stolen", &1).await.unwrap();
     world.renew(&mut jar).await;
@@ -151,10 +151,10 @@ async fn a_revoked_cookie_cannot_join_the_changes_of_a_valid_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn while_writes_hang_nobody_waits_longer_than_the_time_limit() {
-    let (world, hangs, jar) = far_site().await;
+async fn while_writes_hang_nobody_waits_longer_than_the_timeout() {
+    let (world, hangs, jar) = slow_site().await;
     hangs.store(true, Ordering::Relaxed);
-    let limit = LIMIT + Duration::from_millis(10);
+    let limit = TIMEOUT + Duration::from_millis(10);
 
     for (jar, count) in [(&jar, 1), (&jar, 20), (&Jar::default(), 1)] {
         let writers = writers(&world, jar, count).await;

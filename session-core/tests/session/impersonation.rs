@@ -1,4 +1,4 @@
-//! Staff who act as a user.
+//! Impersonation.
 
 use std::sync::{Arc, Mutex};
 
@@ -7,8 +7,8 @@ use test_intercept::{Fault, Verb};
 
 use crate::support::{Jar, World};
 
-/// Bob of the staff, who acts as alice.
-async fn acting(world: &World) -> Jar {
+/// A browser in which bob impersonates alice.
+async fn impersonating(world: &World) -> Jar {
     let mut jar = world.signed_in("bob").await;
     let session = world.request(&jar);
     session.act_as("alice").await.unwrap();
@@ -16,7 +16,7 @@ async fn acting(world: &World) -> Jar {
     jar
 }
 
-async fn back(world: &World, jar: &mut Jar) -> bool {
+async fn stop_impersonating(world: &World, jar: &mut Jar) -> bool {
     let session = world.request(jar);
     let is_back = session.stop_acting().await.unwrap();
     world.answer(&session, jar).await;
@@ -24,7 +24,7 @@ async fn back(world: &World, jar: &mut Jar) -> bool {
 }
 
 #[tokio::test]
-async fn staff_see_the_pages_of_a_user_and_go_back() {
+async fn an_impersonator_sees_the_pages_of_a_user_and_returns() {
     let world = World::new();
     let mut jar = world.signed_in("bob").await;
     world.write(&mut jar, "n", 1).await;
@@ -39,19 +39,19 @@ async fn staff_see_the_pages_of_a_user_and_go_back() {
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
     assert_eq!(world.read(&mut jar, "n").await, None);
     world.write(&mut jar, "n", 2).await;
-    assert!(back(&world, &mut jar).await);
+    assert!(stop_impersonating(&world, &mut jar).await);
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("bob"));
     assert_eq!(world.read(&mut jar, "n").await, Some(1));
-    assert!(!back(&world, &mut jar).await);
+    assert!(!stop_impersonating(&world, &mut jar).await);
 }
 
 #[tokio::test]
-async fn it_is_no_sign_in_of_the_user() {
+async fn impersonation_is_not_a_sign_in_of_the_user() {
     let world = World::new();
     let mut alice = world.signed_in("alice").await;
     let before = world.sessions.devices_of("alice").await.unwrap();
     world.pass(120);
-    let jar = acting(&world).await;
+    let jar = impersonating(&world).await;
     world.pass(120);
     assert_eq!(
         world.request(&jar).subject().await.unwrap().as_deref(),
@@ -66,15 +66,15 @@ async fn it_is_no_sign_in_of_the_user() {
 
 /// SECURITY 101.
 #[tokio::test]
-async fn it_ends_with_the_session_of_the_member_of_staff() {
+async fn impersonation_ends_with_the_impersonators_session() {
     let world = World::new();
-    let mut jar = acting(&world).await;
+    let mut jar = impersonating(&world).await;
     world.sessions.sign_out("bob").await.unwrap();
     assert_eq!(world.who(&mut jar).await, None);
 
-    // However long the member acts, the own session does not end as idle, and neither outlives its
-    // deadline.
-    let mut jar = acting(&world).await;
+    // However long the impersonation lasts, the parent session does not end as idle, and neither
+    // outlives its deadline.
+    let mut jar = impersonating(&world).await;
     for _ in 0..24 {
         world.pass(29 * 60);
         assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
@@ -84,9 +84,9 @@ async fn it_ends_with_the_session_of_the_member_of_staff() {
 }
 
 #[tokio::test]
-async fn signing_out_meanwhile_signs_out_the_member_of_staff() {
+async fn signing_out_during_impersonation_signs_out_the_impersonator() {
     let world = World::new();
-    let mut jar = acting(&world).await;
+    let mut jar = impersonating(&world).await;
     let session = world.request(&jar);
     session
         .destroy_keeping(session_core::Keep::All)
@@ -98,10 +98,10 @@ async fn signing_out_meanwhile_signs_out_the_member_of_staff() {
 }
 
 #[tokio::test]
-async fn a_sign_in_meanwhile_takes_nothing_of_the_user_along() {
+async fn a_sign_in_during_impersonation_copies_none_of_the_users_entries() {
     let world = World::new();
     for user in ["alice", "bob", "carol"] {
-        let mut jar = acting(&world).await;
+        let mut jar = impersonating(&world).await;
         world.write(&mut jar, "n", 7).await;
         world.sign_in(&mut jar, user).await;
         assert_eq!(world.who(&mut jar).await.as_deref(), Some(user));
@@ -114,10 +114,10 @@ async fn a_sign_in_meanwhile_takes_nothing_of_the_user_along() {
 
 /// SECURITY 100.
 #[tokio::test]
-async fn who_acts_as_a_user_signs_nobody_out_and_acts_as_nobody_else() {
+async fn an_impersonator_cannot_sign_the_user_out_or_impersonate_another() {
     let world = World::new();
     let mut alice = world.signed_in("alice").await;
-    let jar = acting(&world).await;
+    let jar = impersonating(&world).await;
     let session = world.request(&jar);
     let phone = world.sessions.devices_of("alice").await.unwrap()[0].id;
     assert_eq!(session.devices().await.unwrap().len(), 1);
@@ -136,7 +136,7 @@ async fn who_acts_as_a_user_signs_nobody_out_and_acts_as_nobody_else() {
 }
 
 #[tokio::test]
-async fn who_acts_as_oneself_is_not_there_in_person_either() {
+async fn impersonating_oneself_has_the_same_restrictions() {
     let world = World::new();
     let mut jar = world.signed_in("bob").await;
     let session = world.request(&jar);
@@ -146,12 +146,12 @@ async fn who_acts_as_oneself_is_not_there_in_person_either() {
     assert!(session.identity().await.unwrap().unwrap().actor.is_some());
     let refused = session.sign_out_others().await;
     assert!(matches!(refused, Err(SessionError::Acting)), "{refused:?}");
-    assert!(back(&world, &mut jar).await);
+    assert!(stop_impersonating(&world, &mut jar).await);
     assert_eq!(world.sessions.devices_of("bob").await.unwrap().len(), 1);
 }
 
 #[tokio::test]
-async fn once_back_no_copy_of_either_cookie_opens_anything() {
+async fn after_impersonation_copies_of_both_cookies_are_invalid() {
     let world = World::new();
     let own = world.signed_in("bob").await;
     let mut jar = own.clone();
@@ -159,7 +159,7 @@ async fn once_back_no_copy_of_either_cookie_opens_anything() {
     session.act_as("alice").await.unwrap();
     world.answer(&session, &mut jar).await;
     let copy = jar.clone();
-    assert!(back(&world, &mut jar).await);
+    assert!(stop_impersonating(&world, &mut jar).await);
     assert_eq!(world.who(&mut copy.clone()).await, None);
     assert_eq!(world.who(&mut own.clone()).await, None);
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("bob"));
@@ -176,8 +176,8 @@ async fn events_name_both_people() {
             log.lock().unwrap().push((event.kind, names));
         })
     });
-    let mut jar = acting(&world).await;
-    back(&world, &mut jar).await;
+    let mut jar = impersonating(&world).await;
+    stop_impersonating(&world, &mut jar).await;
     let both = [Some("alice".to_owned()), Some("bob".to_owned())];
     let of_both = |event: &&(EventKind, [Option<String>; 2])| event.1 == both;
     let seen = seen.lock().unwrap();
@@ -187,7 +187,7 @@ async fn events_name_both_people() {
 }
 
 #[tokio::test]
-async fn a_store_that_fails_in_the_middle_leaves_the_member_signed_in() {
+async fn a_store_failure_leaves_the_impersonator_signed_in() {
     for (verb, fault) in [
         (Verb::Create, Fault::Refused),
         (Verb::Apply, Fault::Refused),
@@ -204,23 +204,23 @@ async fn a_store_that_fails_in_the_middle_leaves_the_member_signed_in() {
     }
     // An outage is not a sign-out: not even of the own session alone.
     let world = World::new();
-    let mut jar = acting(&world).await;
+    let mut jar = impersonating(&world).await;
     world.store.fail(Verb::Load, Fault::Refused);
     assert!(world.request(&jar).subject().await.is_err());
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
 }
 
 #[tokio::test]
-async fn its_end_is_reported_and_listed_at_once_whichever_session_ends() {
+async fn the_end_of_impersonation_is_reported_and_listed_whichever_session_ends() {
     let world = World::new();
-    acting(&world).await;
+    impersonating(&world).await;
     world.events();
     world.sessions.sign_out("bob").await.unwrap();
     let ends = [EndCause::SignOutEverywhere, EndCause::WithOuter];
     assert_eq!(world.events(), ends.map(EventKind::Destroyed));
     assert_eq!(world.sessions.count().await.unwrap(), 0);
 
-    let jar = acting(&world).await;
+    let jar = impersonating(&world).await;
     let acts_as = async || {
         world.sessions.devices_of("bob").await.unwrap()[0]
             .acting_as
@@ -233,7 +233,7 @@ async fn its_end_is_reported_and_listed_at_once_whichever_session_ends() {
 }
 
 #[tokio::test]
-async fn whoever_acts_with_a_copy_of_the_cookie_is_signed_out_with_the_copy() {
+async fn impersonation_with_a_stolen_cookie_ends_when_the_cookie_is_revoked() {
     for by_renewal in [false, true] {
         let world = World::new();
         let mut owner = world.signed_in("bob").await;
@@ -247,8 +247,8 @@ async fn whoever_acts_with_a_copy_of_the_cookie_is_signed_out_with_the_copy() {
             true => world.renew(&mut owner).await,
             false => world.sign_out_others(&mut owner).await,
         }
-        let back = under_way.stop_acting().await;
-        assert!(matches!(back, Err(SessionError::Ended)), "{back:?}");
+        let stopped = under_way.stop_acting().await;
+        assert!(matches!(stopped, Err(SessionError::Ended)), "{stopped:?}");
         assert_eq!(world.who(&mut copy).await, None);
         assert_eq!(world.who(&mut owner).await.as_deref(), Some("bob"));
     }

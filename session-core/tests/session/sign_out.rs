@@ -105,9 +105,10 @@ async fn signing_out_everywhere_ends_all_and_removes_the_cookie() {
     assert_eq!(world.who(&mut b).await, None);
 }
 
-/// The answer to a sign-out is lost: the cookie stays in the jar, opens nothing, and is not stuck.
+/// The response to a sign-out is lost: the cookie stays in the jar, opens nothing, and is not
+/// stuck.
 #[tokio::test]
-async fn a_lost_answer_to_a_sign_out_leaves_no_stuck_cookie() {
+async fn a_lost_response_to_a_sign_out_leaves_no_stuck_cookie() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
@@ -235,7 +236,7 @@ async fn a_replaced_session_does_not_live_on_behind_one_that_expired() {
 
 /// F1: who was signed out from another device, by a limit or everywhere sees no refusal.
 #[tokio::test]
-async fn who_was_ended_from_elsewhere_begins_anew_on_pages_that_write() {
+async fn a_user_who_was_signed_out_remotely_gets_a_new_session_on_a_write() {
     let world = World::with(|it| {
         it.limit(Some(session_core::SignInLimit {
             max: std::num::NonZeroUsize::MIN,
@@ -289,10 +290,10 @@ async fn what_a_sign_out_keeps_outlives_a_handler_that_fails() {
     assert_eq!(world.read(&mut jar, "cart").await, Some(1));
 }
 
-/// The answer to a sign-in was lost; its session is signed out from another device. The browser,
+/// The response to a sign-in was lost; its session is signed out from another device. The browser,
 /// which has the cookie before that, begins anew.
 #[tokio::test]
-async fn who_was_signed_out_from_elsewhere_after_a_lost_answer_begins_anew() {
+async fn a_remote_sign_out_after_a_lost_response_leads_to_a_new_session() {
     let world = World::new();
     let jar = world.signed_in("alice").await;
     let other = world.signed_in("alice").await;

@@ -1,4 +1,4 @@
-//! The fates of a refresh token. The cases have the numbers of the table in `docs/tokens.md`; 1 to
+//! Refresh token rotation. The cases have the numbers of the table in `docs/tokens.md`; 1 to
 //! 5 run on every store, in `tests/tests/tokens_on_stores.rs`, and cases of one-time numbers alone
 //! in session-core.
 
@@ -19,7 +19,7 @@ fn is_refused(answer: &Result<TokenResponse, TokenError>) -> bool {
 /// SECURITY 71; case 2: each refresh gives another token, and a repetition within the window the
 /// same.
 #[tokio::test]
-async fn a_lost_answer_is_given_again_within_the_window() {
+async fn a_lost_response_is_given_again_within_the_window() {
     let world = World::new();
     let first = world.sign_in().await;
     let second = world.tokens.refresh(refresh_of(&first)).await.unwrap();
@@ -33,7 +33,7 @@ async fn a_lost_answer_is_given_again_within_the_window() {
     );
 }
 
-/// SECURITY 72; cases 3 and 5: reuse ends the session and its access tokens, and is told.
+/// SECURITY 72; cases 3 and 5: reuse ends the session and its access tokens, and is reported.
 #[tokio::test]
 async fn reuse_ends_the_session_and_its_access_tokens() {
     let world = World::new();
@@ -50,7 +50,7 @@ async fn reuse_ends_the_session_and_its_access_tokens() {
 
 /// SECURITY 74; case 3 with `forgive`.
 #[tokio::test]
-async fn a_forgiven_token_voids_the_answer_that_was_lost() {
+async fn a_forgiven_token_voids_the_response_that_was_lost() {
     let world = World::with(session_token::TokensBuilder::forgive_lost_answers);
     let first = world.sign_in().await;
     let lost = world.tokens.refresh(refresh_of(&first)).await.unwrap();
@@ -77,7 +77,7 @@ async fn an_old_token_from_a_backup_ends_the_session() {
 /// SECURITY 70; case 8: what was not signed reaches no store, and a store holds nothing that would
 /// sign.
 #[tokio::test]
-async fn an_invented_or_altered_token_costs_no_call() {
+async fn a_forged_or_altered_token_costs_no_call() {
     let world = World::new();
     let first = world.sign_in().await;
     let token = refresh_of(&first);
@@ -246,7 +246,7 @@ async fn a_session_stays_where_it_is_while_its_store_is_drained() {
 
 /// Case 15.
 #[tokio::test]
-async fn a_sign_in_whose_answer_was_lost_makes_room_first() {
+async fn a_sign_in_whose_response_was_lost_is_evicted_first() {
     for presents in [false, true] {
         let world = World::new();
         let first = world.sign_in().await;
@@ -321,7 +321,7 @@ async fn a_browser_signs_a_phone_out_at_once() {
 }
 
 #[tokio::test]
-async fn without_a_window_a_token_is_good_for_one_use() {
+async fn without_a_window_a_token_is_valid_for_one_use() {
     let world = World::with(|tokens| tokens.window(Duration::ZERO));
     let first = world.sign_in().await;
     assert!(world.tokens.refresh(refresh_of(&first)).await.is_ok());

@@ -1,4 +1,4 @@
-//! Calls for staff: the sessions of any user.
+//! Calls for administrators: the sessions of any user.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -32,7 +32,7 @@ async fn a_stolen_laptop_is_signed_out_and_the_phone_is_not() {
 }
 
 #[tokio::test]
-async fn a_user_whom_staff_signs_out_everywhere_was_ended_by_staff() {
+async fn a_sign_out_by_an_administrator_is_reported_with_that_cause() {
     let world = World::new();
     world.signed_in("alice").await;
     world.events();
@@ -72,21 +72,21 @@ async fn all_sessions_are_listed_page_by_page() {
 }
 
 #[tokio::test]
-async fn what_staff_did_from_outside_is_reported_once_by_one_server_and_counts_as_no_session() {
+async fn a_notice_is_reported_once_by_one_server_and_does_not_count_as_a_session() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     let id = world.request(&jar).id().await.unwrap().unwrap();
     world.write(&mut Jar::default(), "n", 1).await;
     let alice = Subject::new("alice").unwrap();
     let ended = [(id, Some(alice.clone()))];
-    let told = world.sessions.leave_notice("root", &ended);
-    told.await.unwrap();
+    let notice = world.sessions.leave_notice("root", &ended);
+    notice.await.unwrap();
     assert_eq!(world.sessions.count().await.unwrap(), 2);
     let all: Vec<_> = world.sessions.all().try_collect().await.unwrap();
     assert_eq!(all.len(), 2);
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
 
-    // Two servers of the application, whose upkeep runs at the same time.
+    // Two servers of the application, whose cleanup runs at the same time.
     let heard = Arc::new(Mutex::new(Vec::new()));
     let server = || {
         let heard = Arc::clone(&heard);

@@ -1,4 +1,4 @@
-//! Tokens for sessions within another one: in a web view, and during impersonation.
+//! Tokens for child sessions: in a web view, and during impersonation.
 
 use session_core::SessionError;
 use session_core::adapter::Presented;
@@ -27,7 +27,7 @@ async fn a_web_view_gets_an_access_token_but_no_refresh_token() {
 }
 
 #[tokio::test]
-async fn staff_who_act_as_a_user_get_no_token() {
+async fn an_impersonator_gets_no_token() {
     let world = World::new();
     let session = world.signed_in().await;
     session.act_as("customer 17").await.unwrap();

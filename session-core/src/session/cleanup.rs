@@ -1,4 +1,4 @@
-//! Upkeep: background work that no request asks for.
+//! Background cleanup: removes expired sessions, updates metrics, and reports notices.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use super::observe::event::EventKind;
-use super::observe::outage::{Demand, News};
+use super::observe::outage::{Operation, OutageReport};
 use super::request::client::Client;
 use super::sessions::{Sessions, Shared};
 use crate::store::StoreError;
@@ -33,6 +33,7 @@ impl Sessions {
     ///
     /// `Unavailable`.
     #[doc(alias = "delete_expired")]
+    #[doc(alias = "cleanup")]
     pub async fn purge_expired(&self) -> Result<usize, StoreError> {
         let Some(purge) = self.store().abilities().purge else {
             return Ok(0);
@@ -52,19 +53,19 @@ impl Sessions {
         }
     }
 
-    /// Starts the upkeep in the background, once, if it is enabled. It ends with the last clone of
+    /// Starts the cleanup in the background, once, if it is enabled. It ends with the last clone of
     /// these sessions.
-    pub(crate) fn start_upkeep(&self) {
-        let Some(interval) = self.shared.upkeep else {
+    pub(crate) fn start_cleanup(&self) {
+        let Some(interval) = self.shared.cleanup_interval else {
             return;
         };
-        if self.shared.has_upkeep.load(Ordering::Relaxed) {
+        if self.shared.is_cleanup_started.load(Ordering::Relaxed) {
             return;
         }
         if let Ok(runtime) = Handle::try_current()
-            && !self.shared.has_upkeep.swap(true, Ordering::Relaxed)
+            && !self.shared.is_cleanup_started.swap(true, Ordering::Relaxed)
         {
-            runtime.spawn(purge_every(interval, Arc::downgrade(&self.shared)));
+            runtime.spawn(clean_up_every(interval, Arc::downgrade(&self.shared)));
         }
     }
 }
@@ -73,27 +74,27 @@ impl Sessions {
     /// Learns what the store's clock shows, and whether the store is encrypted.
     async fn check_store(&self) {
         self.sync_clock().await;
-        if let Err(error) = self.look_for_keys().await {
+        if let Err(error) = self.check_encryption().await {
             tracing::debug!(%error, "the store's keys could not be read; trying again");
         }
     }
 
-    /// Does one round of upkeep. `purge_failed` says how the last one ended, and the result how
+    /// Does one round of cleanup. `purge_failed` says how the last one ended, and the result how
     /// this one did.
-    async fn keep_up(&self, purge_failed: bool) -> bool {
+    async fn clean_up(&self, purge_failed: bool) -> bool {
         // A store that is not ready yet says so itself, and calls that it refuses are no outage.
         let obstacles = self.status().await.ok().and_then(|it| it.obstacles);
         let is_ready = obstacles.is_none_or(|it| it.is_empty());
         self.check_store().await;
         // A notice that cannot be read must not prevent the removal of expired sessions.
         if is_ready && let Err(error) = self.take_notices().await {
-            tracing::debug!(%error, "notices of staff could not be read; trying again");
+            tracing::debug!(%error, "administrators' notices could not be read; trying again");
         }
         let (outages, now) = (&self.shared.outages, || self.now());
         match self.purge_expired().await {
             Err(error) if is_ready => {
-                let news = outages.failed(Demand::Change, &error, now);
-                news.into_iter().for_each(News::write);
+                let report = outages.failed(Operation::Change, &error, now);
+                report.into_iter().for_each(OutageReport::write);
                 tracing::debug!(%error, "expired sessions could not be removed; trying again");
                 true
             }
@@ -101,7 +102,9 @@ impl Sessions {
             Ok(_) => {
                 // On a server where nobody changes a session, nothing else would end the outage.
                 if purge_failed {
-                    outages.succeeded(Demand::Change, now).for_each(News::write);
+                    outages
+                        .succeeded(Operation::Change, now)
+                        .for_each(OutageReport::write);
                 }
                 false
             }
@@ -110,7 +113,7 @@ impl Sessions {
 }
 
 /// Removes expired sessions every `interval`, as long as there are [`Sessions`].
-async fn purge_every(interval: Duration, shared: Weak<Shared>) {
+async fn clean_up_every(interval: Duration, shared: Weak<Shared>) {
     let sessions = || {
         let (shared, client) = (shared.upgrade()?, Client::default());
         Some(Sessions { shared, client })
@@ -125,8 +128,8 @@ async fn purge_every(interval: Duration, shared: Weak<Shared>) {
             return;
         };
         sessions.update_metrics().await;
-        // A task of its own: a panic of an observer does not end the upkeep.
-        let round = tokio::spawn(async move { sessions.keep_up(purge_failed).await });
+        // A task of its own: a panic of an observer does not end the cleanup.
+        let round = tokio::spawn(async move { sessions.clean_up(purge_failed).await });
         purge_failed = round.await.unwrap_or(purge_failed);
     }
 }

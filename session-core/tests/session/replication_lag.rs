@@ -1,5 +1,5 @@
-//! A node of a cluster that knows a session already, and not yet the change that lets it exist
-//! within another one.
+//! A node of a cluster that knows a session already, and not yet the change that links it to its
+//! parent.
 
 use async_trait::async_trait;
 use parking_lot::Mutex;

@@ -1,4 +1,4 @@
-//! Programs of others, which check our tokens and make tokens for us.
+//! Interoperability with other implementations, which check our tokens and make tokens for us.
 
 use std::io::Write;
 use std::process::{Command, Stdio};
