@@ -12,7 +12,7 @@ use session_core::adapter::{Commit, CommitOutcome, CookieAction, HandlerOutcome,
 use session_core::{SessionError, SessionHandle, Sessions, Verdict};
 use session_token::Tokens;
 
-use crate::cookie::Mark;
+use crate::cookie::Marker;
 use crate::header::HeaderCarrier;
 use crate::request::head::{DropReason, Head, KnownHeader, SEC_FETCH_SITE};
 use crate::request::origin::OriginVerdict;
@@ -21,13 +21,13 @@ use crate::response::error_page;
 use crate::response::problem::{self, Problem};
 use crate::tokens::Credential;
 use crate::transport::Transport;
-use crate::warning::{self, Forgets};
+use crate::warning::{self, DiscardReason};
 
 static X_CSRF_TOKEN: KnownHeader = KnownHeader::new("x-csrf-token");
 const HX_REFRESH: HeaderName = HeaderName::from_static("hx-refresh");
 const CLEAR_SITE_DATA: HeaderName = HeaderName::from_static("clear-site-data");
 
-/// The place in which a request's client keeps its token.
+/// The part of a request that carries the session token.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Carrier<'t> {
     Cookie,
@@ -46,22 +46,22 @@ pub struct Exchange<'t> {
     pub(crate) carrier: Carrier<'t>,
     verdict: OriginVerdict,
     csrf_token: Option<String>,
-    is_guarded: bool,
+    needs_csrf_check: bool,
     /// `true` if the request presents anything that may open a session.
     presents_token: bool,
     /// `true` if the load balancer's cookie needs no correction.
     names_this_server: bool,
     /// `true` if the request's cookie could be another application's, at another port of this host.
     may_share_cookie: bool,
-    /// Set if writes are forgotten, and the application may have to be told.
-    forgets: Option<Forgets>,
+    /// Set if writes are discarded, which may call for a warning in the log.
+    discard_reason: Option<DiscardReason>,
     /// `true` if the browser may have a cookie that it did not send because of the request's
     /// origin.
     withholds_cookie: bool,
     /// The reason why the browser will drop a cookie, if it will.
     drops_cookie: Option<DropReason>,
     method: Method,
-    /// `true` if a person sees the response, whatever it says.
+    /// `true` if the browser shows the response as a page, whatever its status.
     is_for_page: bool,
     is_by_htmx: bool,
     base_path: Cow<'t, str>,
@@ -87,20 +87,20 @@ impl<'t> Exchange<'t> {
         let withholds_cookie = presented.is_empty() && transport.withholds_cookie(head);
         // If the browser never sends the cookie of this session here, what is written is lost. The
         // log has to say why.
-        let forgets = if !matches!(carrier, Carrier::Cookie) || !presented.is_empty() {
+        let discard_reason = if !matches!(carrier, Carrier::Cookie) || !presented.is_empty() {
             None
         } else if transport.is_outside_cookie(head) {
-            Some(Forgets::Path)
+            Some(DiscardReason::Path)
         } else {
             let is_guess = withholds_cookie && !head.has(&SEC_FETCH_SITE);
-            is_guess.then_some(Forgets::Host)
+            is_guess.then_some(DiscardReason::Host)
         };
         Self {
             transport,
             carrier,
             verdict,
             csrf_token: csrf_token.map(str::to_owned),
-            is_guarded: transport
+            needs_csrf_check: transport
                 .same_origin
                 .guards_unless_chosen(head, transport.cookie.is_for_all_sites()),
             presents_token: !presented.is_empty(),
@@ -114,7 +114,7 @@ impl<'t> Exchange<'t> {
                 && !presented.is_empty()
                 && !presented.is_malformed()
                 && head.names_port(),
-            forgets,
+            discard_reason,
             withholds_cookie,
             drops_cookie,
             method: head.method.clone(),
@@ -144,19 +144,20 @@ impl<'t> Exchange<'t> {
     }
 
     /// Checks the CSRF token in the header `X-CSRF-Token`, if it matters, and refuses a request
-    /// that does not pass the guard for unsafe methods, or whose page was made for another user.
+    /// that fails the CSRF check for unsafe methods, or whose page was made for another user.
     ///
     /// # Errors
     ///
-    /// The problem to answer with, instead of calling a handler.
+    /// The problem to respond with, instead of calling a handler.
+    #[doc(alias = "CSRF", alias = "check_csrf")]
     pub async fn guard(&self, session: &SessionHandle) -> Result<(), Problem> {
         let token = self.csrf_token.as_deref();
-        if self.is_guarded {
+        if self.needs_csrf_check {
             let checked = session.require_same_origin(token).await;
             return checked.map_err(|error| {
                 let is_unproven = matches!(error, SessionError::CrossOrigin { .. })
                     && self.verdict == OriginVerdict::NeedsCsrfToken;
-                // A program whose token is from before a change of keys fetches another one after
+                // An API client whose token is from before a key rotation fetches another one after
                 // a 401.
                 match self.credential {
                     Some(Err(_)) if is_unproven => Problem::TOKEN_INVALID,
@@ -203,7 +204,8 @@ impl<'t> Exchange<'t> {
         self.page(problem, &mut head.headers).or(document)
     }
 
-    /// Commits the session once the handler has answered with `status`. A failure is logged.
+    /// Commits the session once the handler has responded with `status`. A failure is logged.
+    /// [`finish`](Self::finish) calls this.
     ///
     /// The adapter must hold no second clone of `session` by then: it would count as one that the
     /// body [may use later](Commit::may_be_used_later), and keep the response from shared caches.
@@ -214,10 +216,10 @@ impl<'t> Exchange<'t> {
             HandlerOutcome::Answered
         };
         let commit = session.commit(outcome).await;
-        if let Some(reason) = self.forgets
+        if let Some(reason) = self.discard_reason
             && session.is_modified()
         {
-            warning::of_forgotten_writes(&self.transport.cookie, reason);
+            warning::of_discarded_writes(&self.transport.cookie, reason);
         }
         let is_replaced = matches!(commit.cookie, CookieAction::Set { .. });
         if self.may_share_cookie
@@ -239,7 +241,7 @@ impl<'t> Exchange<'t> {
     /// refused edits must not look as if they had been made. See
     /// [`WhenEnded::problem`](crate::WhenEnded::problem). The same holds for a sign-in whose
     /// request gets neither a cookie nor tokens and, in debug builds, for one whose browser drops
-    /// the cookie.
+    /// the cookie. [`finish`](Self::finish) calls this.
     #[must_use]
     pub fn problem(&self, commit: &Commit) -> Option<Problem> {
         let when_ended = self.transport.when_ended;
@@ -249,7 +251,7 @@ impl<'t> Exchange<'t> {
             .or_else(|| self.dropped_sign_in(commit))
     }
 
-    /// Returns the problem of a sign-in that the browser forgets at once, because the developer
+    /// Returns the problem of a sign-in whose cookie the browser drops, because the developer
     /// opened the application from another machine, or from a page of another site.
     fn dropped_sign_in(&self, commit: &Commit) -> Option<Problem> {
         // A request that presented no cookie, and gets one with a user in it, has signed in.
@@ -264,13 +266,14 @@ impl<'t> Exchange<'t> {
         is_refused.then_some(Problem::COOKIE_DROPPED.with_detail(detail))
     }
 
-    /// Returns the page that a person gets in the place of a problem document, and describes it in
-    /// the headers of the response. `problem` is the one in the response's extensions.
+    /// Returns the error page that a browser gets instead of a problem document, and describes it
+    /// in the headers of the response. `problem` is the one in the response's extensions.
+    /// [`finish`](Self::finish) calls this.
     #[must_use]
     pub fn page(&self, problem: Option<Problem>, headers: &mut HeaderMap) -> Option<String> {
         let problem = problem?;
-        // htmx shows no refusal, and the page needs another token. The person sees whose page it is
-        // now.
+        // htmx shows no error responses, and the page needs a new CSRF token. After a reload, the
+        // user sees who is signed in.
         if self.is_by_htmx && problem == Problem::ANOTHER_USER {
             headers.insert(HX_REFRESH, HeaderValue::from_static("true"));
         }
@@ -284,8 +287,8 @@ impl<'t> Exchange<'t> {
         Some(page)
     }
 
-    /// Completes the response: sets or removes the client's token according to the commit, and
-    /// tells caches what they may keep.
+    /// Completes the response: sets or removes the client's token according to the commit, and sets
+    /// the caching headers. [`finish`](Self::finish) calls this.
     ///
     /// A response that sets or removes a token is `no-store`. One that may depend on the session or
     /// on an access token is `private`, unless the application said `public` or `s-maxage`. Both
@@ -299,7 +302,8 @@ impl<'t> Exchange<'t> {
             // A cache must never replay one client's token or cookie to another.
             caching::forbid(headers);
         } else if is_personal {
-            // Only the store could tell whom the body will find, and the head does not wait for it.
+            // Only the store knows whether the body will find a signed-in user, and the head does
+            // not wait for it.
             let is_unknown = commit.may_be_used_later && !commit.was_used && self.presents_token;
             let default = if commit.is_signed_in || is_unknown {
                 caching::NO_STORE
@@ -324,11 +328,11 @@ impl<'t> Exchange<'t> {
     /// Sets or removes the client's token, and the cookies that go with it. Returns `true` if the
     /// response carries any of them.
     fn write_token(&self, sessions: &Sessions, commit: &Commit, headers: &mut HeaderMap) -> bool {
-        // A middleware further in knows better what became of a cookie that both have.
+        // If an inner middleware has changed the same cookie, its decision stands.
         if matches!(self.carrier, Carrier::Cookie) && self.transport.cookie.is_changed_by(headers) {
             return true;
         }
-        let marks = self.mark_change(sessions, commit, headers);
+        let sets_marker = self.set_change_marker(sessions, commit, headers);
         let sends_token = match &commit.cookie {
             CookieAction::Set {
                 token,
@@ -365,17 +369,22 @@ impl<'t> Exchange<'t> {
             CookieAction::Keep => false,
         };
         let sticks = self.stick(sessions, commit, headers);
-        sends_token || marks || sticks
+        sends_token || sets_marker || sticks
     }
 
-    /// Makes the client report that it has changed its session, for as long as a copy on another
-    /// server may miss the change.
-    fn mark_change(&self, sessions: &Sessions, commit: &Commit, headers: &mut HeaderMap) -> bool {
+    /// Sets the marker cookie that makes the client bypass caches, for as long as a cached session
+    /// on another server may be stale (read-your-writes).
+    fn set_change_marker(
+        &self,
+        sessions: &Sessions,
+        commit: &Commit,
+        headers: &mut HeaderMap,
+    ) -> bool {
         match (self.carrier, sessions.store().facts().copies) {
             (Carrier::Cookie, Some(age)) if commit.has_changed => {
                 let time = age + Duration::from_secs(2);
-                let mark = self.transport.cookie.mark(Mark::Changed, time);
-                headers.extend(mark.map(|mark| (SET_COOKIE, mark)));
+                let marker = self.transport.cookie.marker(Marker::Changed, time);
+                headers.extend(marker.map(|marker| (SET_COOKIE, marker)));
                 true
             }
             _ => false,

@@ -5,10 +5,10 @@ use http::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 /// A header that carries tokens instead of a cookie: `Authorization: Bearer …`, or a header of its
 /// own.
 ///
-/// A request that has the header, even without a token in it, is answered by header: the response
-/// header brings a new token, or an empty value when the session has ended. The request's cookies
-/// are ignored. A browser adds neither header by itself, so such a request needs no further proof
-/// that no other site sent it.
+/// A request that has the header, even without a token in it, gets its token back in a header: the
+/// response header brings a new token, or an empty value when the session has ended. The request's
+/// cookies are ignored. A browser adds neither header by itself, so such a request needs no CSRF
+/// check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeaderCarrier {
     request: HeaderName,

@@ -1,4 +1,4 @@
-//! Sessions over HTTP, for any framework: the cookie, the header, the guard against other sites,
+//! Sessions over HTTP, for any framework: the cookie, the header, CSRF protection,
 //! one step for the request and one for the response. [`session_core`] defines what a session *is*;
 //! this crate covers everything that HTTP carries.
 //!
@@ -49,10 +49,10 @@
 //!
 //! | the handler | edits | cookie | response |
 //! |---|---|---|---|
-//! | answers below 500 | committed | as they demand | its own, with what caches need to know |
-//! | answers with 500 or more | dropped | of what was done at once alone | its own |
+//! | responds below 500 | committed | as they demand | its own, with caching headers |
+//! | responds with 500 or more | dropped | of what was done at once alone | its own |
 //! | panics | dropped | of what was done at once alone | 500 |
-//! | is dropped, since the client went away | dropped | none | none |
+//! | is dropped, since the client disconnected | dropped | none | none |
 //! | goes on with the body after its head | committed before the head; then only what is done at once, and no new cookie | in the head | its own |
 //!
 //! And the commit itself:
@@ -64,7 +64,7 @@
 //! | fails in the store | 503; 413 if the session would have become too large |
 //!
 //! Every response that replaces the handler's has a [`Problem`] in its extensions. Its body is the
-//! problem's document or, if a person looks at it in a browser, an [`ErrorPage`].
+//! problem's document or, for a browser navigation, an [`ErrorPage`].
 
 pub mod application;
 mod cookie;

@@ -12,7 +12,8 @@ macro_rules! middleware_settings {
         impl $middleware {
             /// Creates the middleware with the default cookie,
             /// `__Host-id=…; Path=/; Secure; HttpOnly;
-            /// SameSite=Lax`, which browsers keep for HTTPS and, but for Safari, for `localhost`.
+            /// SameSite=Lax`, which browsers keep for HTTPS and, except for Safari, for
+            /// `localhost`.
             #[must_use]
             pub fn new(sessions: ::session_core::Sessions) -> Self {
                 Self {
@@ -65,21 +66,22 @@ macro_rules! middleware_settings {
                 self.with(|transport| transport.with_tokens(tokens))
             }
 
-            /// Sets the guard against requests from other sites; see
+            /// Configures CSRF protection; see
             /// [`SameOrigin`](session_http::SameOrigin).
             #[must_use]
+            #[doc(alias = "CSRF", alias = "with_csrf_protection")]
             pub fn with_same_origin(self, same_origin: $crate::SameOrigin) -> Self {
                 self.with(|transport| transport.with_same_origin(same_origin))
             }
 
-            /// Sets the answer to a request whose session ended meanwhile; see
+            /// Sets the response to a request whose session ended meanwhile; see
             /// [`WhenEnded`](session_http::WhenEnded).
             #[must_use]
             pub fn with_when_ended(self, when_ended: $crate::WhenEnded) -> Self {
                 self.with(|transport| transport.with_when_ended(when_ended))
             }
 
-            /// Asks the browser to forget what it cached and stored, whenever somebody signs out;
+            /// Asks the browser to delete what it cached and stored, whenever somebody signs out;
             /// see
             /// [`Transport::with_clear_site_data`](session_http::Transport::with_clear_site_data).
             #[must_use]
@@ -102,7 +104,7 @@ macro_rules! middleware_settings {
                 self.with(|transport| transport.with_proxies(proxies))
             }
 
-            /// Shows people the application's own page where a request is refused, or the store is
+            /// Shows the application's own error page when a request is refused, or the store is
             /// down; see [`Transport::with_error_page`](session_http::Transport::with_error_page).
             #[must_use]
             pub fn with_error_page<P: Into<Option<String>>>(

@@ -1,4 +1,4 @@
-//! Somebody who is signed in.
+//! The session of a signed-in user.
 
 use std::ops::Deref;
 use std::time::Duration;
@@ -8,8 +8,9 @@ use session_core::{Identity, SessionError, SessionHandle, Subject, Timestamp};
 use crate::response::problem::Problem;
 use crate::response::rejection::Rejection;
 
-/// A session in which somebody is signed in. `S` is the session as a framework's extractor.
+/// The session of a signed-in user. `S` is the session as a framework's extractor.
 #[derive(Clone, Debug)]
+#[doc(alias = "SignedIn", alias = "authenticated")]
 pub struct Member<S> {
     session: S,
     identity: Identity,
@@ -32,8 +33,9 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         &self.identity.subject
     }
 
-    /// The member of staff who [acts as](SessionHandle::act_as) the user: a reason for a mark on
-    /// every page.
+    /// The impersonator, during an [impersonation](SessionHandle::act_as). Show a banner on every
+    /// page if there is one.
+    #[doc(alias = "impersonator")]
     pub const fn actor(&self) -> Option<&Subject> {
         self.identity.actor.as_ref()
     }
@@ -48,12 +50,13 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         &self.session
     }
 
-    /// Requires that nobody acts as the user, before something that only the user may do, such as
-    /// to pay.
+    /// Requires that the user is not being impersonated, before something that only the user may
+    /// do, such as to pay.
     ///
     /// # Errors
     ///
     /// A rejection of 403.
+    #[doc(alias = "impersonation", alias = "deny_impersonation")]
     pub fn in_person(&self) -> Result<(), Rejection> {
         match self.actor() {
             Some(_) => Err(SessionError::Acting.into()),
@@ -61,12 +64,12 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         }
     }
 
-    /// Requires that the sign-in or a confirmation was at most `age` ago, before something that
-    /// matters (ASVS 5.0, 7.5.1 and 7.5.3).
+    /// Requires that the sign-in or a confirmation was at most `age` ago, before a sensitive action
+    /// (ASVS 5.0, 7.5.1 and 7.5.3).
     ///
     /// # Errors
     ///
-    /// A rejection of 401 that asks to sign in again, or of 403 if somebody acts as the user.
+    /// A rejection of 401 that asks to sign in again, or of 403 during an impersonation.
     #[doc(alias = "max_age")]
     pub fn within(&self, age: Duration) -> Result<(), Rejection> {
         self.in_person()?;

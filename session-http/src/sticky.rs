@@ -23,6 +23,7 @@ const MAX: usize = 32;
 /// | did not find the session | any | nothing: another server may have it |
 /// | used no session, or the token came in a header | any | nothing |
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "affinity", alias = "sticky_sessions")]
 pub struct Sticky {
     name: String,
     label: String,

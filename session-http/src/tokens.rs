@@ -41,7 +41,7 @@ fn text(headers: &HeaderMap) -> Option<&str> {
 }
 
 /// Reads the token of a request, and what it presents to the sessions. One of ours that is refused
-/// opens no session, whatever cookie comes with it. A token of somebody else presents nothing: the
+/// opens no session, whatever cookie comes with it. A token of another issuer presents nothing: the
 /// cookie counts.
 pub(crate) fn read(
     tokens: &Tokens,
@@ -70,7 +70,7 @@ pub fn required(credential: Option<&Credential>) -> Result<&AccessToken, Problem
     }
 }
 
-/// Returns the access token of a request that needs one, whatever became of its session. In a
+/// Returns the access token of a request that needs one, whether or not its session has ended. In a
 /// service without sessions, which has no `credential`, the token is checked by the issuer's
 /// `verifier`.
 ///
@@ -106,7 +106,8 @@ pub fn claims<C: DeserializeOwned>(token: &AccessToken) -> Result<C, Problem> {
 
 impl Exchange<'_> {
     /// Adds the challenge of an application with access tokens to a 401: a client with a token
-    /// learns what is wrong with it, and one without learns that a token would do.
+    /// learns what is wrong with it, and one without learns that a token is accepted.
+    /// [`finish`](Self::finish) calls this.
     pub fn challenge(&self, commit: &Commit, status: StatusCode, headers: &mut HeaderMap) {
         if self.tokens().is_none() || status != StatusCode::UNAUTHORIZED {
             return;
@@ -127,7 +128,7 @@ impl Exchange<'_> {
         headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
     }
 
-    /// Returns the problem of a sign-in that would be forgotten at once: a request with an access
+    /// Returns the problem of a sign-in that would be lost: a request with an access
     /// token gets no cookie, and the response has no tokens either.
     pub(crate) fn lost_sign_in(&self, commit: &Commit) -> Option<Problem> {
         let gets_cookie = !matches!(self.carrier, Carrier::AccessToken);
@@ -135,30 +136,30 @@ impl Exchange<'_> {
             return None;
         }
         tracing::warn!(
-            "a sign-in was refused: its request presents an access token, and so gets no cookie. Send it \
-             without the token, or answer with tokens"
+            "a sign-in was refused: its request presents an access token, and so gets no cookie. \
+             Send it without the token, or respond with tokens"
         );
         Some(Problem::NO_COOKIE)
     }
 }
 
-/// Answers with tokens (RFC 6749, 5.1).
+/// Responds with tokens (RFC 6749, 5.1).
 #[must_use]
 pub fn grant(tokens: &TokenResponse) -> Response<String> {
     answer(FormAnswer::from(tokens))
 }
 
-/// Answers the form `grant_type=refresh_token&refresh_token=…` (RFC 6749, 6).
+/// Handles the form `grant_type=refresh_token&refresh_token=…` (RFC 6749, 6).
 pub async fn refresh(tokens: &Tokens, form: &[u8]) -> Response<String> {
     answer(tokens.answer_refresh(form).await)
 }
 
-/// Answers the form `token=…`, which ends the session of a token of either kind (RFC 7009).
+/// Handles the form `token=…`, which ends the session of a token of either kind (RFC 7009).
 pub async fn revoke(tokens: &Tokens, form: &[u8]) -> Response<String> {
     answer(tokens.answer_revoke(form).await)
 }
 
-/// Answers with the public keys (RFC 7517), which caches may keep for five minutes.
+/// Responds with the public keys (RFC 7517), which caches may keep for five minutes.
 #[must_use]
 pub fn key_set(tokens: &Tokens) -> Response<String> {
     let mut response = Response::new(tokens.key_set().to_owned());
@@ -169,8 +170,10 @@ pub fn key_set(tokens: &Tokens) -> Response<String> {
     response
 }
 
-/// Returns the response to a form of another program, which nobody keeps.
+/// Returns the response to a form that an API client or an identity provider posted. It is never
+/// cached.
 #[must_use]
+#[doc(alias = "form_response")]
 pub fn answer(answer: FormAnswer) -> Response<String> {
     let has_body = !answer.body.is_empty();
     let mut response = Response::new(answer.body);

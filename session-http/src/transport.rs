@@ -7,7 +7,7 @@ use session_core::adapter::CommitOutcome;
 use session_core::{SessionHandle, Sessions};
 use session_token::Tokens;
 
-use crate::cookie::{Mark, SessionCookie};
+use crate::cookie::{Marker, SessionCookie};
 use crate::exchange::{Carrier, Exchange};
 use crate::header::HeaderCarrier;
 use crate::request::base_path;
@@ -19,8 +19,8 @@ use crate::settings::Function;
 use crate::sticky::Sticky;
 use crate::tokens;
 
-/// The header of a request that is no use of its session, whatever its value: a script that polls
-/// sends it.
+/// The header of a request that does not reset the idle timeout, whatever its value: a script that
+/// polls sends it.
 static X_SESSION_IDLE: KnownHeader = KnownHeader::new("x-session-idle");
 
 /// The response to a client whose session ended while its request was in progress, so that the
@@ -50,19 +50,20 @@ impl WhenEnded {
     }
 }
 
-/// The part of a middleware inside another one.
+/// The role of a session middleware that is nested inside another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "Nesting")]
 pub enum Inside {
     /// None: both have the same sessions and settings.
     Nothing,
-    /// Its guard, which alone differs. The session is that of the outer one.
+    /// Only its CSRF check, which is all that differs. The session is that of the outer one.
     Guard,
     /// A session of its own, for its routes. Each commits its own.
     Session,
 }
 
-/// The settings for sessions over HTTP: the cookie or header, the guard against other sites, and
+/// The settings for sessions over HTTP: the cookie or header, CSRF protection, and
 /// the responses.
 ///
 /// `Transport` holds no state. For each request, an adapter calls [`Transport::read`], and then
@@ -87,7 +88,8 @@ pub struct Transport {
 type OwnPage = dyn Fn(&ErrorPage<'_>) -> Option<String> + Send + Sync;
 
 impl Transport {
-    /// Creates the default settings: the default cookie, no header, and the guard on for sign-in.
+    /// Creates the default settings: the default cookie, no header, and CSRF protection for
+    /// sign-ins.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -108,8 +110,9 @@ impl Transport {
         }
     }
 
-    /// Sets the guard against requests from other sites.
+    /// Configures CSRF protection.
     #[must_use]
+    #[doc(alias = "CSRF", alias = "with_csrf_protection")]
     pub fn with_same_origin(self, same_origin: SameOrigin) -> Self {
         Self {
             same_origin,
@@ -154,8 +157,8 @@ impl Transport {
     }
 
     /// Sets the path under which browsers find the application, such as `/shop`, if a proxy removes
-    /// it from the requests. All addresses for browsers then begin with it: those of the sign-in
-    /// page and of the way back. The path of the cookie stays as it is chosen. A proxy that names
+    /// it from the requests. All addresses for browsers then begin with it: that of the sign-in
+    /// page, and the return URL. The path of the cookie stays as it is chosen. A proxy that names
     /// the path itself, in `X-Forwarded-Prefix`, makes this needless: see
     /// [`SameOrigin::with_forwarded`].
     #[must_use]
@@ -166,9 +169,9 @@ impl Transport {
         }
     }
 
-    /// Shows people the application's own page where a request is refused, or the store is down.
-    /// `page` returns HTML, or `None` if the problem document is to stay, which programs get in any
-    /// case. It must not block.
+    /// Shows the application's own error page when a request is refused, or the store is down.
+    /// `page` returns HTML, or `None` if the problem document is to stay, which API clients get in
+    /// any case. It must not block.
     ///
     /// ```
     /// use session_http::Transport;
@@ -201,7 +204,7 @@ impl Transport {
         self.tokens.as_ref()
     }
 
-    /// Returns the part of a middleware with these settings inside another one, which has opened
+    /// Returns the role of a middleware with these settings inside another one, which has opened
     /// `session` with the settings `outer`.
     #[must_use]
     pub fn inside(&self, outer: &Self, sessions: &Sessions, session: &SessionHandle) -> Inside {
@@ -211,12 +214,13 @@ impl Transport {
             SAME_COOKIE.call_once(|| {
                 tracing::warn!(
                     cookie = self.cookie.name(),
-                    "two session layers, one inside the other, have different sessions but the same cookie, \
-                     so signing in to one signs out of the other: name one of them with `CookieOptions::with_name`"
+                    "two session layers, one inside the other, have different sessions but the \
+                     same cookie, so signing in to one signs out of the other: name one of them \
+                     with `CookieOptions::with_name`"
                 );
             });
         }
-        let has_same_guard = self.same_origin == outer.same_origin;
+        let has_same_csrf = self.same_origin == outer.same_origin;
         let is_same_else = self.cookie == outer.cookie
             && self.header == outer.header
             && self.when_ended == outer.when_ended
@@ -225,7 +229,7 @@ impl Transport {
             && self.tokens == outer.tokens
             && self.base_path == outer.base_path
             && self.error_page == outer.error_page;
-        match (has_same_sessions && is_same_else, has_same_guard) {
+        match (has_same_sessions && is_same_else, has_same_csrf) {
             (true, true) => Inside::Nothing,
             (true, false) => Inside::Guard,
             (false, _) => Inside::Session,
@@ -246,7 +250,7 @@ impl Transport {
     }
 
     /// Reads a request: the tokens that it presents, the way to return new ones, and the origin of
-    /// the request. Returns the exchange and the session, for which the store is not asked yet.
+    /// the request. Returns the exchange and the session, for which the store is not queried yet.
     ///
     /// A request with the header `X-Session-Idle` [leaves the session
     /// idle](SessionHandle::leave_idle).
@@ -290,7 +294,7 @@ impl Transport {
             // our copy is stale.
             let has_copies = sessions.store().facts().copies.is_some();
             let presented = presented
-                .past_copies(has_copies && self.cookie.is_marked(Mark::Changed, head.headers))
+                .past_copies(has_copies && self.cookie.has_marker(Marker::Changed, head.headers))
                 .without_answer(may_be_withheld);
             (Carrier::Cookie, presented)
         });
@@ -299,7 +303,7 @@ impl Transport {
             Carrier::Cookie => self.same_origin.verdict(head),
         };
         let (origin, detail) = verdict.origin(head);
-        // Frameworks answer `HEAD` with the handler of `GET`, and nobody sees that page either.
+        // Frameworks serve `HEAD` with the handler of `GET`, and nobody sees that page either.
         let is_prefetch = head.is_prefetch() || head.method == Method::HEAD;
         let presented = presented
             .of_cookie(self.cookie.names())

@@ -1,4 +1,4 @@
-//! Lines in the log that say why sessions do not last: each reason once per process.
+//! Warnings that explain why sessions do not last: each reason once per process.
 
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -14,7 +14,7 @@ pub(crate) const FROM_ANOTHER_MACHINE: &str = "it is `Secure`, and the page came
      `localhost`. In production, serve HTTPS";
 
 /// The hint for a developer whose page is on another site than the application.
-pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site asked for it. \
+pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site made the request. \
     Serve both from one site, such as `app.example.com` and `api.example.com`, or give the cookie \
     `with_same_site(SameSite::None)` and `with_partitioned(true)`";
 
@@ -28,7 +28,11 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
                           `for_plain_http` while you develop";
     let (once, reason, message) = match reason {
         DropReason::PlainHttp => (&PLAIN_HTTP, "the page came over plain HTTP", SECURE),
-        DropReason::Safari => (&SAFARI, "Safari wants HTTPS even on this machine", SECURE),
+        DropReason::Safari => (
+            &SAFARI,
+            "Safari requires HTTPS even on this machine",
+            SECURE,
+        ),
         DropReason::ThirdParty => (
             &THIRD_PARTY,
             FROM_ANOTHER_SITE,
@@ -36,9 +40,10 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
         ),
         DropReason::Domain => (
             &DOMAIN,
-            "its domain does not cover the requested host, unless a proxy replaced that, or is a public suffix such as `co.uk`",
-            "a browser will drop the session's cookie: leave out `CookieOptions::with_domain`, or name a domain of \
-             your own that the host is in",
+            "its domain does not cover the requested host, unless a proxy replaced that, or is a \
+             public suffix such as `co.uk`",
+            "a browser will drop the session's cookie: leave out `CookieOptions::with_domain`, \
+             or name a domain of your own that the host is in",
         ),
     };
     once.call_once(|| {
@@ -50,29 +55,29 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
     });
 }
 
-/// The reason why a session forgets what is written to it, although nobody asked for that.
+/// The reason why a session's writes are discarded unexpectedly.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Forgets {
+pub(crate) enum DiscardReason {
     /// Browsers do not send the cookie with requests for this path.
     Path,
     /// `Origin` names another host than was requested.
     Host,
 }
 
-/// Logs why a session forgot what was written to it: each reason once per process.
-pub(crate) fn of_forgotten_writes(cookie: &SessionCookie, reason: Forgets) {
+/// Logs why a session's writes were discarded: each reason once per process.
+pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason) {
     static PATH: Once = Once::new();
     static HOST: Once = Once::new();
     let (once, reason) = match reason {
-        Forgets::Path => (
+        DiscardReason::Path => (
             &PATH,
-            "the request is outside the cookie's path: if a proxy removes the beginning of paths, name it with \
-             `with_base_path`",
+            "the request is outside the cookie's path: if a proxy removes the beginning of \
+             paths, name it with `with_base_path`",
         ),
-        Forgets::Host => (
+        DiscardReason::Host => (
             &HOST,
-            "the request's `Origin` names another host than was requested: if a proxy replaced `Host`, make it pass that \
-             on, or use `SameOrigin::with_forwarded`",
+            "the request's `Origin` names another host than was requested: if a proxy replaced \
+             `Host`, make it pass that on, or use `SameOrigin::with_forwarded`",
         ),
     };
     let path = cookie.options().path();
@@ -80,7 +85,7 @@ pub(crate) fn of_forgotten_writes(cookie: &SessionCookie, reason: Forgets) {
         tracing::warn!(
             cookie = cookie.name(),
             path,
-            "a session forgot what was written to it, because {reason}"
+            "the writes to a session were discarded, because {reason}"
         );
     });
 }
@@ -93,9 +98,10 @@ pub(crate) fn of_shared_cookie(cookie: &SessionCookie) {
     if REPLACED.fetch_add(1, Ordering::Relaxed) == 1 {
         tracing::warn!(
             cookie = cookie.name(),
-            "cookies that this application did not issue, or that have expired, keep coming and are replaced: if another \
-             application runs on this host at another port, signing in to one signs out of the other. Give each a cookie of \
-             its own with `CookieOptions::with_name`"
+            "cookies that this application did not issue, or that have expired, keep coming and \
+             are replaced: if another application runs on this host at another port, signing in \
+             to one signs out of the other. Give each a cookie of its own with \
+             `CookieOptions::with_name`"
         );
     }
 }

@@ -1,5 +1,5 @@
 //! Lines in the log that say why something cannot work. Most appear once per process, so this is a
-//! program of its own.
+//! test binary of its own.
 
 #![allow(
     clippy::unwrap_used,
@@ -96,7 +96,7 @@ fn transport(options: CookieOptions) -> Transport {
 }
 
 #[tokio::test]
-async fn writes_outside_the_cookies_path_are_forgotten_with_a_word() {
+async fn writes_outside_the_cookies_path_are_discarded_with_a_warning() {
     let sessions = Sessions::new(MemoryStore::new());
     let transport = transport(CookieOptions::new().with_name("id").with_path("/shop"));
     let log = logged(async {
@@ -107,7 +107,7 @@ async fn writes_outside_the_cookies_path_are_forgotten_with_a_word() {
 }
 
 #[tokio::test]
-async fn a_domain_of_another_host_drops_the_cookie_with_a_word() {
+async fn a_domain_of_another_host_drops_the_cookie_with_a_warning() {
     let sessions = Sessions::new(MemoryStore::new());
     let options = CookieOptions::new().with_name("id");
     let transport = transport(options.with_domain("example.com"));

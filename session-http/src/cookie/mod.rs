@@ -43,8 +43,8 @@ impl SessionCookie {
         if options.partitioned && options.same_site != SameSite::None {
             tracing::warn!(
                 cookie = options.name,
-                "in a page that another site embeds, browsers will drop this cookie: `Partitioned` needs \
-                 `SameSite::None` there"
+                "in a page that another site embeds, browsers will drop this cookie: \
+                 `Partitioned` needs `SameSite::None` there"
             );
         }
         let attributes = attributes(&options);
@@ -71,7 +71,8 @@ impl SessionCookie {
         let options = CookieOptions::default().with_name("id").with_secure(false);
         Self {
             removal: HeaderValue::from_static(
-                "id=; Path=/; HttpOnly; SameSite=Lax; Max-Age=0; Expires=Thu, 01 Jan 1970 00:00:00 GMT",
+                "id=; Path=/; HttpOnly; SameSite=Lax; Max-Age=0; Expires=Thu, 01 Jan 1970 \
+                 00:00:00 GMT",
             ),
             names: names(&options),
             attributes: attributes(&options),
@@ -140,8 +141,7 @@ impl SessionCookie {
         head.drops_secure_cookies().filter(|_| self.options.secure)
     }
 
-    /// Returns `true` if browsers send the cookie with whatever a page of another site makes them
-    /// send.
+    /// Returns `true` if browsers send the cookie with all cross-site requests.
     pub(crate) fn is_for_all_sites(&self) -> bool {
         self.options.same_site == SameSite::None
     }
@@ -176,17 +176,17 @@ impl SessionCookie {
         })
     }
 
-    /// Returns the `Set-Cookie` header that makes the browser report something for this time.
-    pub(crate) fn mark(&self, mark: Mark, time: Duration) -> Option<HeaderValue> {
+    /// Returns the `Set-Cookie` header that sets a marker cookie for this time.
+    pub(crate) fn marker(&self, marker: Marker, time: Duration) -> Option<HeaderValue> {
         let (name, attributes) = (&self.options.name, &self.attributes);
-        let (mark, seconds) = (mark.suffix(), time.as_secs());
-        HeaderValue::try_from(format!("{name}{mark}=1; {attributes}; Max-Age={seconds}")).ok()
+        let (marker, seconds) = (marker.suffix(), time.as_secs());
+        HeaderValue::try_from(format!("{name}{marker}=1; {attributes}; Max-Age={seconds}")).ok()
     }
 
-    /// Returns `true` if the browser reports this.
-    pub(crate) fn is_marked(&self, mark: Mark, headers: &HeaderMap) -> bool {
+    /// Returns `true` if the request has this marker cookie.
+    pub(crate) fn has_marker(&self, marker: Marker, headers: &HeaderMap) -> bool {
         let is_it = |name: &[u8]| {
-            name.strip_suffix(mark.suffix().as_bytes())
+            name.strip_suffix(marker.suffix().as_bytes())
                 .is_some_and(|name| name == self.options.name.as_bytes())
         };
         values(headers, is_it).next().is_some()
@@ -254,16 +254,16 @@ impl SessionCookie {
     }
 }
 
-/// What a browser reports for a few seconds, by a cookie beside the session's.
+/// A short-lived cookie beside the session's, which records a recent event.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Mark {
-    /// It has changed its session.
+pub(crate) enum Marker {
+    /// The client has changed its session.
     Changed,
-    /// It was sent to the sign-in page although somebody is signed in.
+    /// The client was redirected to the sign-in page although somebody is signed in.
     SentToSignIn,
 }
 
-impl Mark {
+impl Marker {
     /// The end of the cookie's name.
     const fn suffix(self) -> &'static str {
         match self {

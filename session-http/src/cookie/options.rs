@@ -10,8 +10,8 @@ pub enum SameSite {
     /// Top-level navigations with a safe method.
     #[default]
     Lax,
-    /// All requests, the forms of other sites included. Requires `Secure`, and turns on the guard
-    /// for unsafe methods unless
+    /// All requests, the forms of other sites included. Requires `Secure`, and turns on CSRF
+    /// protection for unsafe methods unless
     /// [`SameOrigin::with_unsafe_methods`](crate::SameOrigin::with_unsafe_methods) says otherwise.
     None,
 }
@@ -28,7 +28,7 @@ pub enum CookieLifetime {
     /// Keeps the cookie until the session's deadline, but for at most 400 days, with `Max-Age`.
     UntilDeadline,
     /// Keeps the cookie as [`CookieLifetime::UntilDeadline`] does, and also sets `Expires`, for
-    /// programs that know nothing else.
+    /// clients that do not support `Max-Age`.
     UntilDeadlineWithExpires,
     /// Keeps the cookie until the browser is closed, unless the browser restores its tabs. Neither
     /// attribute is set.
@@ -106,7 +106,7 @@ impl CookieOptions {
     /// Sets the path below which the cookie is sent. A path does not isolate applications from each
     /// other: `/` is almost always right.
     ///
-    /// A request for another path gets no session: its writes are forgotten, and no cookie is set
+    /// A request for another path gets no session: its writes are discarded, and no cookie is set
     /// that would replace the one that the browser keeps for this path.
     #[must_use]
     pub fn with_path(mut self, path: impl Into<String>) -> Self {

@@ -98,7 +98,7 @@ const fn is_token_char(byte: u8) -> bool {
 }
 
 /// Returns `true` if browsers keep a cookie for `domain` that comes from `host`: one that is the
-/// domain itself or below it, unless the domain is a public suffix, below which strangers can have
+/// domain itself or below it, unless the domain is a public suffix, below which anybody can have
 /// hosts of their own (RFC 6265bis, 5.7).
 pub(super) fn is_kept_on(domain: &str, host: &str) -> bool {
     match host.strip_suffix(domain) {

@@ -14,7 +14,7 @@ impl Transport {
     /// Sets the number of proxies between the application and its clients, 0 by default. Each adds
     /// the address from which it got the request to `X-Forwarded-For`, so the client's address
     /// stands as far from the end of this header. Whatever stands before it, the client may have
-    /// invented.
+    /// forged.
     ///
     /// Events and the log name that address. Nothing else depends on it.
     #[must_use]
@@ -66,8 +66,8 @@ fn warn_of_unknown_proxy() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "requests come through a proxy, so the log names its address instead of the client's: tell the session layer the \
-             number of proxies with `with_proxies`"
+            "requests come through a proxy, so the log names its address instead of the \
+             client's: tell the session layer the number of proxies with `with_proxies`"
         );
     });
 }
@@ -95,13 +95,13 @@ mod tests {
 
     #[test]
     fn the_address_is_the_one_that_our_own_proxies_have_seen() {
-        let invented = ["6.6.6.6, 192.0.2.1", "10.0.0.2"];
+        let forged = ["6.6.6.6, 192.0.2.1", "10.0.0.2"];
         for (proxies, headers, expected) in [
-            (0, invented.as_slice(), "10.0.0.1"),
-            (1, &invented, "10.0.0.2"),
-            (2, &invented, "192.0.2.1"),
-            // Whoever comes past the proxies is named by the connection.
-            (4, &invented, "10.0.0.1"),
+            (0, forged.as_slice(), "10.0.0.1"),
+            (1, &forged, "10.0.0.2"),
+            (2, &forged, "192.0.2.1"),
+            // A client that bypasses the proxies is identified by its peer address.
+            (4, &forged, "10.0.0.1"),
             (1, &[], "10.0.0.1"),
             (1, &["nonsense\tINFO"], "10.0.0.1"),
             (1, &["192.0.2.1:4711"], "192.0.2.1"),

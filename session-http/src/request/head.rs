@@ -71,7 +71,7 @@ static HX_REQUEST: KnownHeader = KnownHeader::new("hx-request");
 pub(crate) static HX_BOOSTED: KnownHeader = KnownHeader::new("hx-boosted");
 static NEXT_ROUTER_PREFETCH: KnownHeader = KnownHeader::new("next-router-prefetch");
 
-/// The headers in which browsers, old ones and new ones, and scripts say that they ask in advance.
+/// The headers in which browsers, old ones and new ones, and scripts announce a prefetch.
 static PURPOSES: [KnownHeader; 5] = [
     KnownHeader::new("sec-purpose"),
     KnownHeader::new("x-sec-purpose"),
@@ -167,7 +167,7 @@ impl<'a> Head<'a> {
         values.into_iter().flatten()
     }
 
-    /// Returns `true` if the response is requested in advance, and may be thrown away.
+    /// Returns `true` if the response is prefetched, and may be thrown away.
     pub(crate) fn is_prefetch(&self) -> bool {
         let is_purpose = |word: &[u8]| {
             let word = word.trim_ascii();
@@ -195,7 +195,7 @@ impl<'a> Head<'a> {
         }
     }
 
-    /// Returns `true` if a person sees the response as a page, whatever it says. htmx fetches
+    /// Returns `true` if the response is shown as a page, whatever its status. htmx fetches
     /// pages, too.
     pub(crate) fn is_for_page(&self) -> bool {
         self.is_navigation() || self.has(&HX_BOOSTED)

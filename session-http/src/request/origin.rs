@@ -1,4 +1,4 @@
-//! The guard against requests that another site makes a visitor's browser send.
+//! CSRF protection: refuses requests that another site makes a visitor's browser send.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ static X_FORWARDED_PROTO: KnownHeader = KnownHeader::new("x-forwarded-proto");
 /// The verdict on a request's headers: whether the application's own pages sent the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OriginVerdict {
-    /// The request comes from the application's own pages, from the user directly, or from a
-    /// program whose requests no browser imitates.
+    /// The request comes from the application's own pages, from the user directly, or from an API
+    /// client whose requests no browser can imitate.
     Allowed,
-    /// The headers do not tell; the session's CSRF token would.
+    /// The headers are inconclusive, so the session's CSRF token decides.
     NeedsCsrfToken,
     /// The request comes from another site.
     Refused(CrossOrigin),
@@ -34,26 +34,30 @@ impl OriginVerdict {
             Self::Allowed => (RequestOrigin::Own, ""),
             Self::NeedsCsrfToken if head.only(&ORIGIN) == Some(b"null") => (
                 RequestOrigin::Unproven,
-                "its header `Origin` is `null`, as a browser sends it over plain HTTP if the page has \
-                 `Referrer-Policy: no-referrer`, or from a sandbox. Serve the page with `Referrer-Policy: same-origin`, or \
-                 send the session's CSRF token in `X-CSRF-Token`",
+                "its header `Origin` is `null`, as a browser sends it over plain HTTP if the \
+                 page has `Referrer-Policy: no-referrer`, or from a sandbox. Serve the page with \
+                 `Referrer-Policy: same-origin`, or send the session's CSRF token in \
+                 `X-CSRF-Token`",
             ),
             Self::NeedsCsrfToken => (
                 RequestOrigin::Unproven,
-                "it has neither the header `Sec-Fetch-Site` nor a usable `Origin`, as is usual for programs and tests. \
-                 Send `Origin: http://` followed by the requested host, or the session's CSRF token in \
-                 `X-CSRF-Token`; `SameOrigin::with_json_programs` admits programs that send JSON",
+                "it has neither the header `Sec-Fetch-Site` nor a usable `Origin`, as is usual \
+                 for API clients and tests. Send `Origin: http://` followed by the requested \
+                 host, or the session's CSRF token in `X-CSRF-Token`; \
+                 `SameOrigin::with_json_programs` admits API clients that send JSON",
             ),
             Self::Refused(CrossOrigin::FetchSite) => (
                 RequestOrigin::Foreign,
-                "its header `Sec-Fetch-Site` says that a page of another origin sent it. Name your own other origins \
-                 with `SameOrigin::with_origins`, and that of an identity provider that posts its answer; after its \
-                 redirect, or from a link in a mail, use `SignIn::from_any_origin`",
+                "its header `Sec-Fetch-Site` says that a page of another origin sent it. Name \
+                 your own other origins with `SameOrigin::with_origins`, and that of an identity \
+                 provider that posts its response; after its redirect, or from a link in a mail, \
+                 use `SignIn::from_any_origin`",
             ),
             Self::Refused(CrossOrigin::Origin) => (
                 RequestOrigin::Foreign,
-                "its header `Origin` does not match the requested host. Behind a proxy, make the proxy forward `Host`, \
-                 or use `SameOrigin::with_forwarded`; name your own other origins with `SameOrigin::with_origins`",
+                "its header `Origin` does not match the requested host. Behind a proxy, make the \
+                 proxy forward `Host`, or use `SameOrigin::with_forwarded`; name your own other \
+                 origins with `SameOrigin::with_origins`",
             ),
         }
     }
@@ -79,13 +83,14 @@ pub struct InvalidOrigin(String);
 /// The application's own decision on an origin.
 type Predicate = dyn Fn(&str) -> bool + Send + Sync;
 
-/// The guard that tells the application's own requests from those of other sites. It uses
+/// CSRF protection, which tells the application's own requests from those of other sites. It uses
 /// `Sec-Fetch-Site`, else `Origin`, else the session's CSRF token (OWASP Cross-Site Request Forgery
 /// Prevention, "Fetch Metadata").
 ///
-/// The guard is on for every sign-in. [`SameOrigin::with_unsafe_methods`], or a cookie with
+/// The check is on for every sign-in. [`SameOrigin::with_unsafe_methods`], or a cookie with
 /// `SameSite=None`, also turns it on for every `POST`, `PUT`, `DELETE` and so on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "CSRF", alias = "XSRF", alias = "CsrfProtection")]
 pub struct SameOrigin {
     /// `None` if the application did not choose: then the cookie decides.
     unsafe_methods: Option<bool>,
@@ -93,11 +98,11 @@ pub struct SameOrigin {
     origins: Vec<String>,
     predicate: Option<Function<Predicate>>,
     behind_proxy: bool,
-    json_programs: bool,
+    json_clients: bool,
 }
 
 impl SameOrigin {
-    /// Creates a guard that is on for sign-in only. The application's own origin is the request's
+    /// Creates CSRF protection for sign-in only. The application's own origin is the request's
     /// `Host`.
     #[must_use]
     pub fn new() -> Self {
@@ -105,10 +110,10 @@ impl SameOrigin {
     }
 
     /// Sets whether a request with an unsafe method, or for a WebSocket, is refused with 403 before
-    /// any handler sees it, unless it is shown to come from the application. If the headers do not
-    /// tell, the request needs the CSRF token in the header `X-CSRF-Token`.
+    /// any handler sees it, unless it is shown to come from the application. If the headers are
+    /// inconclusive, the request needs the CSRF token in the header `X-CSRF-Token`.
     ///
-    /// Without this choice, the guard is on if the cookie is
+    /// Without this choice, the check is on if the cookie is
     /// [`SameSite::None`](crate::SameSite::None), because browsers send that with the forms of
     /// every site.
     #[must_use]
@@ -150,8 +155,8 @@ impl SameOrigin {
     /// ```
     /// use session_http::SameOrigin;
     ///
-    /// let guard = SameOrigin::new().with_origin_predicate(|origin| {
-    ///     origin.strip_prefix("https://preview-").is_some_and(|rest| rest.ends_with(".example.com"))
+    /// let csrf = SameOrigin::new().with_origin_predicate(|origin| {
+    ///     origin.starts_with("https://preview-") && origin.ends_with(".example.com")
     /// });
     /// ```
     #[must_use]
@@ -174,13 +179,14 @@ impl SameOrigin {
         self
     }
 
-    /// Sets whether a program that sends neither `Sec-Fetch-Site` nor `Origin` needs no CSRF token
-    /// if its `Content-Type` is `application/json`: a page of another site cannot send that without
-    /// a CORS preflight (Fetch, "CORS-safelisted request-header"). Use this only if the application
-    /// grants CORS preflights to no other origins.
+    /// Sets whether an API client that sends neither `Sec-Fetch-Site` nor `Origin` needs no CSRF
+    /// token if its `Content-Type` is `application/json`: a page of another site cannot send that
+    /// without a CORS preflight (Fetch, "CORS-safelisted request-header"). Use this only if the
+    /// application grants CORS preflights to no other origins.
     #[must_use]
-    pub const fn with_json_programs(mut self, json_programs: bool) -> Self {
-        self.json_programs = json_programs;
+    #[doc(alias = "api_clients")]
+    pub const fn with_json_programs(mut self, json_clients: bool) -> Self {
+        self.json_clients = json_clients;
         self
     }
 
@@ -188,6 +194,7 @@ impl SameOrigin {
     /// sees it. With [`SameOrigin::with_unsafe_methods`], that applies to unsafe methods and to
     /// requests that open a WebSocket.
     #[must_use]
+    #[doc(alias = "needs_csrf_check")]
     pub fn guards(&self, head: RequestHead<'_>) -> bool {
         self.guards_unless_chosen(head.into(), false)
     }
@@ -210,8 +217,9 @@ impl SameOrigin {
         format!("{} with the host {}", short(origin), short(host))
     }
 
-    /// Judges a request by its headers.
+    /// Checks a request's origin by its headers.
     #[must_use]
+    #[doc(alias = "check_origin")]
     pub fn judge(&self, head: RequestHead<'_>) -> OriginVerdict {
         self.verdict(head.into())
     }
@@ -230,7 +238,7 @@ impl SameOrigin {
             (true, Some(b"null")) => OriginVerdict::NeedsCsrfToken,
             (true, _) if self.is_own(head) => OriginVerdict::Allowed,
             (true, _) => OriginVerdict::Refused(CrossOrigin::Origin),
-            (false, _) if self.json_programs && is_json(head) => OriginVerdict::Allowed,
+            (false, _) if self.json_clients && is_json(head) => OriginVerdict::Allowed,
             (false, _) => OriginVerdict::NeedsCsrfToken,
         }
     }
@@ -248,7 +256,7 @@ impl SameOrigin {
         }
     }
 
-    /// Returns `true` if the requested host is one that no browser asks for without
+    /// Returns `true` if the requested host is one that no browser requests without
     /// `Sec-Fetch-Site`: a proxy passes on its own name for this server, such as `127.0.0.1:3000`
     /// or `app`, as nginx does by default.
     fn was_host_replaced(&self, head: Head<'_>) -> bool {
@@ -282,8 +290,8 @@ impl SameOrigin {
         let parts = origin
             .as_deref()
             .and_then(|origin| origin.split_once("://"));
-        // Over plain HTTP, somebody who controls a name can let it lead to this server, and a list
-        // is there to refuse it.
+        // Over plain HTTP, somebody who controls a name can point it at this server (DNS
+        // rebinding), which a list of origins prevents.
         let has_list = !self.origins.is_empty() || self.predicate.is_some();
         parts.is_some_and(|(scheme, authority)| {
             (scheme == "https" || !has_list) && self.is_requested(head, scheme, authority)
@@ -304,7 +312,7 @@ impl SameOrigin {
     }
 
     /// Returns `true` for a page on the requested host. One that came over plain HTTP is another
-    /// site's if the request came over HTTPS: anybody on the way could have written it.
+    /// site's if the request came over HTTPS: a network attacker could have written it.
     fn is_requested(&self, head: Head<'_>, scheme: &str, authority: &str) -> bool {
         let is_https = self.behind_proxy
             && head

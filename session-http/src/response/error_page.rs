@@ -1,4 +1,4 @@
-//! Problems as pages, for people.
+//! Error pages: problems as HTML, for browsers.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, He
 use crate::response::problem::Problem;
 use crate::transport::Transport;
 
-/// A problem as a person sees it in a browser, where a program gets a document.
+/// The error page that a browser gets where an API client gets a problem document.
 ///
 /// [`to_html`](Self::to_html) is the page that is shown if the application
 /// [brings none of its own](Transport::with_error_page).
@@ -27,7 +27,7 @@ a:focus-visible{outline:3px solid LinkText;outline-offset:3px}\
 aside{padding:1rem 0;border-top:1px solid GrayText;font-size:.9rem;overflow-wrap:anywhere}";
 
 impl ErrorPage<'_> {
-    /// The problem. Its [`title`](Problem::title) is for programs.
+    /// The problem. Its [`title`](Problem::title) is for API clients.
     #[must_use]
     pub const fn problem(&self) -> Problem {
         self.problem
@@ -39,13 +39,13 @@ impl ErrorPage<'_> {
         self.words().0
     }
 
-    /// What the person can do now.
+    /// The advice on what to do next.
     #[must_use]
     pub fn text(&self) -> &'static str {
         self.words().1
     }
 
-    /// The address of the sign-in page, with the way back, if that is where to go.
+    /// The address of the sign-in page, with the return URL, if the user has to go there.
     #[must_use]
     pub const fn sign_in(&self) -> Option<&str> {
         self.sign_in
@@ -59,7 +59,7 @@ impl ErrorPage<'_> {
             ),
             "sign-in-again" if self.problem.factor().is_some() => (
                 "Please confirm that it is you",
-                "To protect your account, this page needs one more proof before you continue.",
+                "To protect your account, this page needs one more verification before you continue.",
             ),
             "sign-in-expired" => (
                 "That took too long",
@@ -91,7 +91,7 @@ impl ErrorPage<'_> {
             ),
             "acting" => (
                 "Only the user can do this",
-                "You are looking at the pages of another user. Go back to your own, or ask the user to do it.",
+                "You are impersonating this user. Return to your own account, or ask the user to do it.",
             ),
             "cross-origin" => (
                 "This did not come from our pages",

@@ -1,11 +1,11 @@
-//! The response to a probe.
+//! The response to a health check.
 
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
 use session_core::Health;
 
-/// Returns the response to a probe: 200 if the server is ready, otherwise 503, with the problems as
-/// plain text.
+/// Returns the response to a health check: 200 if the server is ready, otherwise 503, with the
+/// problems as plain text.
 #[must_use]
 pub fn health_response(health: &Health) -> Response<String> {
     let mut response = Response::new(health.to_string());

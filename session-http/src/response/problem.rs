@@ -22,12 +22,14 @@ use crate::tokens;
 ///
 /// let problem = Problem::from(&SessionError::NotSignedIn);
 /// assert_eq!(problem.status(), http::StatusCode::UNAUTHORIZED);
-/// assert_eq!(
-///     problem.to_json(),
-///     r#"{"type":"urn:problem-type:session:not-signed-in","title":"Nobody is signed in","status":401}"#
+/// let document = concat!(
+///     r#"{"type":"urn:problem-type:session:not-signed-in","#,
+///     r#""title":"Nobody is signed in","status":401}"#,
 /// );
+/// assert_eq!(problem.to_json(), document);
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "ProblemDetails")]
 pub struct Problem {
     status: StatusCode,
     kind: &'static str,
@@ -106,7 +108,7 @@ impl Problem {
         "too-many-attempts",
         "The sign-in has no attempt left",
     );
-    /// The user lacks a role or a permission. Only applications answer with it.
+    /// The user lacks a role or a permission. Only applications return it.
     pub const FORBIDDEN: Self = problem(
         StatusCode::FORBIDDEN,
         "forbidden",
@@ -118,11 +120,12 @@ impl Problem {
         "unknown-user",
         "The impersonated user is banned or deleted",
     );
-    /// Somebody acts as the user, and may not do this.
+    /// An impersonator may not do this.
+    #[doc(alias = "impersonation")]
     pub const ACTING: Self = problem(
         StatusCode::FORBIDDEN,
         "acting",
-        "Only the user may do this, not somebody who acts as the user",
+        "Only the user may do this, not an impersonator",
     );
     /// The code for a web view was used before or is too old, or its session has ended.
     pub const INVALID_CODE: Self = problem(
@@ -130,7 +133,9 @@ impl Problem {
         "invalid-code",
         "The code is no longer valid",
     );
-    /// The request comes from another origin, or nothing shows that it does not.
+    /// The request comes from another origin, or nothing shows that it does not: it failed the CSRF
+    /// check.
+    #[doc(alias = "CSRF")]
     pub const CROSS_ORIGIN: Self = problem(
         StatusCode::FORBIDDEN,
         "cross-origin",
@@ -193,7 +198,7 @@ impl Problem {
         ..problem(
             StatusCode::SERVICE_UNAVAILABLE,
             "unavailable",
-            "Sessions are out of reach",
+            "Sessions are unreachable",
         )
     };
     /// The store is full.
@@ -202,7 +207,7 @@ impl Problem {
         ..problem(
             StatusCode::SERVICE_UNAVAILABLE,
             "full",
-            "There is no room for more sessions",
+            "The session store is full",
         )
     };
     /// The server has an internal error.

@@ -1,4 +1,4 @@
-//! The redirect to the sign-in page, and the way back.
+//! The redirect to the sign-in page, and the return URL (`return_to`).
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -10,7 +10,7 @@ use http::header::{HeaderName, HeaderValue, LOCATION, SET_COOKIE};
 use http::{Response, StatusCode};
 use session_core::SessionHandle;
 
-use crate::cookie::Mark;
+use crate::cookie::Marker;
 use crate::request::base_path;
 use crate::request::head::{HX_BOOSTED, Head, KnownHeader, ORIGIN, RequestHead};
 use crate::request::origin::SameOrigin;
@@ -22,15 +22,14 @@ static HX_CURRENT_URL: KnownHeader = KnownHeader::new("hx-current-url");
 static REFERER: KnownHeader = KnownHeader::new("referer");
 const HX_REDIRECT: HeaderName = HeaderName::from_static("hx-redirect");
 
-/// Somebody who comes back this soon, still without a new sign-in, was sent back by the sign-in
-/// page.
-const CIRCLE: Duration = Duration::from_secs(15);
+/// A user who returns this soon, still without a new sign-in, is in a redirect loop.
+const REDIRECT_LOOP: Duration = Duration::from_secs(15);
 
 /// The longest address of the sign-in page with `return_to`. Proxies refuse long headers: nginx
 /// has 4 KiB for all of a response's.
 const MAX_ADDRESS: usize = 2000;
 
-/// The page on which people sign in. A browser that requests a page for members is redirected there
+/// The sign-in page. A browser that requests a protected page is redirected there
 /// if nobody is signed in.
 ///
 /// ```
@@ -47,6 +46,7 @@ const MAX_ADDRESS: usize = 2000;
 /// # Ok::<(), http::Error>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "LoginPage", alias = "login_url")]
 pub struct SignInPage(String);
 
 impl SignInPage {
@@ -56,21 +56,22 @@ impl SignInPage {
         Self(path.into())
     }
 
-    /// Returns the response to a request for a page for members if nobody is signed in: a browser
-    /// is redirected to the sign-in page, with the way back in the parameter `return_to`, and a
-    /// program gets 401.
+    /// Returns the response to a request for a protected page if nobody is signed in: a browser is
+    /// redirected to the sign-in page, with the return URL in the parameter `return_to`, and an API
+    /// client gets 401.
     ///
     /// `target` is the path and query that the browser requested, before a router removed a part of
     /// them.
     #[must_use]
     pub fn refuse(&self, head: RequestHead<'_>, target: &str) -> Response<String> {
-        let way = self.way(&Arc::default(), head, target);
-        way.refuse(Problem::NOT_SIGNED_IN)
+        let redirect = self.way(&Arc::default(), head, target);
+        redirect.refuse(Problem::NOT_SIGNED_IN)
     }
 
-    /// Returns the way from a request to the sign-in page and back, for an application with the
+    /// Prepares a request's redirect to the sign-in page, for an application with the
     /// settings `transport`. `target` is as for [`Self::refuse`].
     #[must_use]
+    #[doc(alias = "redirect")]
     pub fn way(
         &self,
         transport: &Arc<Transport>,
@@ -79,34 +80,36 @@ impl SignInPage {
     ) -> WayToSignIn {
         let head = Head::from(head);
         let base_path = transport.base_path(head);
-        let back = way_back(transport, &base_path, head, target);
+        let return_to = return_url(transport, &base_path, head, target);
         let client = if head.is_by_htmx() {
             Client::Htmx
         } else if head.is_navigation() {
             Client::Browser
-        } else if back.is_some() {
+        } else if return_to.is_some() {
             Client::Script
         } else {
-            Client::Program
+            Client::Api
         };
         let page = base_path::of_page(&base_path, &self.0);
         let is_own_page =
             head.method.is_safe() && base_path::in_browser(&base_path, head.path) == page;
         // A script of another origin would look for a path on its own host.
-        let is_elsewhere = back.as_ref().is_some_and(|back| !is_local(back));
+        let is_elsewhere = return_to.as_ref().is_some_and(|url| !is_local(url));
         let page = match transport.same_origin.requested_host(head) {
             Some(host) if is_elsewhere && is_local(&page) => format!("//{host}{page}"),
             _ => page.into_owned(),
         };
-        let backs = back.as_deref().into_iter();
-        let backs = backs.flat_map(|back| [back, back.split('?').next().unwrap_or(back)]);
-        let mut addresses = backs.map(|back| with_parameter(page.clone(), "return_to", back));
+        let urls = return_to.as_deref().into_iter();
+        let urls = urls.flat_map(|url| [url, url.split('?').next().unwrap_or(url)]);
+        let mut addresses = urls.map(|url| with_parameter(page.clone(), "return_to", url));
         let address = addresses.find(|address| address.len() <= MAX_ADDRESS);
         WayToSignIn {
             client,
             is_own_page,
             address: address.unwrap_or(page),
-            was_sent: transport.cookie.is_marked(Mark::SentToSignIn, head.headers),
+            was_redirected: transport
+                .cookie
+                .has_marker(Marker::SentToSignIn, head.headers),
             base_path: base_path.into_owned(),
             transport: Arc::clone(transport),
         }
@@ -129,9 +132,9 @@ fn with_parameter(mut address: String, name: &str, value: &str) -> String {
     address
 }
 
-/// Returns the page to come back to: the requested one, or the one that the user was on, if the
+/// Returns the return URL: the requested page, or the one that the user was on, if the
 /// request was a form, which no redirect can repeat, or if it was for a part of a page.
-fn way_back<'a>(
+fn return_url<'a>(
     transport: &Transport,
     base_path: &str,
     head: Head<'a>,
@@ -202,21 +205,22 @@ impl SignInQuery {
     }
 }
 
-/// The way from one request to the sign-in page and back.
+/// One request's redirect to the sign-in page, with its return URL.
 #[derive(Clone, Debug)]
+#[doc(alias = "LoginRedirect", alias = "SignInRedirect")]
 pub struct WayToSignIn {
     client: Client,
     /// `true` if the request is for the sign-in page itself.
     is_own_page: bool,
-    /// The address of the sign-in page, with the way back.
+    /// The address of the sign-in page, with the return URL.
     address: String,
     /// `true` if the client was sent to sign in again a moment ago.
-    was_sent: bool,
+    was_redirected: bool,
     base_path: String,
     transport: Arc<Transport>,
 }
 
-/// The client that has to find the way.
+/// The kind of client, which decides how it is redirected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Client {
     /// A browser that goes to a page: it is redirected.
@@ -226,13 +230,13 @@ enum Client {
     Htmx,
     /// A script of a page, which finds the address in the problem document.
     Script,
-    /// Any other program gets only the problem.
-    Program,
+    /// An API client gets only the problem.
+    Api,
 }
 
 impl WayToSignIn {
-    /// Returns `true` if the sign-in page is the remedy for a problem with which a handler has
-    /// answered a signed-in user: they have to confirm who they are, or it has signed them out.
+    /// Returns `true` if the sign-in page is the remedy for a problem that a handler has returned
+    /// to a signed-in user: they have to confirm who they are, or it has signed them out.
     #[must_use]
     pub fn remedies(problem: Problem, session: &SessionHandle) -> bool {
         // The session is loaded by now, so there is nothing to wait for if it has no user.
@@ -240,12 +244,13 @@ impl WayToSignIn {
         problem.is_sign_in_again() || (problem == Problem::NOT_SIGNED_IN && is_signed_out())
     }
 
-    /// Returns the response to a request that is refused with `problem`, and shows the way.
+    /// Returns the response to a request that is refused with `problem`. It leads to the sign-in
+    /// page.
     ///
     /// Somebody who is signed in, but has to [sign in again](Problem::SIGN_IN_AGAIN), comes to the
     /// sign-in page with the parameter `again=true`. If that page sends everybody back who is
-    /// signed in, a second redirect would lead in a circle: a person gets a page with the link
-    /// instead.
+    /// signed in, a second redirect would start a redirect loop, so the browser gets a page with
+    /// the link instead.
     #[must_use]
     pub fn refuse(mut self, problem: Problem) -> Response<String> {
         let is_again = problem.is_sign_in_again();
@@ -265,15 +270,15 @@ impl WayToSignIn {
         let Ok(address) = HeaderValue::try_from(&self.address) else {
             return response;
         };
-        let is_circle = is_again && self.was_sent;
+        let is_loop = is_again && self.was_redirected;
         match self.client {
-            Client::Browser if is_circle => return self.page(response),
+            Client::Browser if is_loop => return self.page(response),
             Client::Browser => {
                 response = Response::new(String::new());
                 *response.status_mut() = StatusCode::SEE_OTHER;
                 response.headers_mut().insert(LOCATION, address);
             }
-            Client::Htmx if is_circle => return response,
+            Client::Htmx if is_loop => return response,
             Client::Htmx => {
                 response.headers_mut().insert(HX_REDIRECT, address);
             }
@@ -281,21 +286,24 @@ impl WayToSignIn {
                 *response.body_mut() = problem.json_with(Some(&self.address));
                 return response;
             }
-            Client::Program => return response,
+            Client::Api => return response,
         }
         if is_again {
-            let mark = self.transport.cookie.mark(Mark::SentToSignIn, CIRCLE);
-            let mark = mark.map(|mark| (SET_COOKIE, mark));
-            response.headers_mut().extend(mark);
+            let marker = self
+                .transport
+                .cookie
+                .marker(Marker::SentToSignIn, REDIRECT_LOOP);
+            let marker = marker.map(|marker| (SET_COOKIE, marker));
+            response.headers_mut().extend(marker);
         }
         response
     }
 
-    /// Returns the page that asks a person to sign in again.
+    /// Returns the page that asks the user to sign in again.
     fn page(&self, mut response: Response<String>) -> Response<String> {
         let problem = Problem::SIGN_IN_AGAIN.with_detail(
-            "the sign-in page has just sent this user back without a new sign-in. Let it show its form if it is \
-             asked for with `again=true`, even to users who are signed in",
+            "the sign-in page has just sent this user back without a new sign-in. Let it show \
+             its form if it is requested with `again=true`, even to users who are signed in",
         );
         let address = Some(&*self.address);
         if let Some(html) = self.transport.error_page(problem, &self.base_path, address) {
@@ -307,14 +315,15 @@ impl WayToSignIn {
 }
 
 /// Returns the path to go to after a sign-in: `return_to` if it is a path of this application,
-/// otherwise `/`. Any other value could send a new member to another site.
+/// otherwise `/`. Any other value could send the user to another site (an open redirect).
 #[must_use]
+#[doc(alias = "return_url", alias = "open_redirect")]
 pub fn return_path(return_to: &str) -> &str {
     return_path_or(return_to, "/")
 }
 
-/// As [`return_path`], with another page for those who came without a way back: the home page of an
-/// application that browsers find under `/shop/`.
+/// As [`return_path`], with another page for users without a valid return URL, such as the home
+/// page of an application that browsers find under `/shop/`.
 #[must_use]
 pub fn return_path_or<'a>(return_to: &'a str, home: &'a str) -> &'a str {
     if is_local(return_to) { return_to } else { home }
@@ -334,7 +343,7 @@ mod tests {
     use super::return_path;
 
     #[test]
-    fn the_way_back_leads_to_no_other_site() {
+    fn the_return_url_leads_to_no_other_site() {
         for hostile in [
             "https://evil.example",
             "//evil.example",

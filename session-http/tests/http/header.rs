@@ -21,7 +21,7 @@ fn with_bearer(token: &str) -> request::Builder {
 }
 
 #[tokio::test]
-async fn an_empty_header_asks_for_the_answer_by_header() {
+async fn an_empty_header_requests_the_token_by_header() {
     for (world, request) in [
         (bearer(), get().header("authorization", "Bearer")),
         (bearer(), get().header("authorization", "bearer ")),
@@ -60,7 +60,7 @@ async fn a_token_in_the_header_opens_its_session_and_is_renewed_by_header() {
 }
 
 #[tokio::test]
-async fn the_end_of_a_session_is_told_by_an_empty_header() {
+async fn the_end_of_a_session_is_signalled_by_an_empty_header() {
     let world = named();
     let done = world.play(get().header("session-token", ""), write).await;
     let token = done.headers["session-token"].clone();
@@ -83,7 +83,7 @@ async fn a_header_wins_over_cookies_even_with_a_token_that_is_unknown() {
 }
 
 #[tokio::test]
-async fn a_header_of_another_scheme_leaves_the_cookie_to_speak() {
+async fn a_header_of_another_scheme_falls_back_to_the_cookie() {
     let world = bearer();
     let token = world.visitor().await;
     for other in ["Basic dXNlcjpwYXNz", "Bearertoken", "Bear", ""] {

@@ -1,4 +1,4 @@
-//! The request step, the response step and the guard, without any framework.
+//! The request step, the response step and CSRF protection, without any framework.
 
 #![allow(
     clippy::expect_used,
@@ -9,10 +9,10 @@
 )]
 
 mod cookies;
-mod former;
-mod guard;
+mod csrf;
 mod header;
-mod policy;
+mod previous_cookie;
+mod problems;
 mod requests;
 mod responses;
 mod sticky;

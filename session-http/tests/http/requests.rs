@@ -22,14 +22,14 @@ fn forged(world: &World) -> String {
 #[tokio::test]
 async fn a_token_that_was_never_issued_is_never_adopted() {
     let world = World::new();
-    let invented = forged(&world);
-    let done = world.play(with_token(&invented), write).await;
+    let never_issued = forged(&world);
+    let done = world.play(with_token(&never_issued), write).await;
     let id = done.session.id().await.unwrap().unwrap();
     let given = done.token();
-    assert_ne!(given, invented);
+    assert_ne!(given, never_issued);
     let done = world.play(with_token(&given), read).await;
     assert_eq!(done.session.id().await.unwrap(), Some(id));
-    let done = world.play(with_token(&invented), read).await;
+    let done = world.play(with_token(&never_issued), read).await;
     assert_eq!(done.session.verdict().await.unwrap(), Verdict::Unknown);
 }
 
@@ -94,11 +94,11 @@ async fn all_cookie_headers_are_read() {
 async fn several_cookies_of_one_name_are_tried_in_whatever_order() {
     let world = World::new();
     let token = world.visitor().await;
-    let invented = forged(&world);
+    let never_issued = forged(&world);
     let orders = [
-        format!("__Host-id={token}; __Host-id={invented}; __Host-id=junk"),
-        format!("__Host-id={invented}; __Host-id=junk; __Host-id={token}"),
-        format!("__Host-id=junk; a=b;__Host-id=\"{token}\" ;__Host-id={invented}"),
+        format!("__Host-id={token}; __Host-id={never_issued}; __Host-id=junk"),
+        format!("__Host-id={never_issued}; __Host-id=junk; __Host-id={token}"),
+        format!("__Host-id=junk; a=b;__Host-id=\"{token}\" ;__Host-id={never_issued}"),
     ];
     for order in orders {
         let done = world.play(get().header("cookie", &order), read).await;
@@ -261,7 +261,7 @@ async fn the_csrf_token_is_the_sessions_own_and_new_with_each_sign_in() {
 }
 
 #[tokio::test]
-async fn a_request_that_does_not_use_the_session_has_no_verdict_to_pay_for() {
+async fn a_request_that_does_not_use_the_session_does_not_load_it() {
     let world = World::new();
     let done = world.play(with_token("junk"), nothing).await;
     assert!(!done.commit.was_used);

@@ -123,9 +123,9 @@ async fn the_applications_own_cookies_stay() {
     assert_eq!(done.set_cookies()[0], "theme=dark");
 }
 
-/// A late answer must not take away what another one has just set.
+/// A late response must not take away what another one has just set.
 #[tokio::test]
-async fn an_answer_to_an_unknown_token_touches_no_cookie() {
+async fn a_response_to_an_unknown_token_touches_no_cookie() {
     let world = World::new();
     let request = with_token("junk").header("sec-fetch-mode", "navigate");
     assert_eq!(world.play(request, read).await.set_cookies(), [""; 0]);
@@ -165,7 +165,7 @@ async fn a_replaced_token_gets_no_cookie_of_any_kind_but_by_a_sign_in() {
     assert_eq!(done.set_cookies().len(), 1);
 }
 
-/// F5: a cookie with a path is set only from inside that path.
+/// A cookie with a path is set only from inside that path.
 #[tokio::test]
 async fn a_page_outside_the_cookies_path_sets_none_and_makes_no_session() {
     let options = || CookieOptions::new().with_name("id").with_path("/app");
@@ -187,9 +187,9 @@ async fn a_page_outside_the_cookies_path_sets_none_and_makes_no_session() {
     assert_eq!(world.play(get(), write).await.set_cookies().len(), 1);
 }
 
-/// F6: for as long as a copy on another server may miss a write, the browser says that it made one.
+/// For as long as another server's cache may miss a write, the browser sends a marker cookie.
 #[tokio::test]
-async fn a_write_above_copies_has_the_browser_ask_the_source_next() {
+async fn after_a_write_the_browser_bypasses_the_cache() {
     let world = World::cached();
     let done = world.play(get(), write).await;
     let token = done.token();
@@ -230,7 +230,7 @@ async fn a_cookie_replayed_after_sign_out_is_nobody() {
 
 /// SECURITY 46
 #[tokio::test]
-async fn a_sign_out_asks_the_browser_to_forget_if_the_application_wants_that() {
+async fn a_sign_out_asks_the_browser_to_clear_site_data_if_the_application_wants_that() {
     for (wanted, expected) in [(true, Some(r#""cache", "storage""#)), (false, None)] {
         let world = World::with(Transport::new().with_clear_site_data(wanted));
         let token = world.signed_in("alice").await;
@@ -248,7 +248,7 @@ async fn a_sign_out_asks_the_browser_to_forget_if_the_application_wants_that() {
 
 /// SECURITY 42
 #[tokio::test]
-async fn a_store_out_of_reach_changes_no_cookie_and_what_came_of_it_is_not_shared() {
+async fn an_unreachable_store_changes_no_cookie_and_what_came_of_it_is_not_shared() {
     let mut world = World::new();
     let token = world.visitor().await;
     world.sessions = Sessions::new(Unreachable::new());

@@ -29,7 +29,7 @@ fn sets_nothing(done: &Done) {
 }
 
 #[tokio::test]
-async fn whoever_gets_a_session_is_told_its_server_for_as_long() {
+async fn a_new_session_gets_a_label_with_the_same_lifetime() {
     let b = server("b");
     let visitor = b.play(get(), write).await;
     assert_eq!(visitor.set_cookies().len(), 2);
@@ -49,7 +49,7 @@ async fn whoever_gets_a_session_is_told_its_server_for_as_long() {
 }
 
 #[tokio::test]
-async fn whoever_comes_to_the_right_server_is_told_nothing() {
+async fn a_request_to_the_right_server_gets_no_label() {
     let b = server("b");
     let token = b.visitor().await;
     let done = b.play(with_node("node=b", &token), read).await;
@@ -121,7 +121,7 @@ async fn a_session_of_another_server_keeps_its_cookies() {
 }
 
 #[tokio::test]
-async fn a_stranger_who_writes_gets_a_session_and_a_label_of_the_server_that_answers() {
+async fn an_anonymous_visitor_who_writes_gets_a_session_and_a_label_of_the_server_that_responds() {
     let (a, b) = (server("a"), server("b"));
     let token = b.visitor().await;
     let stray = a.play(with_node("node=b", &token), write).await;
@@ -152,7 +152,7 @@ async fn a_client_that_keeps_no_cookies_gets_no_label() {
 }
 
 #[tokio::test]
-async fn a_store_out_of_reach_changes_no_label() {
+async fn an_unreachable_store_changes_no_label() {
     let mut b = server("b");
     let token = b.visitor().await;
     b.sessions = session_core::Sessions::new(Unreachable::new());

@@ -1,4 +1,4 @@
-//! A store that nobody reaches: whoever asks it anything gets an error.
+//! An unreachable store: every call fails.
 
 use async_trait::async_trait;
 use session_core::store::{

@@ -39,7 +39,7 @@ impl World {
         }
     }
 
-    /// With copies that may be ten seconds behind.
+    /// With a cache that may be ten seconds stale.
     pub(crate) fn cached() -> Self {
         let world = Self::new();
         let store = Cached::builder(MemoryStore::new(), Duration::from_secs(10));

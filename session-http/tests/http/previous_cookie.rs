@@ -64,7 +64,7 @@ async fn a_sign_out_removes_the_former_forms_too() {
 }
 
 #[tokio::test]
-async fn a_session_moves_to_the_present_name_before_the_former_one_is_forgotten() {
+async fn a_session_moves_to_the_current_cookie_name_before_the_former_one_is_removed() {
     let mut world = World::with_cookie(CookieOptions::new().with_name("sid"));
     let token = world.signed_in("alice").await;
     let sid = PreviousCookie::new("sid");

@@ -82,7 +82,7 @@ fn each_error_of_a_session_has_its_status() {
 fn a_problem_is_a_json_document_that_says_when_to_come_back_and_how_to_sign_in() {
     assert_eq!(
         Problem::UNAVAILABLE.to_json(),
-        r#"{"type":"urn:problem-type:session:unavailable","title":"Sessions are out of reach","status":503}"#
+        r#"{"type":"urn:problem-type:session:unavailable","title":"Sessions are unreachable","status":503}"#
     );
     let headers = Problem::UNAVAILABLE.headers();
     assert_eq!(headers["content-type"], "application/problem+json");

@@ -1,4 +1,4 @@
-//! The guard against requests from other sites.
+//! CSRF protection.
 
 use http::header::SET_COOKIE;
 use http::{Method, Request, StatusCode, request};
@@ -62,7 +62,7 @@ fn sec_fetch_site_decides_if_it_is_there() {
 
 /// SECURITY 45
 #[test]
-fn without_it_origin_must_be_the_host_that_was_asked() {
+fn without_it_origin_must_be_the_requested_host() {
     let guard = SameOrigin::new();
     for (host, origin, verdict) in [
         ("example.com", "https://example.com", ALLOWED),
@@ -167,7 +167,7 @@ fn a_function_may_decide_on_origins() {
 
 /// SECURITY 19
 #[test]
-fn what_a_proxy_says_is_believed_only_if_there_is_one() {
+fn what_a_proxy_says_is_trusted_only_if_there_is_one() {
     let request = || {
         Request::post("/")
             .header("host", "backend:8080")
@@ -187,7 +187,7 @@ fn what_a_proxy_says_is_believed_only_if_there_is_one() {
 }
 
 #[test]
-fn a_program_may_send_json_without_a_csrf_token_if_the_application_allows_it() {
+fn an_api_client_may_send_json_without_a_csrf_token_if_the_application_allows_it() {
     let (strict, open) = (
         SameOrigin::new(),
         SameOrigin::new().with_json_programs(true),
@@ -220,7 +220,7 @@ fn a_program_may_send_json_without_a_csrf_token_if_the_application_allows_it() {
 }
 
 #[test]
-fn unsafe_methods_and_sockets_are_guarded_if_the_application_wants_that() {
+fn unsafe_methods_and_sockets_get_the_csrf_check_if_the_application_wants_that() {
     let request = |method: &str| Request::builder().method(method).body(()).unwrap();
     let guarded = |guard: &SameOrigin, method| guard.guards(RequestHead::from(&request(method)));
     let (off, on) = (
@@ -304,20 +304,20 @@ async fn a_csrf_token_that_proves_nothing_more_is_not_looked_up() {
 }
 
 async fn try_sign_in(world: &World, request: request::Builder) -> Result<(), SessionError> {
-    let mut answer = Ok(());
+    let mut result = Ok(());
     world
         .play(request, async |session| {
             let subject = Subject::new("alice").unwrap();
             let ticket = world.sessions.begin_sign_in(&subject).await.unwrap();
-            answer = session.sign_in(SignIn::new(ticket)).await;
+            result = session.sign_in(SignIn::new(ticket)).await;
         })
         .await;
-    answer
+    result
 }
 
 /// SECURITY 45
 #[tokio::test]
-async fn a_sign_in_is_guarded_without_being_asked() {
+async fn a_sign_in_gets_the_csrf_check_by_default() {
     let world = World::new();
     assert!(try_sign_in(&world, own()).await.is_ok());
     for foreign in [
