@@ -10,11 +10,12 @@ use actix_web::web::Bytes;
 use actix_web::{Error, HttpResponse, ResponseError};
 use session_http::Problem;
 
-/// An error that passed a [`SessionMiddleware`](crate::SessionMiddleware), with its response since
-/// then: its own one, plus the headers of the session, such as `Set-Cookie`.
+/// An error that passed a [`SessionMiddleware`](crate::SessionMiddleware), with its completed
+/// response: its own, plus the headers of the session, such as `Set-Cookie`.
 ///
 /// If the session adds nothing to the response, the error is passed on unchanged.
 #[derive(Debug)]
+#[doc(alias = "ErrorWithResponse")]
 pub struct AnsweredError {
     cause: Error,
     status: StatusCode,

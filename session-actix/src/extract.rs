@@ -24,8 +24,8 @@ pub(crate) struct Opened {
     pub(crate) session: Rc<SessionHandle>,
     pub(crate) tokens: Option<session_token::Tokens>,
     pub(crate) credential: Option<Credential>,
-    /// Answers the request before any handler is called. actix-web turns each error of an extractor
-    /// into `None` if a handler takes an `Option`, and a store that does not answer must not look
+    /// Sends the response before any handler is called. actix-web turns each error of an extractor
+    /// into `None` if a handler takes an `Option`, and an unreachable store must not look
     /// like a user who is signed out.
     pub(crate) interrupt: Cell<Option<oneshot::Sender<ServiceResponse>>>,
 }
@@ -58,17 +58,18 @@ impl FromRequest for Session {
 }
 
 /// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is
-/// also for visitors takes an `Option<SignedIn>`. If the store does not answer, both are answered
-/// with 503.
+/// also for anonymous visitors takes an `Option<SignedIn>`. If the store is unreachable, the
+/// response is 503 in both cases.
 ///
 /// ```
 /// use session_actix::SignedIn;
 ///
-/// async fn profile(user: SignedIn) -> String {
-///     format!("You are {}.", user.subject())
+/// async fn profile(session: SignedIn) -> String {
+///     format!("You are {}.", session.subject())
 /// }
 /// ```
 #[derive(Clone, Debug, Deref)]
+#[doc(alias = "LoggedIn", alias = "login", alias = "authenticated")]
 pub struct SignedIn(Member<Session>);
 
 impl FromRequest for SignedIn {
@@ -80,7 +81,7 @@ impl FromRequest for SignedIn {
         let request = request.clone();
         Box::pin(async move {
             match Member::of(session.await?).await {
-                Ok(member) => Ok(Self(member)),
+                Ok(signed_in) => Ok(Self(signed_in)),
                 Err(rejection) => Err(refuse(request, rejection.into()).await),
             }
         })
@@ -88,7 +89,7 @@ impl FromRequest for SignedIn {
 }
 
 /// Returns a rejection that an `Option` may take for "nobody is signed in". With any other, it
-/// answers the request directly.
+/// sends the response directly.
 async fn refuse(request: HttpRequest, rejection: SessionRejection) -> SessionRejection {
     if rejection.is_not_signed_in() {
         return rejection;
@@ -103,8 +104,8 @@ async fn refuse(request: HttpRequest, rejection: SessionRejection) -> SessionRej
 }
 
 /// The signed-in user, as your [`Users`](crate::Users) load them. Rejected with 401 if nobody is
-/// signed in, and with 503 if the store or your database fails. A handler that is also for visitors
-/// takes an `Option<Current<User>>`.
+/// signed in, and with 503 if the store or your database fails. A handler that is also for
+/// anonymous visitors takes an `Option<Current<User>>`.
 ///
 /// ```
 /// use session_actix::Current;
@@ -137,6 +138,7 @@ impl<U: Clone + 'static> FromRequest for Current<U> {
 
 /// As [`SignedIn`], if the sign-in was at most `SECONDS` ago. Rejected with 401 if it was not.
 #[derive(Clone, Debug, Deref)]
+#[doc(alias = "reauthentication", alias = "sudo")]
 pub struct RecentlySignedIn<const SECONDS: u64>(pub SignedIn);
 
 impl<const SECONDS: u64> FromRequest for RecentlySignedIn<SECONDS> {
@@ -144,26 +146,27 @@ impl<const SECONDS: u64> FromRequest for RecentlySignedIn<SECONDS> {
     type Future = LocalBoxFuture<'static, Result<Self, Self::Error>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        let user = SignedIn::from_request(request, payload);
+        let session = SignedIn::from_request(request, payload);
         Box::pin(async move {
-            let user = user.await?;
-            user.within(Duration::from_secs(SECONDS))?;
-            Ok(Self(user))
+            let session = session.await?;
+            session.within(Duration::from_secs(SECONDS))?;
+            Ok(Self(session))
         })
     }
 }
 
-/// As [`SignedIn`], but rejected with 403 if a member of staff [acts
-/// as](session_core::SessionHandle::act_as) the user.
+/// As [`SignedIn`], but rejected with 403 during an
+/// [impersonation](session_core::SessionHandle::act_as).
 ///
 /// ```
 /// use session_actix::InPerson;
 ///
-/// async fn pay(user: InPerson) -> String {
-///     format!("{} pays.", user.subject())
+/// async fn pay(session: InPerson) -> String {
+///     format!("{} pays.", session.subject())
 /// }
 /// ```
 #[derive(Clone, Debug, Deref)]
+#[doc(alias = "impersonation", alias = "NotImpersonated")]
 pub struct InPerson(pub SignedIn);
 
 impl FromRequest for InPerson {
@@ -171,11 +174,11 @@ impl FromRequest for InPerson {
     type Future = LocalBoxFuture<'static, Result<Self, Self::Error>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        let user = SignedIn::from_request(request, payload);
+        let session = SignedIn::from_request(request, payload);
         Box::pin(async move {
-            let user = user.await?;
-            user.in_person()?;
-            Ok(Self(user))
+            let session = session.await?;
+            session.in_person()?;
+            Ok(Self(session))
         })
     }
 }
@@ -191,6 +194,7 @@ impl FromRequest for InPerson {
 /// }
 /// ```
 #[derive(Clone, Debug, Deref)]
+#[doc(alias = "LoginQuery", alias = "return_url")]
 pub struct SignInQuery(pub session_http::SignInQuery);
 
 impl FromRequest for SignInQuery {

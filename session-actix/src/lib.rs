@@ -22,6 +22,11 @@
 //! }
 //! ```
 //!
+//! To sign users in, implement [`Users`] for your database, pass it to [`SessionsBuilder::users`],
+//! and call [`sign_in_as`](SessionHandle::sign_in_as). Handlers then take the user as
+//! `Current<User>`, and [`require_sign_in()`] redirects anonymous visitors to your sign-in page,
+//! which reads the return URL with `SignInQuery`. [`SameOrigin`] configures CSRF protection.
+//!
 //! All names are those of `session-tower`, except for [`SessionMiddleware`], which is called
 //! `SessionLayer` there.
 //!
@@ -32,19 +37,17 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod answered;
-mod answers;
 mod extract;
+mod handlers;
 mod head;
-mod health;
 mod middleware;
 mod rejection;
 mod require_sign_in;
 pub mod tokens;
 
 pub use answered::AnsweredError;
-pub use answers::{Answer, web_view_page};
 pub use extract::{Current, InPerson, RecentlySignedIn, Session, SignInQuery, SignedIn};
-pub use health::{healthz, livez};
+pub use handlers::{Answer, healthz, livez, web_view_page};
 pub use middleware::{SessionMiddleware, SessionService};
 pub use rejection::{Error, SessionRejection};
 pub use require_sign_in::require_sign_in;

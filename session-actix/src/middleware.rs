@@ -32,7 +32,7 @@ pub struct SessionMiddleware {
 session_http::middleware_settings!(SessionMiddleware);
 
 impl SessionMiddleware {
-    /// The part of this middleware if there is another one around it, and the session of that one.
+    /// The role of this middleware if there is another one around it, and the session of that one.
     fn inside(&self, request: &ServiceRequest) -> Option<(Inside, Rc<SessionHandle>)> {
         let extensions = request.extensions();
         let outer = extensions.get::<Opened>()?;
@@ -84,8 +84,8 @@ where
         let inner = Rc::clone(&self.inner);
         let outer = self.middleware.inside(&request);
         if let Some((Inside::Nothing, _)) = outer {
-            let answer = inner.call(request);
-            return Box::pin(answer.map(|answer| answer.map(ServiceResponse::map_into_boxed_body)));
+            let result = inner.call(request);
+            return Box::pin(result.map(|result| result.map(ServiceResponse::map_into_boxed_body)));
         }
         let of = self.middleware.clone();
         Box::pin(async move {
@@ -100,13 +100,13 @@ where
                 };
             }
             let session = Rc::new(session);
-            let answer = handle(&*inner, request, &of.transport, &exchange, &session).await;
-            commit(answer, &exchange, &session).await
+            let result = handle(&*inner, request, &of.transport, &exchange, &session).await;
+            commit(result, &exchange, &session).await
         })
     }
 }
 
-/// Lets the inner service answer, unless the guard refuses the request.
+/// Calls the inner service, unless the request fails the CSRF check.
 async fn handle<S, B>(
     inner: &S,
     request: ServiceRequest,
@@ -122,7 +122,7 @@ where
         let refused = head::response(problem.response());
         return Ok(request.into_response(refused));
     }
-    // Extractors need a way to answer directly: actix-web turns their errors into `None` for a
+    // Extractors need a way to respond directly: actix-web turns their errors into `None` for a
     // handler that takes an `Option`, and an outage would look like a sign-out.
     let (interrupt, interrupted) = oneshot::channel();
     let outer = request.extensions_mut().insert(Opened {
@@ -133,34 +133,34 @@ where
         credential: exchange.credential().cloned(),
         interrupt: Cell::new(Some(interrupt)),
     });
-    // A panic drops everything the handler held but the session, whose state is whole between
+    // A panic drops everything the handler held but the session, whose state is consistent between
     // calls.
-    let answer = session.keep_alive_during(async { inner.call(request).await });
-    let answer = AssertUnwindSafe(answer).catch_unwind();
-    let answer = tokio::select! {
+    let result = session.keep_alive_during(async { inner.call(request).await });
+    let result = AssertUnwindSafe(result).catch_unwind();
+    let result = tokio::select! {
         biased;
-        answer = answer => match answer {
-            Ok(answer) => answer.map(ServiceResponse::map_into_boxed_body),
+        result = result => match result {
+            Ok(response) => response.map(ServiceResponse::map_into_boxed_body),
             Err(panic) => Err(SessionRejection::from(Problem::of_panic(&*panic)).into()),
         },
-        Ok(answer) = interrupted => Ok(answer),
+        Ok(response) = interrupted => Ok(response),
     };
-    if let (Ok(answer), Some(outer)) = (&answer, outer) {
+    if let (Ok(response), Some(outer)) = (&result, outer) {
         // What is between the two middlewares finds its own session again.
-        answer.request().extensions_mut().insert(outer);
+        response.request().extensions_mut().insert(outer);
     }
-    answer
+    result
 }
 
-/// Commits the session and gives the response what it owes to the client.
+/// Commits the session and completes the response.
 async fn commit(
-    answer: Result<ServiceResponse, Error>,
+    result: Result<ServiceResponse, Error>,
     exchange: &Exchange<'_>,
     session: &SessionHandle,
 ) -> Result<ServiceResponse, Error> {
-    let error = match answer {
-        Ok(answer) => {
-            let (request, response) = answer.into_parts();
+    let error = match result {
+        Ok(response) => {
+            let (request, response) = response.into_parts();
             let response = complete(response, exchange, session).await;
             return Ok(ServiceResponse::new(request, response));
         }

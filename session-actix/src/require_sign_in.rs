@@ -26,7 +26,7 @@ use crate::{AnsweredError, Session, SessionRejection, head};
 /// use actix_web::{App, web};
 /// use session_actix::{SessionMiddleware, Sessions, SignedIn, require_sign_in};
 ///
-/// let orders = async |user: SignedIn| format!("The orders of {}.", user.subject());
+/// let orders = async |session: SignedIn| format!("The orders of {}.", session.subject());
 /// let sessions = Sessions::new(store_memory::MemoryStore::new());
 /// let app = App::new()
 ///     .service(web::resource("/orders").wrap(require_sign_in("/sign-in")).to(orders))
@@ -55,10 +55,10 @@ async fn admit<B: MessageBody + 'static>(
     };
     let refused = match session.subject().await {
         Ok(Some(_)) => {
-            let way = way(&page, request.request());
-            return redirect(way, next.call(request).await, &session);
+            let to_sign_in = sign_in_redirect(&page, request.request());
+            return redirect(to_sign_in, next.call(request).await, &session);
         }
-        Ok(None) => way(&page, request.request()).refuse(Problem::NOT_SIGNED_IN),
+        Ok(None) => sign_in_redirect(&page, request.request()).refuse(Problem::NOT_SIGNED_IN),
         Err(error) => Rejection::from(error).response(),
     };
     Ok(request.into_response(head::response(refused)))
@@ -66,12 +66,12 @@ async fn admit<B: MessageBody + 'static>(
 
 /// Sends a user to the sign-in page if a handler, or another middleware, asks for that.
 fn redirect<B: MessageBody + 'static>(
-    way: WayToSignIn,
-    answer: Result<ServiceResponse<B>, Error>,
+    to_sign_in: WayToSignIn,
+    result: Result<ServiceResponse<B>, Error>,
     session: &Session,
 ) -> Result<ServiceResponse, Error> {
-    let problem = match &answer {
-        Ok(answer) => head::problem(answer.response()),
+    let problem = match &result {
+        Ok(response) => head::problem(response.response()),
         Err(error) => {
             let of_handler = || error.as_error::<crate::Error>().map(|it| it.problem());
             let rejection = error.as_error::<SessionRejection>();
@@ -79,17 +79,17 @@ fn redirect<B: MessageBody + 'static>(
         }
     };
     let refusal = match problem {
-        Some(problem) if WayToSignIn::remedies(problem, session) => way.refuse(problem),
-        _ => return answer.map(ServiceResponse::map_into_boxed_body),
+        Some(problem) if WayToSignIn::remedies(problem, session) => to_sign_in.refuse(problem),
+        _ => return result.map(ServiceResponse::map_into_boxed_body),
     };
-    match answer {
-        Ok(answer) => Ok(answer.into_response(head::response(refusal))),
+    match result {
+        Ok(response) => Ok(response.into_response(head::response(refusal))),
         Err(error) => Err(AnsweredError::wrap(error, head::response(refusal))),
     }
 }
 
-/// The way from a request to the sign-in page and back.
-fn way(page: &SignInPage, request: &HttpRequest) -> WayToSignIn {
+/// Prepares a request's redirect to the sign-in page.
+fn sign_in_redirect(page: &SignInPage, request: &HttpRequest) -> WayToSignIn {
     let target = request.uri().path_and_query();
     let target = target.map_or("/", |target| target.as_str());
     head::read(request, |head| {

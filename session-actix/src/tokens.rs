@@ -1,30 +1,42 @@
-//! Tokens for phones and other services: extractors, an answer, and the endpoints of OAuth clients.
+//! Tokens for phones and other services: extractors, a response, and the endpoints of OAuth
+//! clients.
 //!
 //! ```
 //! use actix_web::{App, web};
 //! use session_actix::tokens::{self, Bearer, Grant, Secret, Tokens};
-//! use session_actix::{Problem, SessionMiddleware, SessionRejection, Sessions, SignIn};
+//! use session_actix::{Error, Problem, SessionMiddleware, Sessions};
+//!
+//! #[derive(serde::Deserialize, serde::Serialize)]
+//! struct MyClaims {
+//!     role: String,
+//! }
 //!
 //! # #[derive(serde::Deserialize)]
 //! # struct Login { name: String, password: String }
-//! # async fn user_id(_name: &str) -> Option<u64> { None }
-//! # async fn verify_password(_id: u64, _password: &str) -> bool { false }
-//! async fn sign_in(tokens: Tokens, form: web::Json<Login>) -> Result<Grant, SessionRejection> {
-//!     let id = user_id(&form.name).await.ok_or(Problem::NOT_SIGNED_IN)?; // from your database
-//!     let ticket = tokens.sessions().begin_sign_in(id).await?; // before the password hash is read
-//!     if !verify_password(id, &form.password).await {
-//!         return Err(Problem::NOT_SIGNED_IN.into());
-//!     }
-//!     let session = tokens.new_session();
-//!     session.sign_in(SignIn::new(ticket).label("device", "phone")).await?;
+//! # #[derive(Clone)]
+//! # struct User { role: String }
+//! # async fn verify(_name: &str, _password: &str) -> Option<User> { None }
+//! async fn sign_in(tokens: Tokens, form: web::Json<Login>) -> Result<Grant, Error> {
+//!     let user = verify(&form.name, &form.password).await; // your own function
+//!     let user = user.ok_or(Problem::NOT_SIGNED_IN)?;
+//!     let session = tokens.new_session(); // gets tokens, not a cookie
+//!     session.sign_in_as(&user).label("device", "phone").await?;
 //!     Ok(Grant(tokens.issue(&session).await?))
 //! }
 //!
+//! async fn me(session: Bearer<MyClaims>) -> String {
+//!     format!("{} is {}", session.subject(), session.claims.role)
+//! }
+//!
 //! # fn app(sessions: Sessions, secret: Secret) -> Result<(), Box<dyn std::error::Error>> {
-//! let tokens = Tokens::builder(sessions.clone(), "https://api.example.com", secret).build()?;
+//! // `sessions` are built with `.users(db)`.
+//! let tokens = Tokens::builder(sessions.clone(), "https://api.example.com", secret)
+//!     .claims_from(|user: &User| MyClaims { role: user.role.to_string() })
+//!     .forgive_lost_answers()
+//!     .build()?;
 //! let app = App::new()
 //!     .route("/sign-in", web::post().to(sign_in))
-//!     .route("/me", web::get().to(async |user: Bearer| user.subject().to_string()))
+//!     .route("/me", web::get().to(me))
 //!     .route("/token", web::post().to(tokens::refresh))
 //!     .route("/token/revoke", web::post().to(tokens::revoke))
 //!     .wrap(SessionMiddleware::new(sessions).with_tokens(tokens));
@@ -99,7 +111,7 @@ impl FromRequest for Tokens {
 #[derive(Clone, Debug, Deref)]
 pub struct Bearer<C = IgnoredAny> {
     #[deref]
-    user: SignedIn,
+    session: SignedIn,
     /// The claims, as they were when the token was issued.
     pub claims: C,
 }
@@ -110,12 +122,12 @@ impl<C: DeserializeOwned> FromRequest for Bearer<C> {
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
         let credential = opened(request).and_then(|opened| opened.credential.clone());
-        let user = SignedIn::from_request(request, payload);
+        let session = SignedIn::from_request(request, payload);
         Box::pin(async move {
             let token = tokens::required(credential.as_ref())?;
-            let user = user.await;
+            let session = session.await;
             Ok(Self {
-                user: user.map_err(|rejection| Rejection::clone(&rejection).for_token())?,
+                session: session.map_err(|rejection| Rejection::clone(&rejection).for_token())?,
                 claims: tokens::claims(token)?,
             })
         })
@@ -160,8 +172,8 @@ impl Responder for Grant {
     }
 }
 
-/// Trades a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC
-/// 6749, 6). It reads no cookie and sets none, so it needs no guard against other sites.
+/// Exchanges a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC
+/// 6749, 6). It reads no cookie and sets none, so it needs no CSRF protection.
 pub async fn refresh(tokens: Tokens, form: Bytes) -> HttpResponse {
     head::response(tokens::refresh(&tokens, &form).await)
 }

@@ -58,8 +58,8 @@ async fn look(
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<impl MessageBody>, Error> {
     let path = request.path().to_owned();
-    let answer = next.call(request).await;
-    if let Err(error) = &answer {
+    let result = next.call(request).await;
+    if let Err(error) = &result {
         let own = match error.as_error::<AnsweredError>() {
             Some(answered) => answered.cause(),
             None => error,
@@ -73,7 +73,7 @@ async fn look(
             assert_eq!(error.error_response().status(), StatusCode::FORBIDDEN);
         }
     }
-    answer
+    result
 }
 
 #[actix_web::test]

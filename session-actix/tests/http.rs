@@ -31,7 +31,7 @@ fn main() -> ExitCode {
 fn configure(app: &mut web::ServiceConfig, site: &Site) {
     let middleware = SessionMiddleware::new(site.sessions.clone());
     let middleware = middleware.with_transport(site.transport.clone());
-    let members = web::scope("/members")
+    let account = web::scope("/account")
         .wrap(require_sign_in("/sign-in"))
         .route("/otp", web::get().to(otp))
         .route("/leave", web::get().to(leave))
@@ -64,12 +64,12 @@ fn configure(app: &mut web::ServiceConfig, site: &Site) {
         .service(web::resource("/twice").wrap(middleware.clone()).to(play))
         .service(web::resource("/guarded").wrap(guarded).to(play))
         .service(
-            web::resource("/circle")
-                .wrap(require_sign_in("/circle"))
+            web::resource("/loop")
+                .wrap(require_sign_in("/loop"))
                 .to(async || "a form"),
         )
         .service(admin)
-        .service(members)
+        .service(account)
         .default_service(web::to(play))
         .wrap(middleware);
     let outside = web::scope("/outside")
@@ -87,12 +87,12 @@ fn configure(app: &mut web::ServiceConfig, site: &Site) {
         .service(inside);
 }
 
-async fn me(user: SignedIn) -> String {
-    user.subject().to_string()
+async fn me(session: SignedIn) -> String {
+    session.subject().to_string()
 }
 
-async fn greet(user: Option<SignedIn>) -> String {
-    user.map_or("stranger".into(), |user| user.subject().to_string())
+async fn greet(session: Option<SignedIn>) -> String {
+    session.map_or("anonymous".into(), |session| session.subject().to_string())
 }
 
 /// As Leptos renders a page.
@@ -108,12 +108,12 @@ async fn current(Current(user): Current<User>) -> String {
 }
 
 async fn maybe(user: Option<Current<User>>) -> String {
-    user.map_or("stranger".into(), |Current(user)| user.name)
+    user.map_or("anonymous".into(), |Current(user)| user.name)
 }
 
-async fn otp(user: SignedIn) -> Result<String, Error> {
-    user.require_factor("otp", Duration::from_secs(60))?;
-    Ok(user.subject().to_string())
+async fn otp(session: SignedIn) -> Result<String, Error> {
+    session.require_factor("otp", Duration::from_secs(60))?;
+    Ok(session.subject().to_string())
 }
 
 async fn leave(session: Session) -> Result<String, Error> {
@@ -129,29 +129,29 @@ async fn failing() -> Result<String, Error> {
     Err(std::io::Error::other("a secret path").into())
 }
 
-async fn recent(user: RecentlySignedIn<300>) -> String {
-    user.subject().to_string()
+async fn recent(session: RecentlySignedIn<300>) -> String {
+    session.subject().to_string()
 }
 
-async fn in_person(user: InPerson) -> String {
-    user.subject().to_string()
+async fn in_person(session: InPerson) -> String {
+    session.subject().to_string()
 }
 
 async fn signed_out(site: Data<Site>, form: Bytes) -> Answer {
     Answer(site.signed_out(&form).await)
 }
 
-async fn within(user: SignedIn) -> Result<String, SessionRejection> {
-    user.within(Duration::from_secs(60))?;
-    Ok(user.subject().to_string())
+async fn within(session: SignedIn) -> Result<String, SessionRejection> {
+    session.within(Duration::from_secs(60))?;
+    Ok(session.subject().to_string())
 }
 
 async fn grant(site: Data<Site>, tokens: Tokens) -> Result<Grant, SessionRejection> {
     Ok(Grant(site.grant(&tokens).await?))
 }
 
-async fn bearer(user: Bearer<Claims>) -> String {
-    format!("{} is {}", user.subject(), user.claims.role)
+async fn bearer(session: Bearer<Claims>) -> String {
+    format!("{} is {}", session.subject(), session.claims.role)
 }
 
 async fn stateless(token: Stateless<Claims>) -> String {
@@ -164,11 +164,11 @@ async fn play(
     request: HttpRequest,
 ) -> Result<HttpResponse, SessionRejection> {
     let play = request.headers().get("play").map(|play| play.as_bytes());
-    let answer = site.play(session.0, play).await?;
-    let status = StatusCode::from_u16(answer.status).unwrap_or_default();
+    let handled = site.play(session.0, play).await?;
+    let status = StatusCode::from_u16(handled.status).unwrap_or_default();
     let mut response = HttpResponse::build(status);
-    for header in answer.headers {
+    for header in handled.headers {
         response.append_header(header);
     }
-    Ok(response.streaming(answer.body))
+    Ok(response.streaming(handled.body))
 }

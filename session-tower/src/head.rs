@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use http::{Request, Uri};
 use session_http::RequestHead;
 
-/// The target that the client asked for. A nested router takes the beginning off the request's own.
+/// The target that the client requested. A nested router takes the beginning off the request's own.
 pub(crate) fn target<B>(request: &Request<B>) -> &Uri {
     #[cfg(feature = "axum")]
     if let Some(original) = request.extensions().get::<axum::extract::OriginalUri>() {

@@ -21,6 +21,11 @@
 //! # }
 //! ```
 //!
+//! To sign users in, implement [`Users`] for your database, pass it to [`SessionsBuilder::users`],
+//! and call [`sign_in_as`](SessionHandle::sign_in_as). Handlers then take the user as
+//! `Current<User>`, and [`require_sign_in()`] redirects anonymous visitors to your sign-in page,
+//! which reads the return URL with `SignInQuery`. [`SameOrigin`] configures CSRF protection.
+//!
 //! Any other service finds its session in the request's extensions:
 //!
 //! ```
@@ -52,14 +57,12 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 #[cfg(feature = "axum")]
-mod answers;
-#[cfg(feature = "axum")]
 mod extract;
 #[cfg(all(doc, not(doctest)))] // Its examples need every store: the package `examples` tests them.
 pub mod guide;
-mod head;
 #[cfg(feature = "axum")]
-mod health;
+mod handlers;
+mod head;
 mod layer;
 mod require_sign_in;
 mod response;
@@ -70,13 +73,11 @@ pub mod testing;
 pub mod tokens;
 
 #[cfg(feature = "axum")]
-pub use answers::{Answer, web_view_page};
-#[cfg(feature = "axum")]
 pub use extract::{
     Current, Error, InPerson, RecentlySignedIn, Session, SessionRejection, SignInQuery, SignedIn,
 };
 #[cfg(feature = "axum")]
-pub use health::{healthz, livez};
+pub use handlers::{Answer, healthz, livez, web_view_page};
 pub use layer::SessionLayer;
 pub use require_sign_in::require_sign_in;
 #[doc(inline)]

@@ -29,8 +29,8 @@ use crate::{head, response};
 /// use axum::{Router, routing::get};
 /// use session_tower::{SessionLayer, Sessions, SignedIn, require_sign_in};
 ///
-/// async fn orders(user: SignedIn) -> String {
-///     format!("The orders of {}.", user.subject())
+/// async fn orders(session: SignedIn) -> String {
+///     format!("The orders of {}.", session.subject())
 /// }
 ///
 /// let sessions = Sessions::new(store_memory::MemoryStore::new());
@@ -62,8 +62,9 @@ impl<S> Layer<S> for RequireSignIn {
     }
 }
 
-/// A service for members only: see [`require_sign_in`].
+/// A service for signed-in users only: see [`require_sign_in`].
 #[derive(Clone, Debug)]
+#[doc(alias = "LoginRequired")]
 pub struct MembersOnly<S> {
     inner: S,
     page: SignInPage,
@@ -95,16 +96,16 @@ where
             };
             let refused = match session.subject().await {
                 Ok(Some(_)) => {
-                    let way = way(&page, &request);
-                    let answer = inner.call(request).await?;
-                    match answer.extensions().get().copied() {
+                    let to_sign_in = sign_in_redirect(&page, &request);
+                    let response = inner.call(request).await?;
+                    match response.extensions().get().copied() {
                         Some(problem) if WayToSignIn::remedies(problem, &session) => {
-                            way.refuse(problem)
+                            to_sign_in.refuse(problem)
                         }
-                        _ => return Ok(answer),
+                        _ => return Ok(response),
                     }
                 }
-                Ok(None) => way(&page, &request).refuse(Problem::NOT_SIGNED_IN),
+                Ok(None) => sign_in_redirect(&page, &request).refuse(Problem::NOT_SIGNED_IN),
                 Err(error) => Rejection::from(error).response(),
             };
             Ok(response::of(refused))
@@ -112,8 +113,8 @@ where
     }
 }
 
-/// The way from a request to the sign-in page and back.
-fn way<B>(page: &SignInPage, request: &Request<B>) -> WayToSignIn {
+/// Prepares a request's redirect to the sign-in page.
+fn sign_in_redirect<B>(page: &SignInPage, request: &Request<B>) -> WayToSignIn {
     let transport = request.extensions().get::<Arc<Transport>>();
     let transport = transport.cloned().unwrap_or_default();
     let target = head::target(request).path_and_query();

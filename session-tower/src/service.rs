@@ -22,7 +22,7 @@ use crate::{head, response};
 /// A service with sessions, as [`SessionLayer`](crate::SessionLayer) makes it.
 ///
 /// The inner service finds a [`SessionHandle`] in the request's extensions. It fails only if the
-/// inner service does; a panic of that is answered with 500.
+/// inner service does; a panic in it becomes a 500.
 #[derive(Clone, Debug)]
 pub struct SessionService<S> {
     inner: S,
@@ -39,7 +39,7 @@ impl<S> SessionService<S> {
         }
     }
 
-    /// The part of this layer if there is another one around it, and the session of that one. A
+    /// The role of this layer if there is another one around it, and the session of that one. A
     /// session that the application itself put into the extensions is left alone, too.
     fn inside(&self, extensions: &Extensions) -> Option<(Inside, SessionHandle)> {
         let session = extensions.get::<SessionHandle>()?;
@@ -87,37 +87,37 @@ where
             }
             #[cfg(feature = "testing")]
             if let Some(setup) = request.extensions().get::<crate::testing::Setup>().cloned() {
-                let answer = setup.run(&session).await;
-                return Ok(commit(answer, &exchange, &session).await);
+                let response = setup.run(&session).await;
+                return Ok(commit(response, &exchange, &session).await);
             }
-            let answer = match exchange.guard(&session).await {
+            let response = match exchange.guard(&session).await {
                 Ok(()) => {
                     open(request.extensions_mut(), &transport, &exchange, &session);
                     // Called on its first poll, where a panic is caught. What is passed on to
                     // another function would take room in this future twice.
-                    let answer = lazy(|_| inner.call(request)).flatten();
-                    handle(pin!(answer), &session).await?
+                    let response = lazy(|_| inner.call(request)).flatten();
+                    handle(pin!(response), &session).await?
                 }
                 Err(problem) => response::of(problem.response()),
             };
-            Ok(commit(answer, &exchange, &session).await)
+            Ok(commit(response, &exchange, &session).await)
         })
     }
 }
 
-/// Waits for the answer of the inner service.
+/// Waits for the response of the inner service.
 async fn handle<ResBody, E>(
-    answer: impl Future<Output = Result<Response<ResBody>, E>>,
+    response: impl Future<Output = Result<Response<ResBody>, E>>,
     session: &SessionHandle,
 ) -> Result<Response<ResBody>, E>
 where
     ResBody: Default + 'static,
 {
-    // A panic drops everything the handler held but the session, whose state is whole between
+    // A panic drops everything the handler held but the session, whose state is consistent between
     // calls.
-    let answer = AssertUnwindSafe(session.keep_alive_during(answer)).catch_unwind();
-    match answer.await {
-        Ok(Ok(answer)) => Ok(answer),
+    let response = AssertUnwindSafe(session.keep_alive_during(response)).catch_unwind();
+    match response.await {
+        Ok(Ok(response)) => Ok(response),
         Ok(Err(error)) => {
             session.commit(HandlerOutcome::Failed).await;
             Err(error)
@@ -126,7 +126,7 @@ where
     }
 }
 
-/// Shows the session and its tokens to extractors.
+/// Makes the session and its tokens available to extractors.
 fn open(
     extensions: &mut Extensions,
     transport: &Arc<Transport>,
@@ -152,11 +152,11 @@ fn open(
 
 /// Commits the session, and completes the response.
 async fn commit<ResBody: Default + 'static>(
-    answer: Response<ResBody>,
+    response: Response<ResBody>,
     exchange: &Exchange<'_>,
     session: &SessionHandle,
 ) -> Response<ResBody> {
-    let (mut head, body) = answer.into_parts();
+    let (mut head, body) = response.into_parts();
     match exchange.finish(session, &mut head, false).await {
         Some(text) => response::of(Response::from_parts(head, text)),
         None => Response::from_parts(head, body),

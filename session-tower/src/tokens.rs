@@ -1,42 +1,39 @@
-//! Tokens for phones and other services: extractors, an answer, and the endpoints of OAuth clients.
+//! Tokens for phones and other services: extractors, a response, and the endpoints of OAuth
+//! clients.
 //!
 //! ```
 //! # #[cfg(feature = "axum")] {
 //! use axum::{Json, Router, routing::{get, post}};
-//! use serde::Deserialize;
 //! use session_tower::tokens::{self, Bearer, Grant, Secret, Tokens};
-//! use session_tower::{Problem, SessionLayer, SessionRejection, Sessions, SignIn};
+//! use session_tower::{Error, Problem, SessionLayer, Sessions};
 //! use store_memory::MemoryStore;
+//! # use test_example::{Db, User};
 //!
-//! #[derive(Deserialize)]
+//! #[derive(serde::Deserialize, serde::Serialize)]
 //! struct MyClaims {
 //!     role: String,
 //! }
 //!
 //! # #[derive(serde::Deserialize)]
 //! # struct Login { name: String, password: String }
-//! # async fn user_id(_name: &str) -> Option<u64> { None }
-//! # async fn verify_password(_id: u64, _password: &str) -> bool { false }
-//! async fn sign_in(tokens: Tokens, form: Json<Login>) -> Result<Grant, SessionRejection> {
-//!     let id = user_id(&form.name).await.ok_or(Problem::NOT_SIGNED_IN)?; // from your database
-//!     let ticket = tokens.sessions().begin_sign_in(id).await?; // before the password hash is read
-//!     if !verify_password(id, &form.password).await {
-//!         return Err(Problem::NOT_SIGNED_IN.into());
-//!     }
-//!     let session = tokens.new_session();
-//!     session.insert("role", &"editor").await?;
-//!     session.sign_in(SignIn::new(ticket).label("device", "phone")).await?;
+//! # async fn verify(_name: &str, _password: &str) -> Option<User> { None }
+//! async fn sign_in(tokens: Tokens, form: Json<Login>) -> Result<Grant, Error> {
+//!     let user = verify(&form.name, &form.password).await; // your own function
+//!     let user = user.ok_or(Problem::NOT_SIGNED_IN)?;
+//!     let session = tokens.new_session(); // gets tokens, not a cookie
+//!     session.sign_in_as(&user).label("device", "phone").await?;
 //!     Ok(Grant(tokens.issue(&session).await?))
 //! }
 //!
-//! async fn me(user: Bearer<MyClaims>) -> String {
-//!     format!("{} is {}", user.subject(), user.claims.role)
+//! async fn me(session: Bearer<MyClaims>) -> String {
+//!     format!("{} is {}", session.subject(), session.claims.role)
 //! }
 //!
-//! let sessions = Sessions::new(MemoryStore::new());
+//! # let db = Db::default();
+//! let sessions = Sessions::builder(MemoryStore::new()).users(db).build();
 //! let secret = Secret::parse("b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c")?;
 //! let tokens = Tokens::builder(sessions.clone(), "https://api.example.com", secret)
-//!     .claim("role")
+//!     .claims_from(|user: &User| MyClaims { role: user.role.to_string() })
 //!     .forgive_lost_answers()
 //!     .build()?;
 //! let app: Router = Router::new()
@@ -99,15 +96,15 @@ impl<S: Send + Sync> FromRequestParts<S> for Tokens {
         match parts.extensions.get::<session_token::Tokens>() {
             Some(tokens) => Ok(Self(tokens.clone())),
             None => {
-                tracing::error!("a handler wants tokens, but no SessionLayer around it has any");
+                tracing::error!("a handler takes tokens, but no `SessionLayer` around it has any");
                 Err(Problem::INTERNAL.into())
             }
         }
     }
 }
 
-/// Why a request that needs an access token is refused: 401 with the challenge of RFC 6750, or what
-/// went wrong with its session.
+/// The reason why a request that needs an access token is refused: 401 with the challenge of RFC
+/// 6750, or what went wrong with its session.
 #[derive(Clone, Debug)]
 pub enum TokenRejection {
     /// It has no token.
@@ -143,7 +140,7 @@ impl IntoResponse for TokenRejection {
 /// that [`SignedIn`] can do. Where a cookie is accepted as well, take [`SignedIn`] itself.
 #[derive(Clone, Debug)]
 pub struct Bearer<C = IgnoredAny> {
-    user: SignedIn,
+    session: SignedIn,
     /// The claims, as they were when the token was issued.
     pub claims: C,
 }
@@ -152,7 +149,7 @@ impl<C> Deref for Bearer<C> {
     type Target = SignedIn;
 
     fn deref(&self) -> &Self::Target {
-        &self.user
+        &self.session
     }
 }
 
@@ -162,9 +159,9 @@ impl<S: Send + Sync, C: DeserializeOwned + Send> FromRequestParts<S> for Bearer<
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Self::Rejection> {
         let token = tokens::required(parts.extensions.get::<Credential>())?;
         let claims = tokens::claims(token);
-        let user = SignedIn::from_request_parts(parts, state).await;
+        let session = SignedIn::from_request_parts(parts, state).await;
         Ok(Self {
-            user: user.map_err(|rejection| Rejection::clone(&rejection).for_token())?,
+            session: session.map_err(|rejection| Rejection::clone(&rejection).for_token())?,
             claims: claims?,
         })
     }
@@ -200,7 +197,7 @@ impl<S: Send + Sync, C: DeserializeOwned> FromRequestParts<S> for Stateless<C> {
     }
 }
 
-/// Tokens as an answer: JSON that no cache keeps (RFC 6749, 5.1).
+/// Tokens as a response: JSON that no cache keeps (RFC 6749, 5.1).
 #[derive(Clone, Debug)]
 pub struct Grant(pub TokenResponse);
 
@@ -210,8 +207,8 @@ impl IntoResponse for Grant {
     }
 }
 
-/// Trades a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC
-/// 6749, 6). It reads no cookie and sets none, so it needs no guard against other sites.
+/// Exchanges a refresh token: `POST`, with the form `grant_type=refresh_token&refresh_token=…` (RFC
+/// 6749, 6). It reads no cookie and sets none, so it needs no CSRF protection.
 pub async fn refresh(tokens: Tokens, form: Bytes) -> Response {
     response::of(tokens::refresh(&tokens, &form).await)
 }

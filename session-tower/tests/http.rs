@@ -27,7 +27,7 @@ fn main() -> ExitCode {
 
 fn app(site: Site) -> Router {
     let layer = SessionLayer::new(site.sessions.clone()).with_transport(site.transport.clone());
-    let members = Router::new()
+    let account = Router::new()
         .route("/otp", get(otp))
         .route("/leave", get(leave))
         .route("/orders", any(me))
@@ -57,14 +57,11 @@ fn app(site: Site) -> Router {
         .route("/grant", post(grant))
         .route("/bearer", get(bearer))
         .route("/stateless", get(stateless))
-        .route(
-            "/circle",
-            get("a form").route_layer(require_sign_in("/circle")),
-        )
+        .route("/loop", get("a form").route_layer(require_sign_in("/loop")))
         .route("/twice", any(play).layer(layer.clone()))
         .route("/guarded", any(play).layer(guarded))
         .nest("/admin", admin)
-        .nest("/members", members)
+        .nest("/account", account)
         .fallback(play)
         .layer(layer);
     let outside = Router::new()
@@ -80,12 +77,12 @@ fn app(site: Site) -> Router {
     inside.nest("/outside", outside).with_state(site)
 }
 
-async fn me(user: SignedIn) -> String {
-    user.subject().to_string()
+async fn me(session: SignedIn) -> String {
+    session.subject().to_string()
 }
 
-async fn greet(user: Option<SignedIn>) -> String {
-    user.map_or("stranger".into(), |user| user.subject().to_string())
+async fn greet(session: Option<SignedIn>) -> String {
+    session.map_or("anonymous".into(), |session| session.subject().to_string())
 }
 
 /// As Leptos renders a page.
@@ -100,12 +97,12 @@ async fn current(Current(user): Current<User>) -> String {
 }
 
 async fn maybe(user: Option<Current<User>>) -> String {
-    user.map_or("stranger".into(), |Current(user)| user.name)
+    user.map_or("anonymous".into(), |Current(user)| user.name)
 }
 
-async fn otp(user: SignedIn) -> Result<String, Error> {
-    user.require_factor("otp", Duration::from_secs(60))?;
-    Ok(user.subject().to_string())
+async fn otp(session: SignedIn) -> Result<String, Error> {
+    session.require_factor("otp", Duration::from_secs(60))?;
+    Ok(session.subject().to_string())
 }
 
 async fn leave(session: Session) -> Result<String, Error> {
@@ -121,29 +118,29 @@ async fn failing() -> Result<String, Error> {
     Err(std::io::Error::other("a secret path").into())
 }
 
-async fn recent(user: RecentlySignedIn<300>) -> String {
-    user.subject().to_string()
+async fn recent(session: RecentlySignedIn<300>) -> String {
+    session.subject().to_string()
 }
 
-async fn in_person(user: InPerson) -> String {
-    user.subject().to_string()
+async fn in_person(session: InPerson) -> String {
+    session.subject().to_string()
 }
 
 async fn signed_out(State(site): State<Site>, form: Bytes) -> Answer {
     Answer(site.signed_out(&form).await)
 }
 
-async fn within(user: SignedIn) -> Result<String, SessionRejection> {
-    user.within(Duration::from_secs(60))?;
-    Ok(user.subject().to_string())
+async fn within(session: SignedIn) -> Result<String, SessionRejection> {
+    session.within(Duration::from_secs(60))?;
+    Ok(session.subject().to_string())
 }
 
 async fn grant(State(site): State<Site>, tokens: Tokens) -> Result<Grant, SessionRejection> {
     Ok(Grant(site.grant(&tokens).await?))
 }
 
-async fn bearer(user: Bearer<Claims>) -> String {
-    format!("{} is {}", user.subject(), user.claims.role)
+async fn bearer(session: Bearer<Claims>) -> String {
+    format!("{} is {}", session.subject(), session.claims.role)
 }
 
 async fn stateless(token: Stateless<Claims>) -> String {
@@ -156,9 +153,9 @@ async fn play(
     headers: HeaderMap,
 ) -> Result<Response, SessionRejection> {
     let play = headers.get("play").map(|play| play.as_bytes());
-    let answer = site.play(session.0, play).await?;
-    let body = Body::from_stream(answer.body);
-    let mut response = (AppendHeaders(answer.headers), body).into_response();
-    *response.status_mut() = StatusCode::from_u16(answer.status).unwrap_or_default();
+    let handled = site.play(session.0, play).await?;
+    let body = Body::from_stream(handled.body);
+    let mut response = (AppendHeaders(handled.headers), body).into_response();
+    *response.status_mut() = StatusCode::from_u16(handled.status).unwrap_or_default();
     Ok(response)
 }

@@ -16,7 +16,7 @@ use crate::response;
 ///
 /// async fn greet(session: Session) -> Result<String, SessionRejection> {
 ///     let name: Option<String> = session.get("name").await?;
-///     Ok(format!("Hello, {}!", name.as_deref().unwrap_or("stranger")))
+///     Ok(format!("Hello, {}!", name.as_deref().unwrap_or("visitor")))
 /// }
 /// ```
 ///

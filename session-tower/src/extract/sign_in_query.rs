@@ -19,6 +19,7 @@ use session_http::Transport;
 /// }
 /// ```
 #[derive(Clone, Debug)]
+#[doc(alias = "LoginQuery", alias = "return_url")]
 pub struct SignInQuery(pub session_http::SignInQuery);
 
 impl Deref for SignInQuery {

@@ -11,16 +11,17 @@ use super::rejection::SessionRejection;
 use super::session::Session;
 
 /// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is
-/// also for visitors takes an `Option<SignedIn>`.
+/// also for anonymous visitors takes an `Option<SignedIn>`.
 ///
 /// ```
 /// use session_tower::SignedIn;
 ///
-/// async fn profile(user: SignedIn) -> String {
-///     format!("You are {}.", user.subject())
+/// async fn profile(session: SignedIn) -> String {
+///     format!("You are {}.", session.subject())
 /// }
 /// ```
 #[derive(Clone, Debug)]
+#[doc(alias = "LoggedIn", alias = "login", alias = "authenticated")]
 pub struct SignedIn(Member<Session>);
 
 impl Deref for SignedIn {
@@ -43,13 +44,13 @@ impl<S: Send + Sync> FromRequestParts<S> for SignedIn {
 impl<S: Send + Sync> OptionalFromRequestParts<S> for SignedIn {
     type Rejection = SessionRejection;
 
-    /// `None` if nobody is signed in. A store that does not answer is still an error.
+    /// `None` if nobody is signed in. An unreachable store is still an error.
     async fn from_request_parts(
         parts: &mut Parts,
         state: &S,
     ) -> Result<Option<Self>, Self::Rejection> {
         match <Self as FromRequestParts<S>>::from_request_parts(parts, state).await {
-            Ok(user) => Ok(Some(user)),
+            Ok(session) => Ok(Some(session)),
             Err(rejection) if rejection.is_not_signed_in() => Ok(None),
             Err(rejection) => Err(rejection),
         }
@@ -61,11 +62,12 @@ impl<S: Send + Sync> OptionalFromRequestParts<S> for SignedIn {
 /// ```
 /// use session_tower::RecentlySignedIn;
 ///
-/// async fn change_password(user: RecentlySignedIn<300>) -> String {
-///     format!("{} signed in less than five minutes ago.", user.subject())
+/// async fn change_password(session: RecentlySignedIn<300>) -> String {
+///     format!("{} signed in less than five minutes ago.", session.subject())
 /// }
 /// ```
 #[derive(Clone, Debug)]
+#[doc(alias = "reauthentication", alias = "sudo")]
 pub struct RecentlySignedIn<const SECONDS: u64>(pub SignedIn);
 
 impl<const SECONDS: u64> Deref for RecentlySignedIn<SECONDS> {
@@ -86,17 +88,18 @@ impl<S: Send + Sync, const SECONDS: u64> FromRequestParts<S> for RecentlySignedI
     }
 }
 
-/// As [`SignedIn`], but rejected with 403 if a member of staff [acts
-/// as](session_core::SessionHandle::act_as) the user.
+/// As [`SignedIn`], but rejected with 403 during an
+/// [impersonation](session_core::SessionHandle::act_as).
 ///
 /// ```
 /// use session_tower::InPerson;
 ///
-/// async fn pay(user: InPerson) -> String {
-///     format!("{} pays.", user.subject())
+/// async fn pay(session: InPerson) -> String {
+///     format!("{} pays.", session.subject())
 /// }
 /// ```
 #[derive(Clone, Debug)]
+#[doc(alias = "impersonation", alias = "NotImpersonated")]
 pub struct InPerson(pub SignedIn);
 
 impl Deref for InPerson {

@@ -19,7 +19,7 @@ use tower_service::Service;
 use super::Setup;
 use super::jar::Jar;
 
-/// The host that the clients ask, over HTTPS.
+/// The host that the clients request, over HTTPS.
 const AUTHORITY: &str = "app.test";
 
 /// The largest body that is read.
@@ -62,13 +62,13 @@ impl TestClient {
     }
 
     /// Requests `path` as a script of the application does: behind
-    /// [`require_sign_in`](crate::require_sign_in), the answer is 401 if nobody is signed in.
+    /// [`require_sign_in`](crate::require_sign_in), the response is 401 if nobody is signed in.
     pub async fn get(&self, path: &str) -> Reply {
         let request = self.made_by_page(Method::GET, path, Body::empty());
         self.request(request).await
     }
 
-    /// Opens a page as somebody who follows a link does: if nobody is signed in, the answer leads
+    /// Opens a page as somebody who follows a link does: if nobody is signed in, the response leads
     /// to the sign-in page, which [`Reply::location`] names.
     pub async fn visit(&self, path: &str) -> Reply {
         let request = self.made_by_page(Method::GET, path, Body::empty());
@@ -104,8 +104,8 @@ impl TestClient {
         std::future::poll_fn(|context| Service::<Request<Body>>::poll_ready(&mut app, context))
             .await
             .unwrap_or_else(|never: Infallible| match never {});
-        let answer: Result<Response, Infallible> = app.call(request).await;
-        let (head, body) = answer.unwrap_or_else(|never| match never {}).into_parts();
+        let result: Result<Response, Infallible> = app.call(request).await;
+        let (head, body) = result.unwrap_or_else(|never| match never {}).into_parts();
         self.jar().take(&head.headers, self.sessions.now());
         let body = axum::body::to_bytes(body, MAX_BODY)
             .await
@@ -117,7 +117,7 @@ impl TestClient {
         }
     }
 
-    /// Closes the browser, which forgets the cookies that end with it.
+    /// Closes the browser, which drops the cookies that end with it.
     pub fn close(&self) {
         self.jar().close_browser();
     }
@@ -173,7 +173,7 @@ impl TestClient {
     }
 }
 
-/// The application's answer.
+/// The application's response.
 #[derive(Clone, Debug)]
 pub struct Reply {
     status: StatusCode,

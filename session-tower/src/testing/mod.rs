@@ -9,7 +9,7 @@
 //! use store_memory::MemoryStore;
 //!
 //! fn app(sessions: Sessions) -> Router {
-//!     let me = async |user: SignedIn| user.subject().to_string();
+//!     let me = async |session: SignedIn| session.subject().to_string();
 //!     Router::new().route("/me", get(me)).layer(SessionLayer::new(sessions))
 //! }
 //!

@@ -32,7 +32,7 @@ async fn the_layer_goes_into_a_stack_of_layers_and_its_service_into_a_box() {
 }
 
 #[tokio::test]
-async fn one_service_answers_many_requests_at_once() {
+async fn one_service_handles_many_requests_at_once() {
     let service = layer().layer(service_fn(handle));
     let mut requests = tokio::task::JoinSet::new();
     for _ in 0..50 {

@@ -1,4 +1,4 @@
-//! Services that are no applications of axum's.
+//! Services that do not use axum.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -52,8 +52,8 @@ async fn the_inner_services_error_passes_through_and_edits_are_dropped() {
         insert(&request, "text").await;
         Err::<Response<String>, _>("the inner service's")
     }));
-    let answer = service.oneshot(Request::new(())).await;
-    assert_eq!(answer.unwrap_err(), "the inner service's");
+    let result = service.oneshot(Request::new(())).await;
+    assert_eq!(result.unwrap_err(), "the inner service's");
     assert_eq!(store.usage().sessions, 0);
 }
 

@@ -28,7 +28,7 @@ fn app(sessions: Sessions) -> Router {
     Router::new()
         .route(
             "/orders",
-            get(async |user: SignedIn| user.subject().to_string()),
+            get(async |session: SignedIn| session.subject().to_string()),
         )
         .route_layer(require_sign_in("/sign-in"))
         .route("/enter", post(enter))
@@ -48,7 +48,7 @@ async fn a_client_is_sent_to_sign_in_and_back() {
 }
 
 #[tokio::test]
-async fn a_client_forgets_cookies_in_time_and_when_it_closes() {
+async fn a_client_drops_cookies_in_time_and_when_it_closes() {
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
     let app = TestApp::new(store, app);
@@ -66,10 +66,10 @@ async fn a_client_forgets_cookies_in_time_and_when_it_closes() {
 async fn a_form_and_a_script_are_refused_as_in_a_browser() {
     let client = TestApp::new(MemoryStore::new(), app).client();
     client.visit("/cart?step=2").await;
-    let way = "/sign-in?return_to=%2Fcart%3Fstep%3D2";
-    assert_eq!(client.post("/orders", &()).await.location(), way);
+    let location = "/sign-in?return_to=%2Fcart%3Fstep%3D2";
+    assert_eq!(client.post("/orders", &()).await.location(), location);
     let problem: serde_json::Value = client.get("/orders").await.json();
-    assert_eq!(problem.get("sign_in").unwrap(), way);
+    assert_eq!(problem.get("sign_in").unwrap(), location);
 }
 
 #[tokio::test]

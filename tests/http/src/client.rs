@@ -61,9 +61,9 @@ pub(crate) async fn send_http_2(
 pub(crate) async fn exchange(address: SocketAddr, request: &[&[u8]]) -> String {
     let mut connection = TcpStream::connect(address).await.unwrap();
     connection.write_all(&request.concat()).await.unwrap();
-    let mut answer = Vec::new();
-    connection.read_to_end(&mut answer).await.unwrap();
-    String::from_utf8_lossy(&answer).into_owned()
+    let mut response = Vec::new();
+    connection.read_to_end(&mut response).await.unwrap();
+    String::from_utf8_lossy(&response).into_owned()
 }
 
 pub(crate) fn to(request: request::Builder, path: &str) -> request::Builder {

@@ -21,26 +21,26 @@
 //! |---|---|
 //! | `GET /plain` | takes no session; any text |
 //! | `GET /me` | takes `SignedIn`; its subject |
-//! | `GET /greet` | takes `Option<SignedIn>`; its subject, or `stranger` |
+//! | `GET /greet` | takes `Option<SignedIn>`; its subject, or `anonymous` |
 //! | `GET /later` | takes the request; a stream that takes `Option<SignedIn>` from it; as `/greet` |
 //! | `GET /recent` | takes `RecentlySignedIn<300>`; its subject |
 //! | `GET /in-person` | takes `InPerson`; its subject |
 //! | `GET /within` | takes `SignedIn`, requires `within` 60 s; its subject |
-//! | any method, `/members/orders` | behind `require_sign_in("/sign-in")`, nested under `/members`; the subject |
-//! | any method, `/members/recent` | the same, and takes `RecentlySignedIn<300>` |
-//! | `GET /members/leave` | the same; takes `Session`, signs out, and fails with `NotSignedIn` |
-//! | `GET /members/otp` | the same; takes `SignedIn`, requires the factor `otp` within 60 s, and returns `Error`; its subject |
+//! | any method, `/account/orders` | behind `require_sign_in("/sign-in")`, nested under `/account`; the subject |
+//! | any method, `/account/recent` | the same, and takes `RecentlySignedIn<300>` |
+//! | `GET /account/leave` | the same; takes `Session`, signs out, and fails with `NotSignedIn` |
+//! | `GET /account/otp` | the same; takes `SignedIn`, requires the factor `otp` within 60 s, and returns `Error`; its subject |
 //! | `GET /current` | takes `Current<User>`; name and role: `alice is editor` |
-//! | `GET /maybe` | takes `Option<Current<User>>`; the name, or `stranger` |
+//! | `GET /maybe` | takes `Option<Current<User>>`; the name, or `anonymous` |
 //! | `GET /query` | takes `SignInQuery`; the `Debug` form of its three fields, as a tuple |
 //! | `GET /failing` | returns `Error`; fails with an `io::Error` |
-//! | `GET /circle` | behind `require_sign_in("/circle")`; any text |
+//! | `GET /loop` | behind `require_sign_in("/loop")`; any text |
 //! | `POST /grant` | takes `Tokens`; the `Grant` of [`Site::grant`] |
 //! | `GET /bearer` | takes `Bearer<Claims>`; subject and role: `alice is editor` |
 //! | `GET /stateless` | takes `Stateless<Claims>`; the same |
 //! | any method, `/twice` | as all others, inside a second middleware |
 //! | any method, `/guarded` | as all others, inside a second middleware with the settings `guarded` |
-//! | any method, all others | takes `Session`; the answer of [`Site::play`] |
+//! | any method, all others | takes `Session`; the response of [`Site::play`] |
 //!
 //! Under `/admin` there is a second middleware inside the first, with the sessions `admin_sessions`
 //! and the settings `admin`. It has `GET /admin/me`, `GET /admin/bearer`, and `/admin` for any
@@ -73,6 +73,6 @@ mod provider;
 mod site;
 mod world;
 
-pub use site::{Answer, Claims, Site};
+pub use site::{Claims, HandlerResponse, Site};
 pub use suite::main;
 pub use test_example::User;

@@ -47,7 +47,7 @@ pub struct Claims {
 }
 
 /// The response of a handler that a case brought along.
-pub struct Answer {
+pub struct HandlerResponse {
     /// The status.
     pub status: u16,
     /// The names and values of the headers.
@@ -56,7 +56,7 @@ pub struct Answer {
     pub body: BoxStream<'static, io::Result<Bytes>>,
 }
 
-impl Answer {
+impl HandlerResponse {
     pub(crate) const fn of(body: BoxStream<'static, io::Result<Bytes>>) -> Self {
         Self {
             status: 200,
@@ -76,9 +76,11 @@ impl Answer {
     }
 }
 
-impl std::fmt::Debug for Answer {
+impl std::fmt::Debug for HandlerResponse {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Answer").field(&self.status).finish()
+        f.debug_tuple("HandlerResponse")
+            .field(&self.status)
+            .finish()
     }
 }
 
@@ -93,14 +95,14 @@ impl Site {
         &self,
         session: SessionHandle,
         play: Option<&[u8]>,
-    ) -> Result<Answer, SessionError> {
+    ) -> Result<HandlerResponse, SessionError> {
         match play.and_then(|play| self.plays.take(play)) {
             Some(play) => play(session).await,
-            None => read_n(session).await.into_answer(),
+            None => read_n(session).await.into_response(),
         }
     }
 
-    /// Answers an identity provider that signed somebody out.
+    /// Responds to an identity provider that signed somebody out.
     pub async fn signed_out(&self, form: &[u8]) -> FormAnswer {
         self.provider.answer_logout(&self.sessions, form).await
     }
@@ -121,8 +123,9 @@ impl Site {
     }
 }
 
-type Play =
-    Box<dyn FnOnce(SessionHandle) -> BoxFuture<'static, Result<Answer, SessionError>> + Send>;
+type Play = Box<
+    dyn FnOnce(SessionHandle) -> BoxFuture<'static, Result<HandlerResponse, SessionError>> + Send,
+>;
 
 /// The handlers of requests that are under way.
 #[derive(Clone, Default)]
@@ -143,12 +146,12 @@ impl Plays {
     where
         F: FnOnce(SessionHandle) -> Fut + Send + 'static,
         Fut: Future<Output = A> + Send + 'static,
-        A: IntoAnswer,
+        A: IntoResponse,
     {
         let number = self.next.fetch_add(1, Ordering::Relaxed).to_string();
         let play: Play = Box::new(move |session| {
-            let answer = handler(session);
-            Box::pin(async move { answer.await.into_answer() })
+            let response = handler(session);
+            Box::pin(async move { response.await.into_response() })
         });
         self.plays.lock().insert(number.clone(), play);
         number
@@ -160,39 +163,39 @@ impl Plays {
 }
 
 /// The return type of the cases' handlers.
-pub(crate) trait IntoAnswer: Send {
-    fn into_answer(self) -> Result<Answer, SessionError>;
+pub(crate) trait IntoResponse: Send {
+    fn into_response(self) -> Result<HandlerResponse, SessionError>;
 }
 
-impl IntoAnswer for Answer {
-    fn into_answer(self) -> Result<Answer, SessionError> {
+impl IntoResponse for HandlerResponse {
+    fn into_response(self) -> Result<HandlerResponse, SessionError> {
         Ok(self)
     }
 }
 
-impl IntoAnswer for String {
-    fn into_answer(self) -> Result<Answer, SessionError> {
+impl IntoResponse for String {
+    fn into_response(self) -> Result<HandlerResponse, SessionError> {
         let length = self.len().to_string();
         let body = stream::iter([Ok(Bytes::from(self))]).boxed();
-        Ok(Answer::of(body).with([("content-length", length.as_str())]))
+        Ok(HandlerResponse::of(body).with([("content-length", length.as_str())]))
     }
 }
 
-impl IntoAnswer for StatusCode {
-    fn into_answer(self) -> Result<Answer, SessionError> {
-        let answer = String::from("the handler's").into_answer()?;
+impl IntoResponse for StatusCode {
+    fn into_response(self) -> Result<HandlerResponse, SessionError> {
+        let response = String::from("the handler's").into_response()?;
         let status = self.as_u16();
-        Ok(Answer { status, ..answer })
+        Ok(HandlerResponse { status, ..response })
     }
 }
 
-impl<A: IntoAnswer> IntoAnswer for Result<A, SessionError> {
-    fn into_answer(self) -> Result<Answer, SessionError> {
-        self?.into_answer()
+impl<A: IntoResponse> IntoResponse for Result<A, SessionError> {
+    fn into_response(self) -> Result<HandlerResponse, SessionError> {
+        self?.into_response()
     }
 }
 
-/// An answer whose body is made by `work`, after the head has been sent.
-pub(crate) fn later(work: impl Future<Output = String> + Send + 'static) -> Answer {
-    Answer::of(stream::once(async move { Ok(Bytes::from(work.await)) }).boxed())
+/// A response whose body is made by `work`, after the head has been sent.
+pub(crate) fn later(work: impl Future<Output = String> + Send + 'static) -> HandlerResponse {
+    HandlerResponse::of(stream::once(async move { Ok(Bytes::from(work.await)) }).boxed())
 }

@@ -16,7 +16,7 @@ use test_example::Db;
 use test_intercept::{Intercept, Script};
 
 use crate::client::{cookie, get, post, send};
-use crate::site::{IntoAnswer, Plays, Site};
+use crate::site::{IntoResponse, Plays, Site};
 use crate::suite::{Place, Serve};
 
 pub(crate) const ISSUER: &str = "https://api.example.com";
@@ -140,7 +140,7 @@ impl World {
     }
 
     /// Sends a request without a body.
-    pub(crate) async fn ask(&self, request: request::Builder) -> Response<Incoming> {
+    pub(crate) async fn request(&self, request: request::Builder) -> Response<Incoming> {
         self.send(request, "").await
     }
 
@@ -152,7 +152,7 @@ impl World {
         send(self.address, request.body(body.into()).unwrap()).await
     }
 
-    /// Sends a request that `handler` answers.
+    /// Sends a request that `handler` serves.
     pub(crate) fn play<F, Fut, A>(
         &self,
         request: request::Builder,
@@ -161,7 +161,7 @@ impl World {
     where
         F: FnOnce(SessionHandle) -> Fut + Send + 'static,
         Fut: Future<Output = A> + Send + 'static,
-        A: IntoAnswer,
+        A: IntoResponse,
     {
         let request = request.header("play", self.plays.add(handler));
         send(self.address, request.body(String::new()).unwrap())

@@ -13,10 +13,10 @@ pub(super) fn cases() -> Vec<Case> {
         a_link_from_another_site_keeps_its_writes_behind_a_service_worker,
         a_page_that_a_service_worker_fetches_leads_to_the_sign_in_page,
         a_sign_in_whose_cookie_is_dropped_as_third_party_is_refused,
-        a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_way_back,
-        the_way_back_leads_to_no_other_origin,
-        a_long_link_loses_its_query_and_then_the_way_back,
-        head_takes_no_message,
+        a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_return_url,
+        the_return_url_leads_to_no_other_origin,
+        a_long_link_loses_its_query_and_then_the_return_url,
+        head_takes_no_flash_message,
     ]
 }
 
@@ -44,17 +44,17 @@ async fn a_link_from_another_site_keeps_its_writes_behind_a_service_worker(given
 async fn a_page_that_a_service_worker_fetches_leads_to_the_sign_in_page(given: Given) {
     let world = given.world().await;
     let request = |mode, accept| {
-        let request = fetched(get("/members/orders"), ["same-origin", mode, "empty"]);
+        let request = fetched(get("/account/orders"), ["same-origin", mode, "empty"]);
         (request.header("accept", accept)).header("referer", "https://example.com/worker.js")
     };
     for mode in ["same-origin", "cors"] {
-        let response = world.ask(request(mode, "text/html,*/*;q=0.8")).await;
+        let response = world.request(request(mode, "text/html,*/*;q=0.8")).await;
         assert_eq!(
             response.headers()["location"],
-            "/sign-in?return_to=%2Fmembers%2Forders"
+            "/sign-in?return_to=%2Faccount%2Forders"
         );
         let of_script = world
-            .ask(request(mode, "application/json, text/html"))
+            .request(request(mode, "application/json, text/html"))
             .await;
         assert_eq!(of_script.status(), 401);
     }
@@ -91,30 +91,30 @@ async fn a_sign_in_whose_cookie_is_dropped_as_third_party_is_refused(given: Give
     }
 }
 
-async fn a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_way_back(given: Given) {
+async fn a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_return_url(given: Given) {
     let world = given.with(|it, _| it.with_same_origin(listed())).await;
     let script = |origin: &str| {
-        let request = fetched(get("/members/orders"), ["cross-site", "cors", "empty"]);
+        let request = fetched(get("/account/orders"), ["cross-site", "cors", "empty"]);
         (request.header("origin", origin)).header("referer", format!("{origin}/"))
     };
-    let problem = text(world.ask(script(APP)).await).await;
+    let problem = text(world.request(script(APP)).await).await;
     let problem: serde_json::Value = serde_json::from_str(&problem).unwrap();
     let query = "?return_to=https%3A%2F%2Fapp.example.org%2F";
     assert_eq!(problem["sign_in"], format!("//example.com/sign-in{query}"));
-    let read = text(world.ask(get(&format!("/query{query}"))).await).await;
+    let read = text(world.request(get(&format!("/query{query}"))).await).await;
     assert_eq!(read, format!(r#"("{APP}/", false, None)"#));
 
-    let foreign = world.ask(script("https://evil.example")).await;
+    let foreign = world.request(script("https://evil.example")).await;
     assert!(!text(foreign).await.contains("sign_in"));
     assert_problem(
-        world.ask(get("/members/orders")).await,
+        world.request(get("/account/orders")).await,
         401,
         "not-signed-in",
     )
     .await;
 }
 
-async fn the_way_back_leads_to_no_other_origin(given: Given) {
+async fn the_return_url_leads_to_no_other_origin(given: Given) {
     let world = given.with(|it, _| it.with_same_origin(listed())).await;
     for hostile in [
         "",
@@ -128,28 +128,32 @@ async fn the_way_back_leads_to_no_other_origin(given: Given) {
         "https://app.example.org/%0D%0Ax",
         "javascript://app.example.org/%250Aalert(1)",
     ] {
-        let read = world.ask(get(&format!("/query?return_to={hostile}"))).await;
+        let read = world
+            .request(get(&format!("/query?return_to={hostile}")))
+            .await;
         assert_eq!(text(read).await, r#"("/", false, None)"#, "{hostile}");
     }
 }
 
-async fn a_long_link_loses_its_query_and_then_the_way_back(given: Given) {
+async fn a_long_link_loses_its_query_and_then_the_return_url(given: Given) {
     let world = given.world().await;
     let long = "%7B".repeat(900);
-    let link = get(&format!("/members/orders?filter={long}"));
-    let response = world.ask(link.header("sec-fetch-mode", "navigate")).await;
+    let link = get(&format!("/account/orders?filter={long}"));
+    let response = world
+        .request(link.header("sec-fetch-mode", "navigate"))
+        .await;
     assert_eq!(
         response.headers()["location"],
-        "/sign-in?return_to=%2Fmembers%2Forders"
+        "/sign-in?return_to=%2Faccount%2Forders"
     );
 
-    let by_htmx = get("/members/orders").header("hx-request", "true");
+    let by_htmx = get("/account/orders").header("hx-request", "true");
     let page = format!("https://example.com/{long}");
-    let response = world.ask(by_htmx.header("hx-current-url", page)).await;
+    let response = world.request(by_htmx.header("hx-current-url", page)).await;
     assert_eq!(response.headers()["hx-redirect"], "/sign-in");
 }
 
-async fn head_takes_no_message(given: Given) {
+async fn head_takes_no_flash_message(given: Given) {
     let world = given.world().await;
     let saved = world.play(get("/"), async |session| {
         session.flash("Saved.").await?;

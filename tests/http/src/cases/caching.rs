@@ -1,4 +1,4 @@
-//! What caches are told about a response that depends on a session.
+//! The caching headers of a response that depends on a session.
 
 use http::{Response, request};
 use hyper::body::Incoming;
@@ -46,7 +46,7 @@ fn assert_caching(response: &Response<Incoming>, cache_control: &str, vary: &str
     assert_eq!(lines(response, "vary"), [vary]);
 }
 
-/// Plays a handler that reads the session, and answers with these headers.
+/// Plays a handler that reads the session, and responds with these headers.
 async fn read(world: &World, request: request::Builder, headers: &[Header]) -> Response<Incoming> {
     let headers = headers.to_vec();
     let response = world.play(request, async move |session| {
@@ -82,8 +82,8 @@ async fn a_body_that_is_first_to_read_the_session_is_for_no_shared_cache(given: 
 async fn a_body_that_takes_the_session_from_the_request_is_for_no_shared_cache(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
-    for (cookie, expected, page) in [(&*alice, "no-store", "alice"), ("", "private", "stranger")] {
-        let response = world.ask(with(get("/later"), cookie)).await;
+    for (cookie, expected, page) in [(&*alice, "no-store", "alice"), ("", "private", "anonymous")] {
+        let response = world.request(with(get("/later"), cookie)).await;
         assert_caching(&response, expected, "cookie");
         assert_eq!(text(response).await, page);
     }
@@ -96,7 +96,7 @@ async fn a_response_to_a_token_is_for_no_shared_cache(given: Given) {
         transport.with_header(header).with_tokens(tokens.clone())
     });
     let world = world.await;
-    let issued = text(world.ask(post("/grant")).await).await;
+    let issued = text(world.request(post("/grant")).await).await;
     let issued: serde_json::Value = serde_json::from_str(&issued).unwrap();
     let bearer = format!("Bearer {}", issued["access_token"].as_str().unwrap());
     for (path, expected, page) in [
@@ -104,13 +104,17 @@ async fn a_response_to_a_token_is_for_no_shared_cache(given: Given) {
         // It reads the token, and never the session.
         ("/stateless", "private", "alice is editor"),
     ] {
-        let response = world.ask(get(path).header("authorization", &bearer)).await;
+        let response = world
+            .request(get(path).header("authorization", &bearer))
+            .await;
         assert_caching(&response, expected, "cookie, x-session, authorization");
         assert_eq!(text(response).await, page);
     }
     let alice = world.signed_in("alice").await;
     let (_, token) = alice.split_once('=').unwrap();
-    let response = world.ask(get("/later").header("x-session", token)).await;
+    let response = world
+        .request(get("/later").header("x-session", token))
+        .await;
     assert_caching(&response, "no-store", "cookie, x-session");
     assert_eq!(text(response).await, "alice");
 }

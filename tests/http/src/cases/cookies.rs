@@ -13,7 +13,7 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         a_session_lasts_from_request_to_request,
         the_default_cookie_is_the_recommended_one,
-        a_request_that_does_not_use_its_session_gets_nothing_and_asks_no_store,
+        a_request_that_does_not_use_its_session_gets_nothing_and_queries_no_store,
         a_hundred_requests_without_a_cookie_make_no_session,
         the_application_chooses_the_cookie,
         a_cookie_is_removed_with_the_attributes_that_it_was_set_with,
@@ -64,7 +64,7 @@ fn gets_nothing(response: &Response<Incoming>) {
 }
 
 /// SECURITY 20
-async fn a_request_that_does_not_use_its_session_gets_nothing_and_asks_no_store(given: Given) {
+async fn a_request_that_does_not_use_its_session_gets_nothing_and_queries_no_store(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;
     world.store.fail_all(&[Verb::Load], Fault::Refused);
@@ -153,7 +153,7 @@ async fn of_several_cookies_up_to_eight_are_tried_in_any_order(given: Given) {
         };
         (0..count).map(other).collect::<Vec<_>>().join("; ")
     };
-    let n = async |cookies: String| text(world.ask(with(get("/"), &cookies)).await).await;
+    let n = async |cookies: String| text(world.request(with(get("/"), &cookies)).await).await;
     for cookies in [
         format!("{}; {visitor}", others(1)),
         format!("{visitor}; {}", others(1)),
@@ -165,7 +165,7 @@ async fn of_several_cookies_up_to_eight_are_tried_in_any_order(given: Given) {
     assert_eq!(n(format!("{}; {visitor}", others(8))).await, "None");
     // A session in which somebody is signed in comes first.
     for cookies in [format!("{visitor}; {alice}"), format!("{alice}; {visitor}")] {
-        let response = world.ask(with(get("/me"), &cookies)).await;
+        let response = world.request(with(get("/me"), &cookies)).await;
         assert_eq!(text(response).await, "alice");
     }
 }
@@ -245,7 +245,7 @@ async fn a_planted_session_stays_anonymous(given: Given) {
     });
     let alice = cookie(&response.await).unwrap();
     assert_eq!(world.subject(&planted).await, None);
-    let response = world.ask(with(get("/me"), &alice)).await;
+    let response = world.request(with(get("/me"), &alice)).await;
     assert_eq!(text(response).await, "alice");
     let names = world.play(with(get("/"), &planted), async |session| {
         Ok(session.names().await?.join(" "))
@@ -259,7 +259,7 @@ async fn caches_keep_no_response_that_sets_a_cookie(given: Given) {
     let (visitor, alice) = (world.visitor().await, world.signed_in("alice").await);
     let read = world.play(with(get("/"), &visitor), read_n).await;
     assert_eq!(read.headers()["cache-control"], "private");
-    let read = world.ask(with(get("/me"), &alice)).await;
+    let read = world.request(with(get("/me"), &alice)).await;
     assert_eq!(read.headers()["cache-control"], "no-store");
     let renewed = world.play(with(post("/"), &alice), async |session| {
         session.renew().await?;

@@ -18,10 +18,10 @@ pub(super) fn cases() -> Vec<Case> {
         a_renewal_and_then_a_server_error_signs_nobody_out,
         the_cookie_of_a_completed_sign_in_goes_out_with_a_server_error,
         the_cookie_of_a_sign_in_that_was_renewed_goes_out_with_a_server_error,
-        a_sign_out_removes_the_cookie_whatever_the_handler_answers,
-        a_panic_is_answered_with_500_and_edits_are_dropped,
+        a_sign_out_removes_the_cookie_whatever_the_handler_returns,
+        a_panic_gives_500_and_edits_are_dropped,
         the_cookie_of_a_completed_sign_in_goes_out_after_a_panic,
-        a_commit_that_the_store_refuses_is_answered_with_503,
+        a_commit_that_the_store_refuses_gives_503,
         the_cookie_of_a_completed_sign_in_goes_out_when_the_commit_after_it_fails,
         what_no_handler_asked_for_fails_no_request,
         a_store_that_does_not_load_is_no_empty_session,
@@ -102,7 +102,7 @@ async fn the_cookie_of_a_sign_in_that_was_renewed_goes_out_with_a_server_error(g
     assert_eq!(world.subject(&alice).await.as_deref(), Some("alice"));
 }
 
-async fn a_sign_out_removes_the_cookie_whatever_the_handler_answers(given: Given) {
+async fn a_sign_out_removes_the_cookie_whatever_the_handler_returns(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;
     let response = world.play(with(post("/"), &visitor), async |session| {
@@ -112,7 +112,7 @@ async fn a_sign_out_removes_the_cookie_whatever_the_handler_answers(given: Given
     assert_eq!(cookie(&response.await).as_deref(), Some("__Host-id="));
 }
 
-async fn a_panic_is_answered_with_500_and_edits_are_dropped(given: Given) {
+async fn a_panic_gives_500_and_edits_are_dropped(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;
     let response = world.play(with(post("/"), &visitor), async |session| -> StatusCode {
@@ -138,7 +138,7 @@ async fn the_cookie_of_a_completed_sign_in_goes_out_after_a_panic(given: Given) 
 }
 
 /// SECURITY 42
-async fn a_commit_that_the_store_refuses_is_answered_with_503(given: Given) {
+async fn a_commit_that_the_store_refuses_gives_503(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;
     world.store.fail_all(&Verb::WRITES, Fault::Refused);

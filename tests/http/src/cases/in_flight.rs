@@ -1,4 +1,4 @@
-//! Requests that are under way when their session ends, and requests whose client goes away.
+//! Requests that are under way when their session ends, and requests whose client disconnects.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +17,13 @@ use crate::world::{Given, World, insert_1, read_n, sign_in, sign_out};
 pub(super) fn cases() -> Vec<Case> {
     cases![
         a_session_that_ended_meanwhile_stays_ended_and_the_late_write_is_refused,
-        the_late_answer_to_a_safe_method_passes_without_a_cookie,
-        the_application_may_let_a_late_answer_pass,
-        who_was_signed_out_begins_anew_with_the_next_request,
+        the_late_response_to_a_safe_method_passes_without_a_cookie,
+        the_application_may_let_a_late_response_pass,
+        a_signed_out_user_gets_a_new_session_with_the_next_request,
         of_a_request_whose_client_went_away_nothing_is_committed,
         a_sign_in_goes_on_when_its_client_goes_away,
         a_clone_that_outlives_the_response_can_no_longer_write,
-        who_was_signed_in_when_an_upload_began_is_so_until_it_ends,
+        a_user_stays_signed_in_until_their_upload_ends,
         a_script_that_polls_keeps_nobody_signed_in,
     ]
 }
@@ -62,7 +62,7 @@ async fn a_session_that_ended_meanwhile_stays_ended_and_the_late_write_is_refuse
 }
 
 /// SECURITY 25
-async fn the_late_answer_to_a_safe_method_passes_without_a_cookie(given: Given) {
+async fn the_late_response_to_a_safe_method_passes_without_a_cookie(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     let response = overtaken(&world, &alice, "GET").await;
@@ -71,7 +71,7 @@ async fn the_late_answer_to_a_safe_method_passes_without_a_cookie(given: Given) 
 }
 
 /// SECURITY 25
-async fn the_application_may_let_a_late_answer_pass(given: Given) {
+async fn the_application_may_let_a_late_response_pass(given: Given) {
     let world = given.with(|transport, _| transport.with_when_ended(WhenEnded::Pass));
     let world = world.await;
     let alice = world.signed_in("alice").await;
@@ -81,7 +81,7 @@ async fn the_application_may_let_a_late_answer_pass(given: Given) {
     assert_eq!(world.subject(&alice).await, None);
 }
 
-async fn who_was_signed_out_begins_anew_with_the_next_request(given: Given) {
+async fn a_signed_out_user_gets_a_new_session_with_the_next_request(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     world.play(with(post("/"), &alice), sign_out).await;
@@ -115,7 +115,7 @@ async fn of_a_request_whose_client_went_away_nothing_is_committed(given: Given) 
         })
     };
     tokio::select! {
-        _ = stuck => unreachable!("the handler never answers"),
+        _ = stuck => unreachable!("the handler never responds"),
         () = reached.notified() => {}
     }
     dropped.notified().await;
@@ -145,13 +145,13 @@ async fn a_sign_in_goes_on_when_its_client_goes_away(given: Given) {
 async fn a_clone_that_outlives_the_response_can_no_longer_write(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;
-    let (answered, tried) = (Arc::new(Notify::new()), Arc::new(Semaphore::new(0)));
+    let (responded, tried) = (Arc::new(Notify::new()), Arc::new(Semaphore::new(0)));
     let response = {
-        let (answered, tried) = (answered.clone(), tried.clone());
+        let (responded, tried) = (responded.clone(), tried.clone());
         world.play(with(get("/"), &visitor), async move |session| {
             session.get::<u32>("n").await?;
             tokio::spawn(async move {
-                answered.notified().await;
+                responded.notified().await;
                 let refused = session.insert("n", &2).await.unwrap_err();
                 assert!(matches!(refused, SessionError::Committed));
                 tried.add_permits(1);
@@ -160,14 +160,14 @@ async fn a_clone_that_outlives_the_response_can_no_longer_write(given: Given) {
         })
     };
     response.await;
-    answered.notify_one();
+    responded.notify_one();
     let _tried = tried.acquire().await.unwrap();
     assert_eq!(world.n(&visitor).await, Some(1));
 }
 
 /// The server looks after an upload that takes more than a second. Meanwhile the same user's second
 /// tab gets newer cookies.
-async fn who_was_signed_in_when_an_upload_began_is_so_until_it_ends(given: Given) {
+async fn a_user_stays_signed_in_until_their_upload_ends(given: Given) {
     for reads_first in [false, true] {
         let world = given.world().await;
         let mut tab = world.signed_in("alice").await;
@@ -196,9 +196,9 @@ async fn who_was_signed_in_when_an_upload_began_is_so_until_it_ends(given: Given
             world.play(with(get("/"), &tab), read_n).await;
         }
         received.notify_one();
-        let answer = upload.await.unwrap();
-        assert_eq!(set_cookies(&answer), [""; 0], "{reads_first}");
-        assert_eq!(text(answer).await, "alice", "{reads_first}");
+        let response = upload.await.unwrap();
+        assert_eq!(set_cookies(&response), [""; 0], "{reads_first}");
+        assert_eq!(text(response).await, "alice", "{reads_first}");
         assert_eq!(world.subject(&tab).await.as_deref(), Some("alice"));
         assert_eq!(world.n(&tab).await, Some(2));
     }

@@ -1,27 +1,27 @@
 //! The cases, by subject.
 
+mod base_path;
 mod browsers;
 mod caching;
 mod cookies;
+mod csrf;
+mod error_pages;
 mod failures;
-mod foreign;
-mod guard;
 mod in_flight;
 mod lifetimes;
-mod members;
+mod linked_sessions;
 mod nested;
 mod old_cookies;
 mod origins;
-mod pages;
-mod paths;
-mod people;
 mod prefetch;
+mod problems;
 mod races;
-mod refusals;
+mod return_to;
+mod same_site;
+mod signed_in;
 mod streams;
 mod tokens;
 mod users;
-mod way;
 mod wire;
 
 use crate::suite::Case;
@@ -30,19 +30,19 @@ pub(crate) fn all() -> Vec<Case> {
     [
         cookies::cases(),
         caching::cases(),
-        guard::cases(),
-        foreign::cases(),
+        csrf::cases(),
+        same_site::cases(),
         origins::cases(),
-        members::cases(),
+        signed_in::cases(),
         nested::cases(),
-        pages::cases(),
-        paths::cases(),
-        people::cases(),
-        way::cases(),
+        error_pages::cases(),
+        base_path::cases(),
+        linked_sessions::cases(),
+        return_to::cases(),
         users::cases(),
         browsers::cases(),
         prefetch::cases(),
-        refusals::cases(),
+        problems::cases(),
         failures::cases(),
         in_flight::cases(),
         races::cases(),

@@ -11,7 +11,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_customer_is_no_administrator,
         a_cookie_opens_nothing_under_the_name_of_another,
         each_layer_signs_in_and_out_by_its_own_cookie,
-        a_stricter_guard_inside_counts_for_its_routes,
+        stricter_csrf_protection_inside_counts_for_its_routes,
         two_layers_with_one_cookie_set_it_once,
         a_token_of_the_outer_layer_opens_nothing_inside,
     ]
@@ -21,7 +21,7 @@ pub(super) fn cases() -> Vec<Case> {
 async fn a_customer_is_no_administrator(given: Given) {
     let world = given.world().await;
     let customer = world.signed_in("1").await;
-    let refused = world.ask(with(get("/admin/me"), &customer)).await;
+    let refused = world.request(with(get("/admin/me"), &customer)).await;
     assert_problem(refused, 401, "not-signed-in").await;
     let inside = world.play(with(get("/admin"), &customer), read_n).await;
     assert_eq!(text(inside).await, "None");
@@ -43,9 +43,9 @@ async fn a_cookie_opens_nothing_under_the_name_of_another(given: Given) {
         let (name, _) = own.split_once('=').unwrap();
         let (_, token) = stolen.split_once('=').unwrap();
         let renamed = format!("{name}={token}");
-        let refused = world.ask(with(get(path), &renamed)).await;
+        let refused = world.request(with(get(path), &renamed)).await;
         assert_problem(refused, 401, "not-signed-in").await;
-        let own = world.ask(with(get(path), own)).await;
+        let own = world.request(with(get(path), own)).await;
         assert_eq!(text(own).await, "1");
     }
 }
@@ -62,7 +62,7 @@ async fn each_layer_signs_in_and_out_by_its_own_cookie(given: Given) {
 
     let both = format!("{customer}; {administrator}");
     for (path, name) in [("/me", "alice"), ("/admin/me", "root")] {
-        let response = world.ask(with(get(path), &both)).await;
+        let response = world.request(with(get(path), &both)).await;
         assert_eq!(text(response).await, name);
     }
     let left = world.play(with(post("/admin"), &both), sign_out).await;
@@ -72,7 +72,7 @@ async fn each_layer_signs_in_and_out_by_its_own_cookie(given: Given) {
 }
 
 /// SECURITY 91
-async fn a_stricter_guard_inside_counts_for_its_routes(given: Given) {
+async fn stricter_csrf_protection_inside_counts_for_its_routes(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     let foreign = |path| {
@@ -81,7 +81,7 @@ async fn a_stricter_guard_inside_counts_for_its_routes(given: Given) {
     };
     assert_eq!(world.play(foreign("/"), insert_1).await.status(), 200);
     let refused = world.play(foreign("/guarded"), async |_| -> StatusCode {
-        unreachable!("the guard lets it through")
+        unreachable!("the CSRF check let it through")
     });
     assert_problem(refused.await, 403, "cross-origin").await;
 }
@@ -106,12 +106,12 @@ async fn a_token_of_the_outer_layer_opens_nothing_inside(given: Given) {
     let world = given
         .with(|transport, tokens| transport.with_tokens(tokens.clone()))
         .await;
-    let granted = text(world.ask(post("/grant")).await).await;
+    let granted = text(world.request(post("/grant")).await).await;
     let granted: serde_json::Value = serde_json::from_str(&granted).unwrap();
     let token = format!("Bearer {}", granted["access_token"].as_str().unwrap());
-    let ask = |path| world.ask(get(path).header("authorization", &token));
-    assert_eq!(text(ask("/bearer").await).await, "alice is editor");
+    let fetch = |path| world.request(get(path).header("authorization", &token));
+    assert_eq!(text(fetch("/bearer").await).await, "alice is editor");
     for path in ["/admin/me", "/admin/bearer"] {
-        assert_eq!(ask(path).await.status(), 401);
+        assert_eq!(fetch(path).await.status(), 401);
     }
 }

@@ -10,24 +10,24 @@ pub(super) fn cases() -> Vec<Case> {
         a_lost_renewal_that_was_asked_for_leaves_no_session_behind,
         a_lost_sign_in_keeps_the_session_and_its_entries,
         no_response_removes_a_cookie_that_merely_opens_nothing,
-        an_invented_cookie_is_never_adopted,
+        a_forged_cookie_is_never_adopted,
         a_thief_who_renewed_first_is_out_once_the_owner_signs_out_or_in,
         signing_out_the_others_cannot_be_turned_round,
     ]
 }
 
 /// A well-formed cookie that no server issued. Its first half is a valid id.
-const INVENTED: &str = "__Host-id=AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8gISIjJCUmJw";
+const FORGED: &str = "__Host-id=AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8gISIjJCUmJw";
 
 async fn a_lost_automatic_renewal_signs_nobody_out(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     world.play(with(post("/"), &alice), insert_1).await;
     world.pass(16 * 60);
-    let lost = world.ask(with(get("/me"), &alice)).await;
+    let lost = world.request(with(get("/me"), &alice)).await;
     assert!(cookie(&lost).is_some());
     for _ in 0..6 {
-        let me = world.ask(with(get("/me"), &alice)).await;
+        let me = world.request(with(get("/me"), &alice)).await;
         assert_eq!(set_cookies(&me), [""; 0]);
         assert_eq!(text(me).await, "alice");
     }
@@ -40,12 +40,12 @@ async fn a_lost_renewal_that_was_asked_for_leaves_no_session_behind(given: Given
     let world = given.world().await;
     let stale = world.signed_in("alice").await;
     world.play(with(post("/"), &stale), renew).await;
-    let refused = world.ask(with(get("/me"), &stale)).await;
+    let refused = world.request(with(get("/me"), &stale)).await;
     assert_eq!(set_cookies(&refused), [""; 0]);
     assert_eq!(refused.status(), 401);
     let again = cookie(&world.play(with(post("/"), &stale), as_alice).await).unwrap();
     assert_eq!(
-        text(world.ask(with(get("/me"), &again)).await).await,
+        text(world.request(with(get("/me"), &again)).await).await,
         "alice"
     );
     assert_eq!(world.how_many("alice").await, 1);
@@ -66,7 +66,7 @@ async fn a_lost_sign_in_keeps_the_session_and_its_entries(given: Given) {
         }
         kept = cookie(&world.play(with(post("/"), &kept), as_alice).await).unwrap();
         assert_eq!(
-            text(world.ask(with(get("/me"), &kept)).await).await,
+            text(world.request(with(get("/me"), &kept)).await).await,
             "alice"
         );
         assert_eq!(world.n(&kept).await, Some(1));
@@ -78,8 +78,10 @@ async fn no_response_removes_a_cookie_that_merely_opens_nothing(given: Given) {
     let world = given.world().await;
     let replaced = world.signed_in("alice").await;
     let newer = world.play(with(post("/"), &replaced), as_alice).await;
-    world.ask(with(get("/me"), &cookie(&newer).unwrap())).await;
-    for cookie in [INVENTED, &replaced] {
+    world
+        .request(with(get("/me"), &cookie(&newer).unwrap()))
+        .await;
+    for cookie in [FORGED, &replaced] {
         let request = |mode| with(get("/"), cookie).header("sec-fetch-mode", mode);
         let prefetch = request("navigate").header("sec-purpose", "prefetch");
         for request in [request("navigate"), prefetch, request("cors")] {
@@ -91,17 +93,17 @@ async fn no_response_removes_a_cookie_that_merely_opens_nothing(given: Given) {
 }
 
 /// SECURITY 4
-async fn an_invented_cookie_is_never_adopted(given: Given) {
+async fn a_forged_cookie_is_never_adopted(given: Given) {
     let world = given.world().await;
-    let response = world.play(with(post("/"), INVENTED), insert_1).await;
+    let response = world.play(with(post("/"), FORGED), insert_1).await;
     let id = world.id(&cookie(&response).unwrap()).await.unwrap();
     assert_ne!(id.to_string(), "000102030405060708090a0b0c0d0e0f");
-    assert_eq!(world.id(INVENTED).await, None);
+    assert_eq!(world.id(FORGED).await, None);
 }
 
 async fn a_thief_who_renewed_first_is_out_once_the_owner_signs_out_or_in(given: Given) {
     let world = given.world().await;
-    let me = async |cookie: &str| world.ask(with(get("/me"), cookie)).await.status();
+    let me = async |cookie: &str| world.request(with(get("/me"), cookie)).await.status();
     for signs_in in [false, true] {
         let owner = world.signed_in("alice").await;
         assert_eq!(me(&owner).await, 200);
@@ -122,7 +124,7 @@ async fn a_thief_who_renewed_first_is_out_once_the_owner_signs_out_or_in(given: 
 async fn signing_out_the_others_cannot_be_turned_round(given: Given) {
     let world = given.world().await;
     let copied = world.signed_in("alice").await;
-    world.ask(with(get("/me"), &copied)).await;
+    world.request(with(get("/me"), &copied)).await;
     let sign_out_others = || {
         world.play(with(post("/"), &copied), async |session| {
             Ok(session.sign_out_others().await?.to_string())

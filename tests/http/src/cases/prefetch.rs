@@ -1,4 +1,4 @@
-//! Requests that a browser sends in advance, before anybody has followed the link.
+//! Prefetches: requests that a browser sends, before anybody has followed the link.
 
 use http::{StatusCode, request};
 
@@ -10,11 +10,11 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         a_prefetch_signs_nobody_in,
         a_prefetch_signs_nobody_out,
-        a_prefetch_takes_no_message,
+        a_prefetch_takes_no_flash_message,
     ]
 }
 
-fn in_advance(path: &str) -> [request::Builder; 6] {
+fn prefetch(path: &str) -> [request::Builder; 6] {
     [
         ("sec-purpose", "prefetch;prerender"),
         ("x-sec-purpose", "prefetch"),
@@ -33,7 +33,7 @@ fn in_advance(path: &str) -> [request::Builder; 6] {
 /// SECURITY 45: Chromium says `none`, whatever page asked for the prefetch.
 async fn a_prefetch_signs_nobody_in(given: Given) {
     let world = given.world().await;
-    for request in in_advance("/link") {
+    for request in prefetch("/link") {
         let shown = format!("{request:?}");
         let response = world.play(request, async |session| {
             sign_in(&session, "mallory").await?;
@@ -51,7 +51,7 @@ async fn a_prefetch_signs_nobody_in(given: Given) {
 async fn a_prefetch_signs_nobody_out(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
-    for request in in_advance("/leave") {
+    for request in prefetch("/leave") {
         let response = world.play(with(request, &alice), sign_out).await;
         assert_eq!(set_cookies(&response), [""; 0]);
         assert_problem(response, 403, "cross-origin").await;
@@ -59,7 +59,7 @@ async fn a_prefetch_signs_nobody_out(given: Given) {
     }
 }
 
-async fn a_prefetch_takes_no_message(given: Given) {
+async fn a_prefetch_takes_no_flash_message(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     let saved = world.play(with(get("/"), &alice), async |session| {
@@ -72,7 +72,7 @@ async fn a_prefetch_takes_no_message(given: Given) {
             Ok(session.flashes().await?.join(" "))
         })
     };
-    for request in in_advance("/") {
+    for request in prefetch("/") {
         assert_eq!(text(show(request).await).await, "");
     }
     assert_eq!(text(show(get("/")).await).await, "Saved.");

@@ -11,7 +11,7 @@ use session_core::{LimitPolicy, SessionError, SessionHandle, SignIn, SignInLimit
 use tokio::sync::oneshot;
 
 use crate::client::{assert_problem, cookie, get, post, set_cookies, text, with};
-use crate::site::IntoAnswer;
+use crate::site::IntoResponse;
 use crate::suite::Case;
 use crate::world::{Given, World, as_alice, insert_2, read_n, renew, sign_out};
 
@@ -38,7 +38,7 @@ async fn around<T, Fut, A>(
 ) -> (Response<Incoming>, T)
 where
     Fut: Future<Output = A> + Send + 'static,
-    A: IntoAnswer,
+    A: IntoResponse,
 {
     let ((loaded, has_loaded), (go_on, may_go_on)) = (oneshot::channel(), oneshot::channel());
     let slow = world.play(with(post("/"), cookie), async move |session| {
@@ -104,7 +104,7 @@ async fn a_hundred_increments_beside_other_writes_make_a_hundred(given: Given) {
 async fn usable_and_listed(world: &World, cookies: &[String]) -> usize {
     let mut usable = BTreeSet::new();
     for cookie in cookies {
-        world.ask(with(get("/me"), cookie)).await;
+        world.request(with(get("/me"), cookie)).await;
         usable.extend(world.id(cookie).await);
     }
     let listed = world.sessions.devices_of("alice").await.unwrap();
@@ -178,7 +178,7 @@ async fn a_late_response_leaves_a_newer_cookie_alone(given: Given) {
             };
             let newer = cookie(&response).unwrap();
             // Presenting the new cookie ends the previous session.
-            world.ask(with(get("/me"), &newer)).await;
+            world.request(with(get("/me"), &newer)).await;
             newer
         };
         let (late, newer) = around(&world, &old, insert_2, meanwhile).await;
@@ -206,7 +206,7 @@ async fn a_sign_in_under_way_brings_nothing_back_that_was_signed_out(given: Give
 async fn of_two_renewals_at_once_one_sets_the_cookie_that_works(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
-    world.ask(with(get("/me"), &alice)).await;
+    world.request(with(get("/me"), &alice)).await;
     let id = world.id(&alice).await;
     let first = world.play(with(post("/"), &alice), renew);
     let (second, first) = around(&world, &alice, renew, first).await;
@@ -223,7 +223,7 @@ async fn of_two_sign_ins_at_once_either_cookie_works(given: Given) {
         let responses = join_all([sign_in(), sign_in()]).await;
         let alice = cookie(&responses[kept]).unwrap();
         for _ in 0..3 {
-            let me = world.ask(with(get("/me"), &alice)).await;
+            let me = world.request(with(get("/me"), &alice)).await;
             assert_eq!(text(me).await, "alice");
         }
         assert_eq!(world.n(&alice).await, Some(1));

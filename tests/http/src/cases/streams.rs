@@ -9,7 +9,7 @@ use session_core::SessionError;
 use tokio::sync::Notify;
 
 use crate::client::{body, cookie, get, post, text, with};
-use crate::site::{Answer, later};
+use crate::site::{HandlerResponse, later};
 use crate::suite::Case;
 use crate::world::{Given, sign_out};
 
@@ -90,7 +90,7 @@ async fn a_body_that_fails_changes_nothing_that_was_committed(given: Given) {
             Err::<Bytes, _>(io::Error::other("on purpose"))
         };
         let body = stream::once(failing).boxed();
-        Ok(Answer::of(body))
+        Ok(HandlerResponse::of(body))
     });
     let response = response.await;
     let visitor = cookie(&response).unwrap();

@@ -17,11 +17,11 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         a_token_opens_what_a_cookie_opens_and_gets_no_cookie,
         a_phone_that_signs_in_is_known_by_its_browser,
-        a_refused_token_is_answered_with_a_challenge_and_never_falls_back_to_the_cookie,
-        a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_guard,
+        a_refused_token_gets_a_challenge_and_never_falls_back_to_the_cookie,
+        a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_csrf_check,
         a_sign_in_that_gets_neither_a_cookie_nor_tokens_is_an_error,
-        signing_out_ends_a_token_at_once_but_for_who_asks_nobody,
-        who_has_to_sign_in_again_is_not_told_to_refresh,
+        signing_out_ends_a_token_at_once_except_for_stateless_checks,
+        a_user_who_has_to_sign_in_again_is_not_told_to_refresh,
         a_service_without_sessions_checks_tokens_by_the_published_keys,
         the_endpoints_refresh_and_revoke,
     ]
@@ -29,7 +29,7 @@ pub(super) fn cases() -> Vec<Case> {
 
 const INVALID: &str = r#"Bearer error="invalid_token""#;
 
-/// An application that guards all unsafe methods, and accepts tokens.
+/// An application with tokens, and with CSRF protection for all unsafe methods.
 async fn world(given: Given) -> World {
     let guard = SameOrigin::new().with_unsafe_methods(true);
     let world = given.with(|transport, tokens| {
@@ -40,9 +40,9 @@ async fn world(given: Given) -> World {
     world.await
 }
 
-async fn ask(world: &World, path: &str, authorization: &str) -> Response<Incoming> {
+async fn fetch(world: &World, path: &str, authorization: &str) -> Response<Incoming> {
     world
-        .ask(get(path).header("authorization", authorization))
+        .request(get(path).header("authorization", authorization))
         .await
 }
 
@@ -61,11 +61,11 @@ fn assert_challenge(response: &Response<Incoming>, challenge: &str) {
 
 async fn a_token_opens_what_a_cookie_opens_and_gets_no_cookie(given: Given) {
     let world = world(given).await;
-    let answer = world.ask(post("/grant")).await;
-    assert_eq!(answer.headers()["cache-control"], "no-store");
-    assert_eq!(answer.headers()["pragma"], "no-cache");
-    assert_eq!(set_cookies(&answer), [""; 0]);
-    let issued: serde_json::Value = serde_json::from_str(&text(answer).await).unwrap();
+    let response = world.request(post("/grant")).await;
+    assert_eq!(response.headers()["cache-control"], "no-store");
+    assert_eq!(response.headers()["pragma"], "no-cache");
+    assert_eq!(set_cookies(&response), [""; 0]);
+    let issued: serde_json::Value = serde_json::from_str(&text(response).await).unwrap();
     let bearer = format!("bearer {}", issued["access_token"].as_str().unwrap());
     for (path, expected) in [
         ("/bearer", "alice is editor"),
@@ -74,13 +74,13 @@ async fn a_token_opens_what_a_cookie_opens_and_gets_no_cookie(given: Given) {
         ("/greet", "alice"),
         ("/recent", "alice"),
     ] {
-        let answer = ask(&world, path, &bearer).await;
-        assert_eq!(answer.status(), 200, "{path}");
-        assert_eq!(set_cookies(&answer), [""; 0], "{path}");
-        assert_eq!(text(answer).await, expected);
+        let response = fetch(&world, path, &bearer).await;
+        assert_eq!(response.status(), 200, "{path}");
+        assert_eq!(set_cookies(&response), [""; 0], "{path}");
+        assert_eq!(text(response).await, expected);
     }
-    let answer = ask(&world, "/me", &bearer).await;
-    let mut vary = answer.headers().get_all("vary").iter();
+    let response = fetch(&world, "/me", &bearer).await;
+    let mut vary = response.headers().get_all("vary").iter();
     assert!(vary.any(|names| names.to_str().unwrap().contains("authorization")));
     // No other site can have sent it, so it needs no CSRF token.
     let write = async |headers: &[(&str, &str)]| {
@@ -97,8 +97,10 @@ async fn a_token_opens_what_a_cookie_opens_and_gets_no_cookie(given: Given) {
 async fn a_phone_that_signs_in_is_known_by_its_browser(given: Given) {
     let world = world(given).await;
     let agent = "Mozilla/5.0 (Android 16; Mobile; rv:140.0) Gecko/140.0 Firefox/140.0";
-    let answer = world.ask(post("/grant").header("user-agent", agent)).await;
-    assert_eq!(answer.status(), 200);
+    let response = world
+        .request(post("/grant").header("user-agent", agent))
+        .await;
+    assert_eq!(response.status(), 200);
     let devices = world.sessions.devices_of("alice").await.unwrap();
     let [phone] = devices.as_slice() else {
         panic!("{devices:?}");
@@ -107,9 +109,7 @@ async fn a_phone_that_signs_in_is_known_by_its_browser(given: Given) {
 }
 
 /// SECURITY 68.
-async fn a_refused_token_is_answered_with_a_challenge_and_never_falls_back_to_the_cookie(
-    given: Given,
-) {
+async fn a_refused_token_gets_a_challenge_and_never_falls_back_to_the_cookie(given: Given) {
     let world = world(given).await;
     let (expired, ended) = (issue(&world).await, issue(&world).await);
     let refresh = ended.refresh_token.unwrap();
@@ -128,20 +128,20 @@ async fn a_refused_token_is_answered_with_a_challenge_and_never_falls_back_to_th
         let bearer = format!("Bearer {refused}");
         for path in paths {
             let request = get(path).header("authorization", &bearer);
-            let answer = world.ask(with(request, &alice)).await;
-            assert_eq!(set_cookies(&answer), [""; 0]);
-            assert_challenge(&answer, INVALID);
+            let response = world.request(with(request, &alice)).await;
+            assert_eq!(set_cookies(&response), [""; 0]);
+            assert_challenge(&response, INVALID);
         }
-        assert_eq!(ask(&world, "/plain", &bearer).await.status(), 200);
+        assert_eq!(fetch(&world, "/plain", &bearer).await.status(), 200);
     }
     for path in ["/bearer", "/stateless"] {
-        let answer = world.ask(with(get(path), &alice)).await;
-        assert_challenge(&answer, "Bearer");
+        let response = world.request(with(get(path), &alice)).await;
+        assert_challenge(&response, "Bearer");
     }
 }
 
 /// SECURITY 68: a proxy may add a token of its own to each request.
-async fn a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_guard(given: Given) {
+async fn a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_csrf_check(given: Given) {
     let world = world(given).await;
     let alice = world.signed_in("alice").await;
     let secret = Secret::parse(&"0123456789abcdeffedcba9876543210".repeat(2)).unwrap();
@@ -152,14 +152,14 @@ async fn a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_guard(
     let of_proxy = format!("Bearer {}", issued.access_token);
     for foreign in ["Bearer", "Bearer ", "Bearer a.b.c", "bearer ~", &of_proxy] {
         let request = |path| get(path).header("authorization", foreign);
-        let answer = world.ask(with(request("/me"), &alice)).await;
-        assert_eq!(text(answer).await, "alice", "{foreign}");
-        // Who needs a token is told to fetch one, as is a phone whose token nobody knows any more.
+        let response = world.request(with(request("/me"), &alice)).await;
+        assert_eq!(text(response).await, "alice", "{foreign}");
+        // A client that needs a token is told to fetch one, as is a phone whose token is unknown.
         for path in ["/bearer", "/stateless"] {
-            assert_challenge(&world.ask(with(request(path), &alice)).await, INVALID);
+            assert_challenge(&world.request(with(request(path), &alice)).await, INVALID);
         }
-        assert_challenge(&world.ask(request("/me")).await, INVALID);
-        assert_eq!(world.ask(request("/plain")).await.status(), 200);
+        assert_challenge(&world.request(request("/me")).await, INVALID);
+        assert_eq!(world.request(request("/plain")).await.status(), 200);
 
         let enter = async |session: SessionHandle| {
             sign_in(&session, "alice").await?;
@@ -171,8 +171,8 @@ async fn a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_guard(
         let form = http::Request::post("https://example.com/")
             .header("authorization", foreign)
             .header("sec-fetch-site", "cross-site");
-        let answer = world.play(with(form, &alice), insert_1).await;
-        assert_eq!(answer.status(), StatusCode::FORBIDDEN, "{foreign}");
+        let response = world.play(with(form, &alice), insert_1).await;
+        assert_eq!(response.status(), StatusCode::FORBIDDEN, "{foreign}");
     }
 }
 
@@ -185,82 +185,85 @@ async fn a_sign_in_that_gets_neither_a_cookie_nor_tokens_is_an_error(given: Give
             let bearer = format!("Bearer {}", held.access_token);
             post("/").header("authorization", bearer)
         };
-        let answer = world.play(request(), async |session| {
+        let response = world.play(request(), async |session| {
             sign_in(&session, "alice").await?;
             Ok(StatusCode::OK)
         });
-        assert_problem(answer.await, 400, "no-cookie").await;
+        assert_problem(response.await, 400, "no-cookie").await;
         // A phone that signs in again gets its tokens in the body.
         let tokens = world.tokens.clone();
-        let answer = world.play(request(), async move |session| {
+        let response = world.play(request(), async move |session| {
             sign_in(&session, "alice").await?;
             Ok(tokens.issue(&session).await.unwrap().access_token)
         });
-        let bearer = format!("Bearer {}", text(answer.await).await);
-        assert_eq!(text(ask(&world, "/me", &bearer).await).await, "alice");
+        let bearer = format!("Bearer {}", text(response.await).await);
+        assert_eq!(text(fetch(&world, "/me", &bearer).await).await, "alice");
     }
 }
 
 /// SECURITY 66.
-async fn signing_out_ends_a_token_at_once_but_for_who_asks_nobody(given: Given) {
+async fn signing_out_ends_a_token_at_once_except_for_stateless_checks(given: Given) {
     let world = world(given).await;
     let issued = issue(&world).await;
     let bearer = format!("Bearer {}", issued.access_token);
     world.tokens.revoke(&issued.access_token).await.unwrap();
     for path in ["/bearer", "/me"] {
-        assert_challenge(&ask(&world, path, &bearer).await, INVALID);
+        assert_challenge(&fetch(&world, path, &bearer).await, INVALID);
     }
-    assert_eq!(ask(&world, "/stateless", &bearer).await.status(), 200);
+    assert_eq!(fetch(&world, "/stateless", &bearer).await.status(), 200);
     world.clock.advance(Duration::from_secs(600));
-    assert_eq!(ask(&world, "/stateless", &bearer).await.status(), 401);
+    assert_eq!(fetch(&world, "/stateless", &bearer).await.status(), 401);
 }
 
-async fn who_has_to_sign_in_again_is_not_told_to_refresh(given: Given) {
+async fn a_user_who_has_to_sign_in_again_is_not_told_to_refresh(given: Given) {
     let world = world(given).await;
     let issued = issue(&world).await;
     world.pass(301);
-    let answer = ask(
+    let response = fetch(
         &world,
         "/recent",
         &format!("Bearer {}", issued.access_token),
     )
     .await;
     let expected = r#"Bearer error="insufficient_user_authentication""#;
-    assert_challenge(&answer, expected);
+    assert_challenge(&response, expected);
 }
 
 async fn a_service_without_sessions_checks_tokens_by_the_published_keys(given: Given) {
     let world = world(given).await;
-    let keys = world.ask(get("/outside/keys")).await;
+    let keys = world.request(get("/outside/keys")).await;
     assert_eq!(keys.headers()["cache-control"], "public, max-age=300");
     Verifier::from_jwks(ISSUER, ISSUER, &text(keys).await).unwrap();
     let path = "/outside/stateless";
-    assert_challenge(&world.ask(get(path)).await, "Bearer");
-    assert_challenge(&ask(&world, path, "Bearer x").await, INVALID);
+    assert_challenge(&world.request(get(path)).await, "Bearer");
+    assert_challenge(&fetch(&world, path, "Bearer x").await, INVALID);
     // Such a service has a clock of its own: the test clock has to agree with it.
     let early = format!("Bearer {}", issue(&world).await.access_token);
-    assert_challenge(&ask(&world, path, &early).await, INVALID);
+    assert_challenge(&fetch(&world, path, &early).await, INVALID);
     world.clock.set(SystemClock.now());
     let now = format!("Bearer {}", issue(&world).await.access_token);
-    assert_eq!(text(ask(&world, path, &now).await).await, "alice is editor");
+    assert_eq!(
+        text(fetch(&world, path, &now).await).await,
+        "alice is editor"
+    );
 }
 
 async fn the_endpoints_refresh_and_revoke(given: Given) {
     let world = world(given).await;
     let token = issue(&world).await.refresh_token.unwrap();
-    // A program: nothing in its request shows where it comes from.
+    // An API client: nothing in its request shows where it comes from.
     let send = async |path: &str, form: String| {
         let request = http::Request::post(format!("https://example.com/outside/{path}"));
         world.send(request, form).await
     };
     let form = format!("grant_type=refresh_token&refresh_token={token}");
-    let answer = send("refresh", form.clone()).await;
-    assert_eq!(answer.status(), 200);
-    assert_eq!(answer.headers()["cache-control"], "no-store");
-    assert_eq!(answer.headers()["content-type"], "application/json");
-    let answer = send("revoke", format!("token={token}")).await;
-    assert_eq!(answer.status(), 200);
-    let answer = send("refresh", form).await;
-    assert_eq!(answer.status(), 400);
-    assert_eq!(text(answer).await, r#"{"error":"invalid_grant"}"#);
+    let response = send("refresh", form.clone()).await;
+    assert_eq!(response.status(), 200);
+    assert_eq!(response.headers()["cache-control"], "no-store");
+    assert_eq!(response.headers()["content-type"], "application/json");
+    let response = send("revoke", format!("token={token}")).await;
+    assert_eq!(response.status(), 200);
+    let response = send("refresh", form).await;
+    assert_eq!(response.status(), 400);
+    assert_eq!(text(response).await, r#"{"error":"invalid_grant"}"#);
 }

@@ -10,13 +10,13 @@ use crate::world::Given;
 pub(super) fn cases() -> Vec<Case> {
     cases![
         a_handler_gets_the_user_as_the_database_has_them_now,
-        a_ban_closes_every_way_in,
+        a_ban_closes_every_entry_point,
         a_database_that_is_down_is_503_and_no_sign_out,
         a_route_that_requires_a_factor_leads_to_its_form_and_back,
         a_sign_in_that_took_too_long_says_so,
         a_user_whom_a_handler_signs_out_is_sent_to_sign_in,
         an_error_of_the_application_is_500_and_is_not_shown,
-        a_sign_in_page_behind_its_own_guard_is_an_error_and_no_loop,
+        a_sign_in_page_behind_require_sign_in_is_an_error_and_no_loop,
     ]
 }
 
@@ -24,41 +24,45 @@ fn page(path: &str, cookie: &str) -> request::Builder {
     with(get(path), cookie).header("sec-fetch-mode", "navigate")
 }
 
-const WAYS_IN: [&str; 6] = [
+const ENTRY_POINTS: [&str; 6] = [
     "/current",
     "/maybe",
     "/me",
     "/greet",
-    "/members/orders",
+    "/account/orders",
     "/bearer",
 ];
 
 async fn a_handler_gets_the_user_as_the_database_has_them_now(given: Given) {
     let world = given.with_users().world().await;
-    assert_problem(world.ask(get("/current")).await, 401, "not-signed-in").await;
-    assert_eq!(text(world.ask(get("/maybe")).await).await, "stranger");
+    assert_problem(world.request(get("/current")).await, 401, "not-signed-in").await;
+    assert_eq!(text(world.request(get("/maybe")).await).await, "anonymous");
     let alice = world.signed_in("alice").await;
     world.db.change("alice", |user| user.role = "reader");
     world.db.take_loads();
-    let response = world.ask(with(get("/current"), &alice)).await;
+    let response = world.request(with(get("/current"), &alice)).await;
     assert_eq!(response.headers()["cache-control"], "no-store");
     assert_eq!(text(response).await, "alice is reader");
     // The layer and the extractor share one load, and a page that reads an entry needs none.
-    world.ask(with(get("/members/orders"), &alice)).await;
-    world.ask(with(get("/"), &alice)).await;
+    world.request(with(get("/account/orders"), &alice)).await;
+    world.request(with(get("/"), &alice)).await;
     assert_eq!(world.db.take_loads(), 2);
 }
 
-/// Tries each way in after `event`, with a cookie and with an access token, and again once the
+/// Tries each entry point after `event`, with a cookie and with an access token, and again once the
 /// event is undone: only after a 503 is the user still signed in.
-async fn on_every_way_in(given: Given, event: fn(&test_example::Db), expected: fn(&str) -> u16) {
+async fn on_every_entry_point(
+    given: Given,
+    event: fn(&test_example::Db),
+    expected: fn(&str) -> u16,
+) {
     let world = given.with_users();
     let world = world
         .with(|it, tokens| it.with_tokens(tokens.clone()))
         .await;
-    for path in WAYS_IN {
+    for path in ENTRY_POINTS {
         let alice = world.signed_in("alice").await;
-        let grant = text(world.ask(post("/grant")).await).await;
+        let grant = text(world.request(post("/grant")).await).await;
         let grant: serde_json::Value = serde_json::from_str(&grant).unwrap();
         let bearer = format!("Bearer {}", grant["access_token"].as_str().unwrap());
         let requests = || {
@@ -69,7 +73,7 @@ async fn on_every_way_in(given: Given, event: fn(&test_example::Db), expected: f
         };
         event(&world.db);
         for request in requests() {
-            let response = world.ask(request).await;
+            let response = world.request(request).await;
             assert_eq!(response.status(), expected(path), "{path}");
             assert_eq!(set_cookies(&response), [""; 0]);
             assert!(!text(response).await.contains("alice"), "{path}");
@@ -77,13 +81,13 @@ async fn on_every_way_in(given: Given, event: fn(&test_example::Db), expected: f
         world.db.set_down(false);
         world.db.change("alice", |user| user.is_banned = false);
         for request in requests() {
-            let is_signed_in = text(world.ask(request).await).await.contains("alice");
+            let is_signed_in = text(world.request(request).await).await.contains("alice");
             assert_eq!(is_signed_in, expected(path) == 503, "{path}");
         }
     }
 }
 
-async fn a_ban_closes_every_way_in(given: Given) {
+async fn a_ban_closes_every_entry_point(given: Given) {
     let expected = |path: &str| {
         if matches!(path, "/maybe" | "/greet") {
             200
@@ -91,7 +95,7 @@ async fn a_ban_closes_every_way_in(given: Given) {
             401
         }
     };
-    on_every_way_in(
+    on_every_entry_point(
         given,
         |db| drop(db.change("alice", |it| it.is_banned = true)),
         expected,
@@ -100,7 +104,7 @@ async fn a_ban_closes_every_way_in(given: Given) {
 }
 
 async fn a_database_that_is_down_is_503_and_no_sign_out(given: Given) {
-    on_every_way_in(given, |db| db.set_down(true), |_| 503).await;
+    on_every_entry_point(given, |db| db.set_down(true), |_| 503).await;
 }
 
 async fn a_route_that_requires_a_factor_leads_to_its_form_and_back(given: Given) {
@@ -109,30 +113,38 @@ async fn a_route_that_requires_a_factor_leads_to_its_form_and_back(given: Given)
         .with(|it, tokens| it.with_tokens(tokens.clone()))
         .await;
     let alice = world.signed_in("alice").await;
-    let refused = world.ask(page("/members/otp", &alice)).await;
+    let refused = world.request(page("/account/otp", &alice)).await;
     let location = refused.headers()["location"].to_str().unwrap();
     assert_eq!(
         location,
-        "/sign-in?return_to=%2Fmembers%2Fotp&again=true&factor=otp"
+        "/sign-in?return_to=%2Faccount%2Fotp&again=true&factor=otp"
     );
-    let query = world.ask(get(&location.replace("sign-in", "query"))).await;
-    assert_eq!(text(query).await, r#"("/members/otp", true, Some("otp"))"#);
+    let query = world
+        .request(get(&location.replace("sign-in", "query")))
+        .await;
+    assert_eq!(text(query).await, r#"("/account/otp", true, Some("otp"))"#);
 
     let confirmed = world.play(with(post("/"), &alice), async |session| {
         session.confirm(&User::new("alice"), "otp").await?;
         Ok(StatusCode::OK)
     });
     let alice = cookie(&confirmed.await).unwrap();
-    assert_eq!(world.ask(page("/members/otp", &alice)).await.status(), 200);
+    assert_eq!(
+        world.request(page("/account/otp", &alice)).await.status(),
+        200
+    );
     world.pass(61);
-    assert_eq!(world.ask(page("/members/otp", &alice)).await.status(), 303);
+    assert_eq!(
+        world.request(page("/account/otp", &alice)).await.status(),
+        303
+    );
 
     // RFC 9470
-    let grant = text(world.ask(post("/grant")).await).await;
+    let grant = text(world.request(post("/grant")).await).await;
     let grant: serde_json::Value = serde_json::from_str(&grant).unwrap();
     let bearer = format!("Bearer {}", grant["access_token"].as_str().unwrap());
     let refused = world
-        .ask(get("/members/otp").header("authorization", bearer))
+        .request(get("/account/otp").header("authorization", bearer))
         .await;
     let challenge = &refused.headers()["www-authenticate"];
     assert_eq!(
@@ -168,23 +180,23 @@ async fn a_sign_in_that_took_too_long_says_so(given: Given) {
 async fn a_user_whom_a_handler_signs_out_is_sent_to_sign_in(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
-    let response = world.ask(page("/members/leave", &alice)).await;
+    let response = world.request(page("/account/leave", &alice)).await;
     assert_eq!(
         response.headers()["location"],
-        "/sign-in?return_to=%2Fmembers%2Fleave"
+        "/sign-in?return_to=%2Faccount%2Fleave"
     );
     assert_eq!(world.subject(&alice).await, None);
 }
 
 async fn an_error_of_the_application_is_500_and_is_not_shown(given: Given) {
     let world = given.world().await;
-    let document = text(world.ask(get("/failing")).await).await;
+    let document = text(world.request(get("/failing")).await).await;
     assert_eq!(document, session_http::Problem::INTERNAL.to_json());
 }
 
-async fn a_sign_in_page_behind_its_own_guard_is_an_error_and_no_loop(given: Given) {
+async fn a_sign_in_page_behind_require_sign_in_is_an_error_and_no_loop(given: Given) {
     let world = given.world().await;
-    let response = world.ask(page("/circle", "")).await;
+    let response = world.request(page("/loop", "")).await;
     assert_eq!(response.status(), 500);
     assert!(
         text(response)

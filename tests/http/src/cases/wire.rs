@@ -10,8 +10,8 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         all_cookie_lines_of_http_1_are_read_whatever_bytes_they_hold,
         cookies_that_http_2_splits_are_all_read,
-        over_http_2_the_guard_compares_the_origin_with_the_authority,
-        hostile_cookies_are_answered_and_the_server_lives,
+        over_http_2_the_csrf_check_compares_the_origin_with_the_authority,
+        hostile_cookies_get_a_response_and_the_server_lives,
         a_token_in_the_url_or_in_the_body_is_ignored,
         a_token_stands_in_no_other_part_of_any_response,
     ]
@@ -25,10 +25,10 @@ async fn all_cookie_lines_of_http_1_are_read_whatever_bytes_they_hold(given: Giv
     let world = given.world().await;
     let visitor = world.visitor().await;
     let lines = b"a=\xff\xfe; theme=dark\r\nCookie: __Host-id=junk\r\nCookie: ";
-    let answer = exchange(world.address, &[HEAD, lines, visitor.as_bytes(), END]).await;
-    assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
-    assert!(answer.contains("Some(1)"), "{answer}");
-    assert!(!answer.contains("set-cookie"), "{answer}");
+    let response = exchange(world.address, &[HEAD, lines, visitor.as_bytes(), END]).await;
+    assert!(response.starts_with("HTTP/1.1 200 OK\r\n"), "{response}");
+    assert!(response.contains("Some(1)"), "{response}");
+    assert!(!response.contains("set-cookie"), "{response}");
 }
 
 /// SECURITY 14
@@ -44,7 +44,7 @@ async fn cookies_that_http_2_splits_are_all_read(given: Given) {
 }
 
 /// SECURITY 45
-async fn over_http_2_the_guard_compares_the_origin_with_the_authority(given: Given) {
+async fn over_http_2_the_csrf_check_compares_the_origin_with_the_authority(given: Given) {
     let guard = session_http::SameOrigin::new().with_unsafe_methods(true);
     let world = given
         .with(|transport, _| transport.with_same_origin(guard))
@@ -57,7 +57,7 @@ async fn over_http_2_the_guard_compares_the_origin_with_the_authority(given: Giv
 }
 
 /// SECURITY 5
-async fn hostile_cookies_are_answered_and_the_server_lives(given: Given) {
+async fn hostile_cookies_get_a_response_and_the_server_lives(given: Given) {
     let world = given.world().await;
     let long = "A".repeat(10_000);
     let many = "__Host-id=x; ".repeat(1_000);
@@ -81,17 +81,17 @@ async fn hostile_cookies_are_answered_and_the_server_lives(given: Given) {
         format!("{name}={}", token.to_uppercase()).as_bytes(),
         format!("{}={token}", name.to_uppercase()).as_bytes(),
     ] {
-        let answer = exchange(world.address, &[HEAD, cookie, END]).await;
-        assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
-        assert!(answer.contains("None"), "{answer}");
-        assert!(!answer.contains("set-cookie"), "{answer}");
+        let response = exchange(world.address, &[HEAD, cookie, END]).await;
+        assert!(response.starts_with("HTTP/1.1 200 OK\r\n"), "{response}");
+        assert!(response.contains("None"), "{response}");
+        assert!(!response.contains("set-cookie"), "{response}");
     }
     for broken in [b"__Host-id=a\0b".as_slice(), b"__Host-id=a\nb: c"] {
-        let answer = exchange(world.address, &[HEAD, broken, END]).await;
-        assert!(answer.starts_with("HTTP/1.1 "), "{answer}");
-        assert!(!answer.contains("set-cookie"), "{answer}");
+        let response = exchange(world.address, &[HEAD, broken, END]).await;
+        assert!(response.starts_with("HTTP/1.1 "), "{response}");
+        assert!(!response.contains("set-cookie"), "{response}");
     }
-    assert_eq!(world.ask(get("/")).await.status(), 200);
+    assert_eq!(world.request(get("/")).await.status(), 200);
 }
 
 /// SECURITY 6
@@ -108,7 +108,7 @@ async fn a_token_in_the_url_or_in_the_body_is_ignored(given: Given) {
         let request = request.header("x-session-id", token);
         let response = world.send(request, body).await;
         assert_eq!(set_cookies(&response), [""; 0]);
-        assert_eq!(text(response).await, "stranger");
+        assert_eq!(text(response).await, "anonymous");
     }
 }
 
@@ -121,11 +121,11 @@ async fn a_token_stands_in_no_other_part_of_any_response(given: Given) {
         "/",
         "/me",
         "/greet",
-        "/members/orders",
+        "/account/orders",
         "/plain",
         "/nowhere",
     ] {
-        let response = world.ask(with(get(path), &alice)).await;
+        let response = world.request(with(get(path), &alice)).await;
         for (name, value) in response.headers() {
             let value = String::from_utf8_lossy(value.as_bytes());
             assert!(name == "set-cookie" || !value.contains(token), "{name}");

@@ -1,5 +1,4 @@
-//! Staff who act as a user, web views that a phone opens, and identity providers that sign people
-//! out.
+//! Impersonation, web views that a phone opens, and back-channel logout by an identity provider.
 
 use http::StatusCode;
 use session_core::{ProviderSession, SignIn};
@@ -12,56 +11,56 @@ use crate::world::{Given, World};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
-        staff_act_as_a_user_but_not_where_the_user_is_needed_in_person,
+        impersonation_works_except_on_in_person_routes,
         a_link_signs_a_web_view_in_once_and_nothing_that_only_fetches_it,
         an_identity_provider_signs_out,
     ]
 }
 
 async fn text_of(world: &World, path: &str, cookie: &str) -> String {
-    text(world.ask(with(get(path), cookie)).await).await
+    text(world.request(with(get(path), cookie)).await).await
 }
 
 /// SECURITY 100.
-async fn staff_act_as_a_user_but_not_where_the_user_is_needed_in_person(given: Given) {
+async fn impersonation_works_except_on_in_person_routes(given: Given) {
     let world = given.world().await;
     let bob = world.signed_in("bob").await;
     assert_eq!(text_of(&world, "/in-person", &bob).await, "bob");
-    let answer = world.play(with(post("/"), &bob), async |session| {
+    let response = world.play(with(post("/"), &bob), async |session| {
         session.act_as("alice").await?;
         Ok(StatusCode::OK)
     });
-    // If the answer is lost, the browser comes with the cookie that it has.
-    answer.await;
+    // If the response is lost, the browser comes with the cookie that it has.
+    response.await;
     assert_eq!(text_of(&world, "/in-person", &bob).await, "bob");
-    let answer = world.play(with(post("/"), &bob), async |session| {
+    let response = world.play(with(post("/"), &bob), async |session| {
         session.act_as("alice").await?;
         Ok(StatusCode::OK)
     });
-    let acting = cookie(&answer.await).unwrap();
-    assert_eq!(text_of(&world, "/me", &acting).await, "alice");
+    let impersonation = cookie(&response.await).unwrap();
+    assert_eq!(text_of(&world, "/me", &impersonation).await, "alice");
     for path in ["/in-person", "/recent", "/within"] {
-        let answer = world.ask(with(get(path), &acting)).await;
-        assert_problem(answer, 403, "acting").await;
+        let response = world.request(with(get(path), &impersonation)).await;
+        assert_problem(response, 403, "acting").await;
     }
-    let answer = world.play(with(post("/"), &acting), async |session| {
+    let response = world.play(with(post("/"), &impersonation), async |session| {
         session.stop_acting().await?;
         Ok(StatusCode::OK)
     });
-    let bob = cookie(&answer.await).unwrap();
+    let bob = cookie(&response.await).unwrap();
     assert_eq!(text_of(&world, "/in-person", &bob).await, "bob");
-    assert_eq!(world.subject(&acting).await, None);
+    assert_eq!(world.subject(&impersonation).await, None);
 }
 
 async fn a_link_signs_a_web_view_in_once_and_nothing_that_only_fetches_it(given: Given) {
     let world = given.world().await;
     let phone = world.signed_in("alice").await;
-    let answer = world.play(with(post("/"), &phone), async |session| {
+    let response = world.play(with(post("/"), &phone), async |session| {
         session.web_view_code().await
     });
-    let code = text(answer.await).await;
+    let code = text(response.await).await;
 
-    let page = world.ask(get("/outside/web-view")).await;
+    let page = world.request(get("/outside/web-view")).await;
     assert_eq!(page.headers()["content-type"], "text/html; charset=utf-8");
     assert!(page.headers().contains_key("content-security-policy"));
     assert_eq!(set_cookies(&page), [""; 0]);
@@ -88,20 +87,20 @@ async fn a_link_signs_a_web_view_in_once_and_nothing_that_only_fetches_it(given:
     world
         .play(with(post("/"), &phone), crate::world::sign_out)
         .await;
-    assert_eq!(world.ask(with(get("/me"), &view)).await.status(), 401);
+    assert_eq!(world.request(with(get("/me"), &view)).await.status(), 401);
 }
 
 async fn an_identity_provider_signs_out(given: Given) {
     let world = given.world().await;
     let sign_in = async |sid: &'static str| {
-        let answer = world.play(post("/"), async move |session| {
+        let response = world.play(post("/"), async move |session| {
             let names = ProviderSession::new(PROVIDER, Some("2482"), Some(sid));
             let ticket = session.sessions().begin_sign_in("alice").await?;
             let sign_in = SignIn::new(ticket).provider(names);
             session.sign_in(sign_in).await?;
             Ok(StatusCode::OK)
         });
-        cookie(&answer.await).unwrap()
+        cookie(&response.await).unwrap()
     };
     let (ended, other) = (sign_in("a").await, sign_in("b").await);
     let send = async |form: String| {
@@ -109,20 +108,20 @@ async fn an_identity_provider_signs_out(given: Given) {
         world.send(request, form).await
     };
     let form = logout_form("a", world.sessions.now());
-    // Until the sessions have ended, the provider is asked to come again.
+    // Until the sessions have ended, the provider is asked to retry.
     for verb in [Verb::Load, Verb::SessionsOf, Verb::Delete] {
         world.store.fail_all(&[verb], Fault::Refused);
-        let answer = send(form.clone()).await;
+        let response = send(form.clone()).await;
         world.store.heal();
-        assert_eq!(answer.status(), 503);
-        assert!(answer.headers().contains_key("retry-after"));
+        assert_eq!(response.status(), 503);
+        assert!(response.headers().contains_key("retry-after"));
     }
-    let answer = send(form.clone()).await;
-    assert_eq!(answer.status(), 200);
-    assert_eq!(answer.headers()["cache-control"], "no-store");
+    let response = send(form.clone()).await;
+    assert_eq!(response.status(), 200);
+    assert_eq!(response.headers()["cache-control"], "no-store");
     assert_eq!(world.subject(&ended).await, None);
     assert_eq!(world.subject(&other).await.as_deref(), Some("alice"));
-    let answer = send(form).await;
-    assert_eq!(answer.status(), 400);
-    assert_eq!(text(answer).await, r#"{"error":"invalid_request"}"#);
+    let response = send(form).await;
+    assert_eq!(response.status(), 400);
+    assert_eq!(text(response).await, r#"{"error":"invalid_request"}"#);
 }

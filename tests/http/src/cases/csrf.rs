@@ -1,4 +1,4 @@
-//! Requests that other sites make a browser send.
+//! CSRF protection: requests that other sites make a browser send.
 
 use http::{Request, StatusCode, request};
 use session_core::SessionError;
@@ -12,7 +12,7 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         another_site_signs_nobody_in,
         a_refused_sign_in_says_what_is_missing,
-        the_guard_refuses_before_the_handler_if_the_application_wants_that,
+        the_csrf_check_refuses_before_the_handler_if_the_application_wants_that,
         a_form_is_accepted_by_its_headers_or_by_its_csrf_token,
         a_csrf_token_is_new_with_each_sign_in_and_belongs_to_its_session,
         a_form_of_somebody_else_is_not_sent_as_the_present_user,
@@ -66,14 +66,14 @@ async fn a_refused_sign_in_says_what_is_missing(given: Given) {
 }
 
 /// SECURITY 45
-async fn the_guard_refuses_before_the_handler_if_the_application_wants_that(given: Given) {
+async fn the_csrf_check_refuses_before_the_handler_if_the_application_wants_that(given: Given) {
     let guard = SameOrigin::new().with_unsafe_methods(true);
     let world = given
         .with(|transport, _| transport.with_same_origin(guard))
         .await;
     for request in foreign("/") {
         let response = world.play(request, async |_| -> StatusCode {
-            unreachable!("the guard lets it through")
+            unreachable!("the CSRF check let it through")
         });
         assert_problem(response.await, 403, "cross-origin").await;
     }

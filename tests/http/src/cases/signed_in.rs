@@ -1,4 +1,4 @@
-//! Pages for members, for all, and for those who signed in a moment ago.
+//! Routes that require a sign-in, an optional one, or a recent one.
 
 use test_intercept::{Fault, Verb};
 
@@ -8,104 +8,104 @@ use crate::world::{Given, sign_in, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
-        who_is_not_signed_in_is_answered_with_401,
-        a_page_for_all_knows_members_and_strangers,
-        a_page_for_all_is_an_error_while_the_store_does_not_answer,
-        a_browser_is_sent_to_sign_in_and_back_and_a_program_is_told_401,
-        what_matters_can_demand_a_recent_sign_in,
-        a_member_is_signed_out_after_half_an_hour,
+        an_anonymous_visitor_gets_401,
+        an_optional_sign_in_admits_users_and_anonymous_visitors,
+        an_optional_sign_in_is_an_error_while_the_store_is_unreachable,
+        a_browser_is_sent_to_sign_in_and_back_and_an_api_client_gets_401,
+        a_sensitive_route_can_require_a_recent_sign_in,
+        an_idle_user_is_signed_out_after_half_an_hour,
         the_ids_in_a_device_list_open_nothing,
         other_devices_are_signed_out_at_once,
         the_cookie_of_a_session_that_was_signed_out_is_worth_nothing,
     ]
 }
 
-async fn who_is_not_signed_in_is_answered_with_401(given: Given) {
+async fn an_anonymous_visitor_gets_401(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;
     for cookie in ["", &visitor, "__Host-id=junk"] {
-        let response = world.ask(with(get("/me"), cookie)).await;
+        let response = world.request(with(get("/me"), cookie)).await;
         assert_eq!(response.headers()["www-authenticate"], "Cookie");
         assert_problem(response, 401, "not-signed-in").await;
     }
     let alice = world.signed_in("alice").await;
-    let response = world.ask(with(get("/me"), &alice)).await;
+    let response = world.request(with(get("/me"), &alice)).await;
     assert_eq!(response.headers()["cache-control"], "no-store");
     assert_eq!(text(response).await, "alice");
 }
 
-async fn a_page_for_all_knows_members_and_strangers(given: Given) {
+async fn an_optional_sign_in_admits_users_and_anonymous_visitors(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
-    for (cookie, name) in [("", "stranger"), (&*alice, "alice")] {
-        let response = world.ask(with(get("/greet"), cookie)).await;
+    for (cookie, name) in [("", "anonymous"), (&*alice, "alice")] {
+        let response = world.request(with(get("/greet"), cookie)).await;
         assert_eq!(text(response).await, name);
     }
 }
 
 /// SECURITY 42
-async fn a_page_for_all_is_an_error_while_the_store_does_not_answer(given: Given) {
+async fn an_optional_sign_in_is_an_error_while_the_store_is_unreachable(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     world.store.fail_all(&[Verb::Load], Fault::Refused);
-    for path in ["/greet", "/me", "/recent", "/members/orders"] {
-        let response = world.ask(with(get(path), &alice)).await;
+    for path in ["/greet", "/me", "/recent", "/account/orders"] {
+        let response = world.request(with(get(path), &alice)).await;
         assert_eq!(response.headers()["retry-after"], "1");
         assert_eq!(set_cookies(&response), [""; 0]);
         assert_problem(response, 503, "unavailable").await;
     }
     world.store.heal();
-    let response = world.ask(with(get("/greet"), &alice)).await;
+    let response = world.request(with(get("/greet"), &alice)).await;
     assert_eq!(text(response).await, "alice");
 }
 
-async fn a_browser_is_sent_to_sign_in_and_back_and_a_program_is_told_401(given: Given) {
+async fn a_browser_is_sent_to_sign_in_and_back_and_an_api_client_gets_401(given: Given) {
     let world = given.world().await;
-    let program = world.ask(get("/members/orders")).await;
-    assert_problem(program, 401, "not-signed-in").await;
-    let page = get("/members/orders?page=2").header("accept", "text/html");
-    let refused = world.ask(page).await;
+    let api_client = world.request(get("/account/orders")).await;
+    assert_problem(api_client, 401, "not-signed-in").await;
+    let page = get("/account/orders?page=2").header("accept", "text/html");
+    let refused = world.request(page).await;
     assert_eq!(refused.status(), 303);
     assert_eq!(
         refused.headers()["location"],
-        "/sign-in?return_to=%2Fmembers%2Forders%3Fpage%3D2"
+        "/sign-in?return_to=%2Faccount%2Forders%3Fpage%3D2"
     );
     let alice = world.signed_in("alice").await;
-    let response = world.ask(with(get("/members/orders"), &alice)).await;
+    let response = world.request(with(get("/account/orders"), &alice)).await;
     assert_eq!(text(response).await, "alice");
 }
 
 /// SECURITY 39
-async fn what_matters_can_demand_a_recent_sign_in(given: Given) {
+async fn a_sensitive_route_can_require_a_recent_sign_in(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
-    let ask = async |path: &str| world.ask(with(get(path), &alice)).await;
-    assert_eq!(ask("/recent").await.status(), 200);
-    assert_eq!(ask("/within").await.status(), 200);
+    let fetch = async |path: &str| world.request(with(get(path), &alice)).await;
+    assert_eq!(fetch("/recent").await.status(), 200);
+    assert_eq!(fetch("/within").await.status(), 200);
     world.pass(60);
-    assert_eq!(ask("/within").await.status(), 200);
+    assert_eq!(fetch("/within").await.status(), 200);
     world.pass(1);
-    assert_problem(ask("/within").await, 401, "sign-in-again").await;
-    assert_eq!(ask("/recent").await.status(), 200);
+    assert_problem(fetch("/within").await, 401, "sign-in-again").await;
+    assert_eq!(fetch("/recent").await.status(), 200);
     world.pass(240);
-    assert_problem(ask("/recent").await, 401, "sign-in-again").await;
-    assert_eq!(ask("/me").await.status(), 200);
+    assert_problem(fetch("/recent").await, 401, "sign-in-again").await;
+    assert_eq!(fetch("/me").await.status(), 200);
 
     let response = world.play(with(post("/"), &alice), async |session| {
         sign_in(&session, "alice").await?;
         Ok(http::StatusCode::OK)
     });
     let again = cookie(&response.await).unwrap();
-    let response = world.ask(with(get("/recent"), &again)).await;
+    let response = world.request(with(get("/recent"), &again)).await;
     assert_eq!(response.status(), 200);
 }
 
-async fn a_member_is_signed_out_after_half_an_hour(given: Given) {
+async fn an_idle_user_is_signed_out_after_half_an_hour(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     for (minutes, status) in [(14, 200), (31, 401)] {
         world.pass(minutes * 60);
-        let response = world.ask(with(get("/me"), &alice)).await;
+        let response = world.request(with(get("/me"), &alice)).await;
         assert_eq!(response.status(), status, "after {minutes} minutes");
     }
 }
@@ -116,7 +116,7 @@ async fn the_ids_in_a_device_list_open_nothing(given: Given) {
     let alice = world.signed_in("alice").await;
     // A session whose cookie was never presented is not listed.
     let phone = world.signed_in("alice").await;
-    world.ask(with(get("/me"), &phone)).await;
+    world.request(with(get("/me"), &phone)).await;
     let listed = world.play(with(get("/"), &alice), async |session| {
         let devices = session.devices().await?.into_iter();
         let devices = devices.map(|device| (device.id, device.current));
@@ -127,7 +127,7 @@ async fn the_ids_in_a_device_list_open_nothing(given: Given) {
     assert_eq!(listed.iter().filter(|(_, current)| *current).count(), 1);
     for (id, _) in listed {
         let request = with(get("/me"), &format!("__Host-id={id}"));
-        assert_eq!(world.ask(request).await.status(), 401);
+        assert_eq!(world.request(request).await.status(), 401);
     }
 }
 
@@ -147,7 +147,7 @@ async fn other_devices_are_signed_out_at_once(given: Given) {
     assert_eq!(text(response).await, "1");
     // The device that signed out the others gets a new secret, and the old one is refused.
     for (cookie, status) in [(phone, 401), (laptop, 401), (renewed, 200), (bob, 200)] {
-        let response = world.ask(with(get("/me"), &cookie)).await;
+        let response = world.request(with(get("/me"), &cookie)).await;
         assert_eq!(response.status(), status);
     }
 }
@@ -159,6 +159,6 @@ async fn the_cookie_of_a_session_that_was_signed_out_is_worth_nothing(given: Giv
     world.play(with(post("/"), &alice), sign_out).await;
     for seconds in [0, 59, 3600] {
         world.pass(seconds);
-        assert_eq!(world.ask(with(get("/me"), &alice)).await.status(), 401);
+        assert_eq!(world.request(with(get("/me"), &alice)).await.status(), 401);
     }
 }

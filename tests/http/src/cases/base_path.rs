@@ -34,11 +34,11 @@ async fn the_application_names_the_path_that_a_proxy_removes(given: Given) {
         transport.with_cookie(cookie_below)
     });
     let world = world.await;
-    let page = get("/members/orders?page=2").header("accept", "text/html");
-    let response = world.ask(page).await;
+    let page = get("/account/orders?page=2").header("accept", "text/html");
+    let response = world.request(page).await;
     assert_eq!(
         response.headers()["location"],
-        "/shop/sign-in?return_to=%2Fshop%2Fmembers%2Forders%3Fpage%3D2"
+        "/shop/sign-in?return_to=%2Fshop%2Faccount%2Forders%3Fpage%3D2"
     );
     let visitor = world.visitor().await;
     assert_eq!(world.n(&visitor).await, Some(1));
@@ -57,13 +57,13 @@ async fn a_trusted_proxy_names_the_path_that_it_removes(given: Given) {
             let guard = SameOrigin::new().with_forwarded(is_trusted);
             transport.with_same_origin(guard).with_base_path("/base")
         });
-        let page = get("/members/orders").header("accept", "text/html");
+        let page = get("/account/orders").header("accept", "text/html");
         let response = world
             .await
-            .ask(page.header("x-forwarded-prefix", path))
+            .request(page.header("x-forwarded-prefix", path))
             .await;
         let back = base.replace('/', "%2F");
-        let expected = format!("{base}/sign-in?return_to={back}%2Fmembers%2Forders");
+        let expected = format!("{base}/sign-in?return_to={back}%2Faccount%2Forders");
         assert_eq!(response.headers()["location"], expected, "{path}");
     }
 }

@@ -12,8 +12,8 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         another_site_replaces_no_cookie_whatever_headers_the_browser_sends,
         a_request_that_is_no_top_level_navigation_makes_no_session,
-        a_cookie_for_all_sites_turns_the_guard_on,
-        a_cookie_for_all_sites_does_without_the_guard_if_told_so,
+        a_cookie_for_all_sites_turns_csrf_protection_on,
+        a_cookie_for_all_sites_does_without_csrf_protection_if_told_so,
     ]
 }
 
@@ -72,18 +72,18 @@ fn transfer(cookie: &str) -> request::Builder {
 }
 
 /// SECURITY 105
-async fn a_cookie_for_all_sites_turns_the_guard_on(given: Given) {
+async fn a_cookie_for_all_sites_turns_csrf_protection_on(given: Given) {
     let world = given.with(|transport, _| for_all_sites(transport)).await;
     let alice = world.signed_in("alice").await;
     let refused = world.play(transfer(&alice), async |_| -> StatusCode {
-        unreachable!("the guard lets it through")
+        unreachable!("the CSRF check let it through")
     });
     assert_problem(refused.await, 403, "cross-origin").await;
     let own = world.play(with(post("/transfer"), &alice), insert_1).await;
     assert_eq!(own.status(), 200);
 }
 
-async fn a_cookie_for_all_sites_does_without_the_guard_if_told_so(given: Given) {
+async fn a_cookie_for_all_sites_does_without_csrf_protection_if_told_so(given: Given) {
     let open = SameOrigin::new().with_unsafe_methods(false);
     let world = given.with(|transport, _| for_all_sites(transport).with_same_origin(open));
     let world = world.await;

@@ -13,18 +13,18 @@ use crate::world::{Given, World, insert_1, read_n};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
-        without_the_middleware_a_handler_that_takes_a_session_is_answered_with_500,
-        bad_names_and_values_are_answered_with_what_is_wrong,
+        without_the_middleware_a_handler_that_takes_a_session_gives_500,
+        bad_names_and_values_get_a_problem_that_says_why,
         a_session_that_would_grow_too_large_is_refused_by_the_commit,
         an_entry_of_another_type_reads_as_absent_and_the_session_lives,
-        a_store_out_of_reach_is_answered_with_503_where_the_session_is_used,
-        one_sign_in_too_many_is_answered_with_409,
+        an_unreachable_store_gives_503_where_the_session_is_used,
+        one_sign_in_too_many_gives_409,
     ]
 }
 
-async fn without_the_middleware_a_handler_that_takes_a_session_is_answered_with_500(given: Given) {
+async fn without_the_middleware_a_handler_that_takes_a_session_gives_500(given: Given) {
     let world = given.world().await;
-    let response = world.ask(get("/outside/session")).await;
+    let response = world.request(get("/outside/session")).await;
     assert_problem(response, 500, "internal").await;
 }
 
@@ -39,7 +39,7 @@ async fn put(world: &World, cookie: &str, name: &str, value: String) -> http::Re
     response.await
 }
 
-async fn bad_names_and_values_are_answered_with_what_is_wrong(given: Given) {
+async fn bad_names_and_values_get_a_problem_that_says_why(given: Given) {
     let world = given.world().await;
     let put = async |name: &str, value: String| put(&world, "", name, value).await;
     assert_eq!(put("a", "1".into()).await.status(), 200);
@@ -77,7 +77,7 @@ async fn an_entry_of_another_type_reads_as_absent_and_the_session_lives(given: G
 }
 
 /// SECURITY 42
-async fn a_store_out_of_reach_is_answered_with_503_where_the_session_is_used(given: Given) {
+async fn an_unreachable_store_gives_503_where_the_session_is_used(given: Given) {
     let world = given.world().await;
     let visitor = world.visitor().await;
     world.store.fail_all(&[Verb::Load], Fault::Refused);
@@ -91,13 +91,13 @@ async fn a_store_out_of_reach_is_answered_with_503_where_the_session_is_used(giv
         assert_eq!(set_cookies(&response), [""; 0]);
         assert_problem(response, 503, "unavailable").await;
     }
-    let response = world.ask(with(get("/plain"), &visitor)).await;
+    let response = world.request(with(get("/plain"), &visitor)).await;
     assert_eq!(response.status(), 200);
     world.store.heal();
     assert_eq!(world.n(&visitor).await, Some(1));
 }
 
-async fn one_sign_in_too_many_is_answered_with_409(given: Given) {
+async fn one_sign_in_too_many_gives_409(given: Given) {
     let world = given.world().await;
     let enter = async || {
         let response = world.play(post("/"), async |session| {

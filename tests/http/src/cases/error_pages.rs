@@ -1,4 +1,4 @@
-//! What people see where programs get a problem document.
+//! Error pages, which browsers get where API clients get a problem document.
 
 use http::{StatusCode, request};
 use hyper::body::Incoming;
@@ -10,16 +10,16 @@ use crate::world::{Given, insert_1};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
-        a_person_sees_a_page_where_a_program_gets_a_document,
+        a_browser_gets_a_page_where_an_api_client_gets_a_document,
         an_empty_user_name_is_called_so,
         the_application_brings_its_own_page,
-        a_missing_middleware_is_answered_with_what_to_do,
-        a_sign_in_from_another_machine_over_plain_http_is_answered_with_what_to_do,
+        a_missing_middleware_gets_a_hint,
+        a_sign_in_from_another_machine_over_plain_http_gets_a_hint,
     ]
 }
 
 /// A request of somebody who follows a link or sends a form.
-fn by_person(request: request::Builder) -> request::Builder {
+fn by_browser(request: request::Builder) -> request::Builder {
     let request = request.header("sec-fetch-mode", "navigate");
     request.header("accept", "text/html,*/*;q=0.8")
 }
@@ -33,22 +33,22 @@ async fn page(response: http::Response<Incoming>, status: u16) -> String {
     text(response).await
 }
 
-async fn a_person_sees_a_page_where_a_program_gets_a_document(given: Given) {
+async fn a_browser_gets_a_page_where_an_api_client_gets_a_document(given: Given) {
     let world = given.world().await;
-    let stranger = page(world.ask(by_person(get("/me"))).await, 401).await;
-    assert!(stranger.contains("<h1>Please sign in</h1>"), "{stranger}");
-    assert!(!stranger.contains("<script"), "{stranger}");
-    assert_problem(world.ask(get("/me")).await, 401, "not-signed-in").await;
+    let anonymous = page(world.request(by_browser(get("/me"))).await, 401).await;
+    assert!(anonymous.contains("<h1>Please sign in</h1>"), "{anonymous}");
+    assert!(!anonymous.contains("<script"), "{anonymous}");
+    assert_problem(world.request(get("/me")).await, 401, "not-signed-in").await;
 
     let alice = world.signed_in("alice").await;
     world.store.fail_all(&Verb::ALL, Fault::Refused);
     for response in [
-        world.ask(by_person(with(get("/me"), &alice))).await,
+        world.request(by_browser(with(get("/me"), &alice))).await,
         world
-            .ask(by_person(with(get("/members/orders"), &alice)))
+            .request(by_browser(with(get("/account/orders"), &alice)))
             .await,
         world
-            .play(by_person(with(post("/"), &alice)), insert_1)
+            .play(by_browser(with(post("/"), &alice)), insert_1)
             .await,
     ] {
         assert_eq!(response.headers()["retry-after"], "1");
@@ -66,7 +66,7 @@ async fn an_empty_user_name_is_called_so(given: Given) {
             Ok(StatusCode::OK)
         })
     };
-    let shown = page(enter(by_person(post("/"))).await, 400).await;
+    let shown = page(enter(by_browser(post("/"))).await, 400).await;
     assert!(shown.contains("A field is empty or too long."), "{shown}");
     let told = text(enter(post("/")).await).await;
     assert!(told.contains("The name of the user is empty"), "{told}");
@@ -80,10 +80,10 @@ async fn the_application_brings_its_own_page(given: Given) {
         })
     });
     let world = world.await;
-    let own = page(world.ask(by_person(get("/me"))).await, 401).await;
+    let own = page(world.request(by_browser(get("/me"))).await, 401).await;
     assert_eq!(own, "<p>Oh! Please sign in");
     world.store.fail_all(&Verb::WRITES, Fault::Refused);
-    let response = world.play(by_person(get("/")), insert_1).await;
+    let response = world.play(by_browser(get("/")), insert_1).await;
     assert_problem(response, 503, "unavailable").await;
 }
 
@@ -93,13 +93,13 @@ async fn detail(response: http::Response<Incoming>) -> String {
 }
 
 /// Tests are debug builds: a developer sees the reason without a log.
-async fn a_missing_middleware_is_answered_with_what_to_do(given: Given) {
+async fn a_missing_middleware_gets_a_hint(given: Given) {
     let world = given.world().await;
-    let detail = detail(world.ask(get("/outside/session")).await).await;
+    let detail = detail(world.request(get("/outside/session")).await).await;
     assert!(detail.contains("Add `."), "{detail}");
 }
 
-async fn a_sign_in_from_another_machine_over_plain_http_is_answered_with_what_to_do(given: Given) {
+async fn a_sign_in_from_another_machine_over_plain_http_gets_a_hint(given: Given) {
     let world = given.world().await;
     let enter = |origin: &str| {
         let request = http::Request::post("/sign-in").header("user-agent", "Mozilla/5.0");
