@@ -1,5 +1,5 @@
 //! A JSON API for a page of another origin, such as a single-page application: `app.example.com`
-//! asks `api.example.com`. `cargo run --bin api`
+//! calls `api.example.com`. `cargo run --bin api`
 //!
 //! In a package of your own: `cargo add tower-http --features cors`
 
@@ -65,12 +65,12 @@ async fn sign_in(session: Session, Json(login): Json<Credentials>) -> Result<Str
 }
 
 pub fn app(sessions: Sessions) -> Result<Router, InvalidOrigin> {
-    // The cookie goes along with requests of the page, since both hosts are of one site. The page
-    // alone may send requests that change something.
-    let guard = SameOrigin::new()
+    // The cookie goes along with requests of the page, since both hosts are of one site. CSRF
+    // protection lets only that page send requests that change something.
+    let csrf = SameOrigin::new()
         .with_unsafe_methods(true)
         .with_origins([PAGE])?;
-    // Lets the page read the answers: it asks with `credentials: "include"`.
+    // Lets the page read the responses: it fetches with `credentials: "include"`.
     let cors = CorsLayer::new()
         .allow_origin(HeaderValue::from_static(PAGE))
         .allow_methods([Method::GET, Method::POST])
@@ -81,7 +81,7 @@ pub fn app(sessions: Sessions) -> Result<Router, InvalidOrigin> {
     Ok(Router::new()
         .route("/sign-in", post(sign_in))
         .route("/me", get(async |user: Current<User>| user.id.to_string()))
-        .layer(SessionLayer::new(sessions).with_same_origin(guard))
+        .layer(SessionLayer::new(sessions).with_same_origin(csrf))
         .layer(cors))
 }
 

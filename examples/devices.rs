@@ -10,12 +10,12 @@ use axum::routing::{delete, get, post};
 use axum::{Json, Router};
 use session_tower::{Device, Error, Session, SessionId, SessionLayer, Sessions, SignIn, SignedIn};
 
-async fn list(user: SignedIn) -> Result<Json<Vec<Device>>, Error> {
-    Ok(Json(user.devices().await?))
+async fn list(session: SignedIn) -> Result<Json<Vec<Device>>, Error> {
+    Ok(Json(session.devices().await?))
 }
 
-async fn end(user: SignedIn, Path(id): Path<SessionId>) -> Result<StatusCode, Error> {
-    Ok(if user.sign_out_device(id).await? {
+async fn end(session: SignedIn, Path(id): Path<SessionId>) -> Result<StatusCode, Error> {
+    Ok(if session.sign_out_device(id).await? {
         StatusCode::NO_CONTENT
     } else {
         StatusCode::NOT_FOUND
@@ -23,9 +23,12 @@ async fn end(user: SignedIn, Path(id): Path<SessionId>) -> Result<StatusCode, Er
 }
 
 /// Requires a sign-in within the last five minutes: a stolen cookie must not be enough.
-async fn end_others(user: SignedIn) -> Result<String, Error> {
-    user.within(std::time::Duration::from_secs(5 * 60))?;
-    Ok(format!("{} sessions ended", user.sign_out_others().await?))
+async fn end_others(session: SignedIn) -> Result<String, Error> {
+    session.within(std::time::Duration::from_secs(5 * 60))?;
+    Ok(format!(
+        "{} sessions ended",
+        session.sign_out_others().await?
+    ))
 }
 
 /// Stands for your own sign-in: see `sign_in.rs`.

@@ -1,5 +1,5 @@
-//! Notes that are unreadable in the database. `KEY=$(openssl rand -hex 32) cargo run --bin
-//! encrypted`
+//! Notes that are unreadable in the database.
+//! `KEY=$(openssl rand -hex 32) cargo run --bin encrypted`
 //!
 //! In a package of your own, it needs `store-layers` with the feature `encryption`, and
 //! `store-sqlite`.

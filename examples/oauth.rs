@@ -27,7 +27,7 @@ async fn begin(
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Callback {
     code: String,
     state: String,
 }
@@ -36,19 +36,19 @@ struct Answer {
 /// do: it can change, and pass to somebody else.
 async fn user_id(address: &str, code: &str) -> reqwest::Result<String> {
     let user = reqwest::Client::new().post(format!("{address}/user"));
-    let answer = user.form(&[("code", code)]).send().await?;
-    answer.error_for_status()?.text().await
+    let response = user.form(&[("code", code)]).send().await?;
+    response.error_for_status()?.text().await
 }
 
 async fn callback(
     session: Session,
     State(Provider(address)): State<Provider>,
-    Query(answer): Query<Answer>,
+    Query(query): Query<Callback>,
 ) -> Result<Redirect, Error> {
-    if session.remove(STATE).await? != Some(answer.state) {
+    if session.remove(STATE).await? != Some(query.state) {
         return Err(Problem::CROSS_ORIGIN.into());
     }
-    let id = user_id(&address, &answer.code).await;
+    let id = user_id(&address, &query.code).await;
     let id = id.map_err(|_| Problem::INTERNAL)?;
     // The provider has checked the password already, and only now said whose: so the sign-in begins
     // here.
@@ -60,7 +60,7 @@ async fn callback(
 }
 
 pub fn app(sessions: Sessions, provider: Provider) -> Router {
-    let home = async |user: SignedIn| format!("You are user {}.", user.subject());
+    let home = async |session: SignedIn| format!("You are user {}.", session.subject());
     Router::new()
         .route("/", get(home))
         .route("/sign-in", get(begin))

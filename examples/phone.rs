@@ -1,20 +1,21 @@
-//! A phone, as a program: signs in to the demo and asks who it is, until it is signed out from
-//! elsewhere. It survives killed servers and lost answers. `cargo run -p demo --example phone
-//! http://127.0.0.1:3000`
+//! A mobile API client: signs in to the demo and asks who it is, until it is signed out from
+//! elsewhere. It survives killed servers and lost responses.
+//!
+//! `cargo run -p demo --example phone http://127.0.0.1:3000`
 
 use std::time::Duration;
 
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
 
-/// Sends a request until a server answers it. All requests below can be repeated after a lost
-/// answer.
-async fn ask(request: impl Fn() -> RequestBuilder) -> (StatusCode, Value) {
+/// Sends a request until a server responds. All requests below can be retried after a lost
+/// response.
+async fn send(request: impl Fn() -> RequestBuilder) -> (StatusCode, Value) {
     loop {
-        if let Ok(answer) = request().send().await
-            && let status = answer.status()
+        if let Ok(response) = request().send().await
+            && let status = response.status()
             && !status.is_server_error()
-            && let Ok(body) = answer.json().await
+            && let Ok(body) = response.json().await
         {
             return (status, body);
         }
@@ -22,25 +23,25 @@ async fn ask(request: impl Fn() -> RequestBuilder) -> (StatusCode, Value) {
     }
 }
 
-/// Signs in, and passes on each answer until the phone is signed out.
-pub(crate) async fn run(server: &str, heard: impl Fn(&Value)) -> reqwest::Result<()> {
+/// Signs in, and passes on each response until the phone is signed out.
+pub(crate) async fn run(server: &str, on_response: impl Fn(&Value)) -> reqwest::Result<()> {
     let http = Client::builder().timeout(Duration::from_secs(2)).build()?;
     let alice = json!({ "user": "alice", "password": "wonderland" });
     let [sign_in, me, refresh] =
         ["token", "me", "token/refresh"].map(|path| format!("{server}/api/{path}"));
-    let (_, mut tokens) = ask(|| http.post(&sign_in).json(&alice)).await;
+    let (_, mut tokens) = send(|| http.post(&sign_in).json(&alice)).await;
     loop {
         let token = |name| tokens.get(name).and_then(Value::as_str).unwrap_or_default();
-        let (status, user) = ask(|| http.get(&me).bearer_auth(token("access_token"))).await;
+        let (status, user) = send(|| http.get(&me).bearer_auth(token("access_token"))).await;
         if status == StatusCode::OK {
-            heard(&user);
+            on_response(&user);
             tokio::time::sleep(Duration::from_millis(200)).await;
             continue;
         }
         // The access token has expired, or the session has ended: the refresh token tells.
         let form =
             json!({ "grant_type": "refresh_token", "refresh_token": token("refresh_token") });
-        let (status, next) = ask(|| http.post(&refresh).form(&form)).await;
+        let (status, next) = send(|| http.post(&refresh).form(&form)).await;
         if status != StatusCode::OK {
             return Ok(());
         }

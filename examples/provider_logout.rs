@@ -1,6 +1,7 @@
 //! Whoever signs out at the identity provider is signed out here, too (OpenID Connect Back-Channel
-//! Logout). `PROVIDER=https://provider.example KEYS=https://provider.example/jwks cargo run --bin
-//! provider_logout`
+//! Logout).
+//!
+//! `PROVIDER=https://idp.example KEYS=https://idp.example/jwks cargo run --bin provider_logout`
 //!
 //! In a package of your own, it needs the feature `public-keys` of `session-tower`, and
 //! `cargo add reqwest`.
@@ -44,7 +45,7 @@ async fn signed_out(
 }
 
 pub fn app(sessions: Sessions, provider: IdentityProvider) -> Router {
-    let home = async |user: SignedIn| format!("Hello, {}!", user.subject());
+    let home = async |session: SignedIn| format!("Hello, {}!", session.subject());
     Router::new()
         .route("/", get(home))
         .route("/sign-in", post(sign_in))

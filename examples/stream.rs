@@ -15,19 +15,19 @@ use axum::routing::{get, post};
 use futures_util::{Stream, StreamExt, stream};
 use session_tower::{Error, Session, SessionLayer, Sessions, SignIn, SignedIn};
 
-async fn dashboard(user: SignedIn) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
-    let session = user.session().clone();
-    let ended = async move { session.ended().await };
-    let events = stream::unfold((user, 0), async |(user, seconds)| {
+async fn dashboard(session: SignedIn) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
+    let handle = session.session().clone();
+    let ended = async move { handle.ended().await };
+    let events = stream::unfold((session, 0), async |(session, seconds)| {
         if seconds > 0 {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
         // Writes once a minute at most, and fails when the session has ended.
         if seconds % 60 == 0 {
-            user.touch().await.ok()?;
+            session.touch().await.ok()?;
         }
         let event = Event::default().data(format!("open for {seconds} s"));
-        Some((Ok(event), (user, seconds + 1)))
+        Some((Ok(event), (session, seconds + 1)))
     });
     Sse::new(events.take_until(Box::pin(ended))).keep_alive(KeepAlive::default())
 }

@@ -1,5 +1,5 @@
-//! A small shop whose support acts as a customer, and goes back with one click.
-//! `cargo run --bin support` Sign in as bob, and act as alice.
+//! Impersonation: a shop's support agent signs in as a customer, and returns with one click.
+//! `cargo run --bin support`, then sign in as bob, and impersonate alice.
 
 use axum::response::{Html, Redirect};
 use axum::routing::{get, post};
@@ -31,12 +31,16 @@ async fn sign_in(session: Session, Form(form): Form<User>) -> Result<Redirect, E
     Ok(Redirect::to("/"))
 }
 
-/// Only bob, user 2, works for the support, and only if he signed in within ten minutes.
-async fn act(staff: RecentlySignedIn<600>, Form(customer): Form<User>) -> Result<Redirect, Error> {
-    if staff.subject().as_str() == "2"
+/// Only bob, user 2, is a support agent. He may impersonate only if he signed in within ten
+/// minutes.
+async fn impersonate(
+    session: RecentlySignedIn<600>,
+    Form(customer): Form<User>,
+) -> Result<Redirect, Error> {
+    if session.subject().as_str() == "2"
         && let Some(id) = user_id(&customer.user).await
     {
-        staff.act_as(id).await?;
+        session.act_as(id).await?;
     }
     Ok(Redirect::to("/"))
 }
@@ -46,29 +50,29 @@ async fn back(session: Session) -> Result<Redirect, Error> {
     Ok(Redirect::to("/"))
 }
 
-async fn home(user: Option<SignedIn>) -> Html<&'static str> {
-    Html(match user {
+async fn home(session: Option<SignedIn>) -> Html<&'static str> {
+    Html(match session {
         None => "<form method=post action=/sign-in><input name=user><button>Sign in</button></form>",
-        Some(user) if user.actor().is_some() => {
+        Some(session) if session.actor().is_some() => {
             "<form method=post action=/back>You are acting as this customer. <button>Go back</button></form>
              <form method=post action=/pay><button>Pay</button></form>"
         }
         Some(_) => {
-            "<form method=post action=/act>Act as <input name=user><button>Go</button></form>
+            "<form method=post action=/act>Impersonate <input name=user><button>Go</button></form>
              <form method=post action=/pay><button>Pay</button></form>"
         }
     })
 }
 
-async fn pay(customer: InPerson) -> String {
-    format!("User {} has paid.", customer.subject())
+async fn pay(session: InPerson) -> String {
+    format!("User {} has paid.", session.subject())
 }
 
 pub fn app(sessions: Sessions) -> Router {
     Router::new()
         .route("/", get(home))
         .route("/sign-in", post(sign_in))
-        .route("/act", post(act))
+        .route("/act", post(impersonate))
         .route("/back", post(back))
         .route("/pay", post(pay))
         .layer(SessionLayer::new(sessions))

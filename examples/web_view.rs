@@ -40,7 +40,7 @@ async fn sign_in(tokens: Tokens, Form(form): Form<User>) -> Result<Grant, Error>
     Ok(Grant(tokens.issue(&phone).await?))
 }
 
-/// The phone opens this link in a web view. It is good once, for a minute.
+/// The phone opens this link in a web view. It is single use, and valid for a minute.
 async fn link(tokens: Tokens, Form(phone): Form<Phone>) -> Result<String, Error> {
     let code = tokens.web_view_code(&phone.refresh_token).await?;
     Ok(format!("http://127.0.0.1:3000/open#{code}"))
@@ -52,8 +52,8 @@ async fn open(session: Session, Form(link): Form<Link>) -> Result<Redirect, Erro
     Ok(Redirect::to("/orders"))
 }
 
-async fn orders(user: SignedIn) -> String {
-    format!("The orders of user {}", user.subject())
+async fn orders(session: SignedIn) -> String {
+    format!("The orders of user {}", session.subject())
 }
 
 pub fn app(sessions: Sessions, secret: Secret) -> Result<Router, InvalidTokens> {

@@ -35,9 +35,9 @@ async fn begin(
     // Only this browser's session knows it, so nobody else can finish the sign-in there.
     let state = format!("{:032x}", rand::random::<u128>());
     session.insert(STATE, &state).await?;
-    let back = query.get("return_to").map_or("/", String::as_str);
+    let return_to = query.get("return_to").map_or("/", String::as_str);
     session
-        .insert(RETURN_TO, &return_path(back).to_owned())
+        .insert(RETURN_TO, &return_path(return_to).to_owned())
         .await?;
     let App {
         pages, client_id, ..
@@ -48,7 +48,7 @@ async fn begin(
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct Callback {
     code: String,
     state: String,
 }
@@ -64,7 +64,7 @@ struct User {
     id: i64,
 }
 
-/// Asks the provider who has signed in, and returns the number of this user.
+/// Asks the provider who has signed in, and returns the id of this user.
 async fn user(app: &App, code: &str) -> Result<i64, Box<dyn std::error::Error>> {
     let http = reqwest::Client::builder().user_agent("my-app").build()?;
     let form = [
@@ -72,14 +72,14 @@ async fn user(app: &App, code: &str) -> Result<i64, Box<dyn std::error::Error>> 
         ("client_secret", &app.client_secret),
         ("code", code),
     ];
-    let trade = http
+    let exchange = http
         .post(format!("{}/access_token", app.pages))
         .header("accept", "application/json");
-    let Token { access_token } = trade.form(&form).send().await?.json().await?;
-    let ask = http
+    let Token { access_token } = exchange.form(&form).send().await?.json().await?;
+    let request = http
         .get(format!("{}/user", app.api))
         .bearer_auth(&access_token);
-    let user: User = ask.send().await?.json().await?;
+    let user: User = request.send().await?.json().await?;
     let id = "INSERT INTO users (github_id, access_token) VALUES (?1, ?2)
         ON CONFLICT DO UPDATE SET access_token = ?2 RETURNING id";
     let id = sqlx::query_scalar(id).bind(user.id).bind(access_token);
@@ -89,12 +89,12 @@ async fn user(app: &App, code: &str) -> Result<i64, Box<dyn std::error::Error>> 
 async fn callback(
     session: Session,
     State(app): State<App>,
-    Query(answer): Query<Answer>,
+    Query(query): Query<Callback>,
 ) -> Result<Redirect, Error> {
-    if session.remove(STATE).await? != Some(answer.state) {
+    if session.remove(STATE).await? != Some(query.state) {
         return Err(Problem::CROSS_ORIGIN.into());
     }
-    let user = user(&app, &answer.code).await.map_err(|error| {
+    let user = user(&app, &query.code).await.map_err(|error| {
         eprintln!("{error}");
         Problem::INTERNAL
     })?;
@@ -117,7 +117,7 @@ pub fn app(sessions: Sessions, app: App) -> Router {
     Router::new()
         .route(
             "/",
-            get(async |user: SignedIn| format!("You are user {}.", user.subject())),
+            get(async |session: SignedIn| format!("You are user {}.", session.subject())),
         )
         .route_layer(require_sign_in("/login"))
         .route(
