@@ -46,7 +46,11 @@ impl Timeouts {
 
     /// Sets the idle timeout: the session expires once it has not been used for `idle`.
     #[must_use]
-    #[doc(alias = "idle timeout", alias = "inactivity", alias = "sliding expiration")]
+    #[doc(
+        alias = "idle timeout",
+        alias = "inactivity",
+        alias = "sliding expiration"
+    )]
     pub const fn with_idle(self, idle: Duration) -> Self {
         Self {
             idle: Some(idle),

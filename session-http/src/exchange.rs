@@ -60,6 +60,8 @@ pub struct Exchange<'t> {
     withholds_cookie: bool,
     /// The reason why the browser will drop a cookie, if it will.
     drops_cookie: Option<DropReason>,
+    /// `true` if a form comes from a user who was redirected to confirm who they are.
+    was_sent_to_sign_in: bool,
     method: Method,
     /// `true` if the browser shows the response as a page, whatever its status.
     is_for_page: bool,
@@ -117,6 +119,8 @@ impl<'t> Exchange<'t> {
             discard_reason,
             withholds_cookie,
             drops_cookie,
+            was_sent_to_sign_in: !head.method.is_safe()
+                && (transport.cookie).has_marker(Marker::SentToSignIn, head.headers),
             method: head.method.clone(),
             is_for_page: head.is_for_page(),
             is_by_htmx: head.is_by_htmx(),
@@ -351,6 +355,11 @@ impl<'t> Exchange<'t> {
                         for value in cookie.set(&token, *outlives_browser, *max_age, sessions.now())
                         {
                             headers.append(SET_COOKIE, value);
+                        }
+                        // The user has confirmed, so a redirect for another factor is no loop.
+                        if self.was_sent_to_sign_in {
+                            let removal = cookie.marker(Marker::SentToSignIn, Duration::ZERO);
+                            headers.extend(removal.map(|removal| (SET_COOKIE, removal)));
                         }
                     }
                 }

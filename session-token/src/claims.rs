@@ -6,7 +6,8 @@ use std::marker::PhantomData;
 
 use async_trait::async_trait;
 use serde::Serialize;
-use serde_json::value::{RawValue, Value};
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 use session_core::store::record::RESERVED_PREFIX;
 use session_core::{SessionError, SessionHandle, Sessions};
 
@@ -71,26 +72,32 @@ impl Claims {
                 claims.insert(name.clone(), claim(name, &text)?);
             }
         }
-        let Some(of_user) = &self.of_user else {
-            return Ok(claims);
-        };
-        // A bug of the application, for which no client should lose its refresh token.
-        let detail = "`claims_from` must return a JSON object, without registered claims such as \
-                      `sub` or `exp`";
-        let members = match of_user.claims(session).await? {
-            Some(Value::Object(members)) if !members.keys().any(|name| is_reserved(name)) => {
-                members
-            }
-            _ => {
-                tracing::error!("no token is issued: {detail}");
-                return Err(SessionError::Usage { detail }.into());
-            }
-        };
-        for (name, value) in members {
+        for (name, value) in self.of_user(session).await? {
             let value = claim(&name, &value.to_string())?;
             claims.insert(name, value);
         }
         Ok(claims)
+    }
+
+    /// Returns the claims that come from the user.
+    pub(crate) async fn of_user(
+        &self,
+        session: &SessionHandle,
+    ) -> Result<Map<String, Value>, SessionError> {
+        let Some(of_user) = &self.of_user else {
+            return Ok(Map::new());
+        };
+        match of_user.claims(session).await? {
+            Some(Value::Object(claims)) if !claims.keys().any(|name| is_reserved(name)) => {
+                Ok(claims)
+            }
+            _ => {
+                let detail = "`claims_from` must return a JSON object, without registered claims \
+                              such as `sub` or `exp`";
+                tracing::error!("no token is issued: {detail}");
+                Err(SessionError::Usage { detail })
+            }
+        }
     }
 }
 

@@ -164,6 +164,12 @@ impl Tokens {
         let token = self.read_refresh(refresh_token);
         let token = token.ok_or(TokenError::InvalidGrant)?;
         let session = self.open(Self::presenting(token.session));
+        // Before the token is spent: a bug in `claims_from` must not sign the client out.
+        self.shared
+            .claims
+            .of_user(&session)
+            .await
+            .map_err(refused)?;
         let next = session.rotate(token.number, self.shared.repeats).await;
         let next = next.map_err(refused)?;
         // This ends the session that the current one replaces, if there is one.

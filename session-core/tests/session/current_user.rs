@@ -3,6 +3,7 @@
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
+use session_core::adapter::Presented;
 use session_core::{
     BoxError, EndCause, EventKind, LimitPolicy, SessionHandle, SignInLimit, Subject, Users,
 };
@@ -344,6 +345,38 @@ async fn a_ban_ends_a_stream_and_an_outage_of_the_database_does_not() {
     db.set_down(false);
     db.change("alice", BAN);
     assert!(timeout(minute, &mut ended).await.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_socket_notices_a_ban_but_is_not_ended_by_its_own_new_password() {
+    let (world, db) = World::with_users();
+    let id = world.request(&world.signed_in("alice").await).id().await;
+    let by_token = || {
+        world
+            .sessions
+            .open(Presented::vouched(id.clone().unwrap().unwrap()))
+    };
+    let socket = by_token();
+    socket.subject().await.unwrap();
+    let save = db.set_password_hash("alice", "new");
+    by_token().change_password(save).await.unwrap();
+    // A message comes every second, and the wait begins anew.
+    let ends_within_a_minute = async || {
+        for _ in 0..60 {
+            if timeout(Duration::from_secs(1), socket.ended())
+                .await
+                .is_ok()
+            {
+                return true;
+            }
+        }
+        false
+    };
+    db.take_loads();
+    assert!(!ends_within_a_minute().await);
+    assert!(db.take_loads() <= 2);
+    db.change("alice", BAN);
+    assert!(ends_within_a_minute().await);
 }
 
 #[tokio::test]

@@ -179,11 +179,14 @@ impl HandlerError {
     /// Returns the response. An error of the application is logged, and not shown to the client.
     #[must_use]
     pub fn response(&self) -> Response<String> {
-        if let Some(rejection) = &self.rejection {
-            return rejection.response();
+        match &self.rejection {
+            // It logs the error that it holds. A store's error cannot be cloned into one.
+            Some(it) if it.error.is_some() || it.problem != Problem::INTERNAL => it.response(),
+            _ => {
+                tracing::error!(error = self.source() as &dyn Error, "a handler failed");
+                Problem::INTERNAL.response()
+            }
         }
-        tracing::error!(error = self.source() as &dyn Error, "a handler failed");
-        Problem::INTERNAL.response()
     }
 }
 

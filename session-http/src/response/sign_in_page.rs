@@ -272,7 +272,7 @@ impl WayToSignIn {
         };
         let is_loop = is_again && self.was_redirected;
         match self.client {
-            Client::Browser if is_loop => return self.page(response),
+            Client::Browser if is_loop => return self.page(problem, response),
             Client::Browser => {
                 response = Response::new(String::new());
                 *response.status_mut() = StatusCode::SEE_OTHER;
@@ -300,8 +300,8 @@ impl WayToSignIn {
     }
 
     /// Returns the page that asks the user to sign in again.
-    fn page(&self, mut response: Response<String>) -> Response<String> {
-        let problem = Problem::SIGN_IN_AGAIN.with_detail(
+    fn page(&self, problem: Problem, mut response: Response<String>) -> Response<String> {
+        let problem = problem.with_detail(
             "the sign-in page has just sent this user back without a new sign-in. Let it show \
              its form if it is requested with `again=true`, even to users who are signed in",
         );

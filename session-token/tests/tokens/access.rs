@@ -30,6 +30,7 @@ async fn a_token_has_the_claims_of_rfc_9068_and_the_chosen_entries_alone() {
     let names: Vec<_> = claims.keys().map(String::as_str).collect();
     let expected = [
         "aud",
+        "auth_time",
         "client_id",
         "exp",
         "iat",

@@ -21,7 +21,7 @@ use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Live;
 use crate::session::reserved::{self, STAMP};
 use crate::session::retry;
-use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record};
+use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record, wait};
 use crate::time::Timestamp;
 
 /// The time that an application has for storing a new password.
@@ -178,8 +178,29 @@ impl SessionHandle {
         }
     }
 
+    /// Checks the people of a long-lived request again, with newly loaded users, unless those were
+    /// loaded less than `interval` ago. Returns `false` if the session is no longer valid.
+    pub(crate) async fn recheck(
+        &self,
+        live: &Live,
+        interval: Duration,
+    ) -> Result<bool, SessionError> {
+        // A user who was loaded before the record must not be compared with it: the session may
+        // have changed the password in between.
+        let is_due = self.state(|state| {
+            let is_due = state
+                .users_loaded_at
+                .is_none_or(|at| wait::now() - at >= interval);
+            if is_due {
+                state.users.clear();
+            }
+            is_due
+        });
+        Ok(!is_due || self.check(live).await? == Checked::Valid)
+    }
+
     /// Checks the owner of a session, and the user whom the owner impersonates.
-    pub(crate) async fn check(&self, live: &Live) -> Result<Checked, SessionError> {
+    async fn check(&self, live: &Live) -> Result<Checked, SessionError> {
         let sessions = self.sessions();
         if sessions.shared.users.is_none() {
             return Ok(Checked::Valid);
@@ -261,7 +282,10 @@ impl SessionHandle {
             return known;
         }
         let loaded = self.sessions().load_user(id).await;
-        self.state(|state| state.users.insert(id.clone(), loaded.clone()));
+        self.state(|state| {
+            state.users.insert(id.clone(), loaded.clone());
+            state.users_loaded_at = Some(wait::now());
+        });
         loaded
     }
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::verdict::{Judgement, Verdict};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
@@ -153,6 +155,8 @@ pub(crate) struct State {
     pub(crate) has_token: bool,
     /// The results of the application's hook in this request.
     pub(crate) users: BTreeMap<Subject, Result<Option<User>, SessionError>>,
+    /// The time of its last call.
+    pub(crate) users_loaded_at: Option<Instant>,
     /// The session that was checked against these users, and the result.
     pub(crate) checked: Option<(SessionId, Checked)>,
     /// `true` if no cookie can be sent back.
@@ -174,6 +178,7 @@ impl State {
             showed_csrf_token: false,
             has_token: false,
             users: BTreeMap::new(),
+            users_loaded_at: None,
             checked: None,
             gets_no_cookie,
         }

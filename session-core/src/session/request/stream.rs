@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::handle::SessionHandle;
 use super::state::{Live, Status};
-use crate::session::auth::current_user::Checked;
 use crate::session::error::SessionError;
 use crate::store::feed::FeedItem;
 use crate::store::record::Record;
@@ -67,7 +66,7 @@ impl SessionHandle {
     /// request presented is [revoked](Self::renew). Automatic renewals do not count. Use this for
     /// sockets and streams that outlive their request. Returns immediately if there is no session.
     /// If the feed has a gap, or the store has no feed, the store is polled every 30 s.
-    /// So are the application's [`Users`](crate::Users), in any case.
+    /// A ban or a new password in the application's [`Users`](crate::Users) shows within a minute.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -122,7 +121,6 @@ impl SessionHandle {
             // Neither the notification nor the time decides anything: in every case, the store
             // knows the current state.
             let _ = tokio::time::timeout(wait, notification).await;
-            self.state(|state| state.users.clear());
         }
     }
 
@@ -142,7 +140,6 @@ impl SessionHandle {
             record,
             ..live.clone()
         };
-        let is_open = is_open && self.check(&live).await? == Checked::Valid;
-        Ok(is_open.then_some(live.record))
+        Ok((is_open && self.recheck(&live, POLL_INTERVAL).await?).then_some(live.record))
     }
 }

@@ -124,11 +124,18 @@ async fn a_route_that_requires_a_factor_leads_to_its_form_and_back(given: Given)
         .await;
     assert_eq!(text(query).await, r#"("/account/otp", true, Some("otp"))"#);
 
-    let confirmed = world.play(with(post("/"), &alice), async |session| {
+    let cookies = format!("{alice}; {}", cookie(&refused).unwrap());
+    let confirmed = world.play(with(post("/"), &cookies), async |session| {
         session.confirm(&User::new("alice"), "otp").await?;
         Ok(StatusCode::OK)
     });
-    let alice = cookie(&confirmed.await).unwrap();
+    let confirmed = confirmed.await;
+    // Without the marker, a redirect for the next factor is not taken for a loop.
+    let [alice, marker] = set_cookies(&confirmed)[..] else {
+        panic!("{confirmed:?}");
+    };
+    assert!(marker.starts_with("__Host-id-again=") && marker.contains("Max-Age=0"));
+    let alice = alice.split_once(';').unwrap().0.to_owned();
     assert_eq!(
         world.request(page("/account/otp", &alice)).await.status(),
         200
