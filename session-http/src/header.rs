@@ -1,9 +1,9 @@
-//! Tokens in a header, for clients that keep no cookies.
+//! The session token in a header, for clients that keep no cookies.
 
 use http::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 
-/// A header that carries tokens instead of a cookie: `Authorization: Bearer …`, or a header of its
-/// own.
+/// A header that carries the session token instead of a cookie: `Authorization: Bearer …`, or a
+/// header of its own.
 ///
 /// A request that has the header, even without a token in it, gets its token back in a header: the
 /// response header brings a new token, or an empty value when the session has ended. The request's
@@ -30,7 +30,7 @@ impl HeaderCarrier {
     pub fn bearer(response: &str) -> Result<Self, InvalidHeader> {
         Ok(Self {
             request: AUTHORIZATION,
-            response: free_name(response)?,
+            response: unreserved_name(response)?,
         })
     }
 
@@ -41,7 +41,7 @@ impl HeaderCarrier {
     ///
     /// If `name` is not a header name, or names a header with another meaning.
     pub fn named(name: &str) -> Result<Self, InvalidHeader> {
-        let name = free_name(name)?;
+        let name = unreserved_name(name)?;
         Ok(Self {
             request: name.clone(),
             response: name,
@@ -60,16 +60,21 @@ impl HeaderCarrier {
         &self.response
     }
 
-    /// Returns the texts that a request presents, or `None` if it does not use the header.
+    /// Returns the tokens that a request presents, or `None` if it does not use the header.
     pub(crate) fn read<'a>(&self, headers: &'a HeaderMap) -> Option<Vec<&'a [u8]>> {
         let values = headers.get_all(&self.request).into_iter();
-        let texts: Vec<_> = values
-            .filter_map(|value| self.text(value.as_bytes()))
+        let tokens: Vec<_> = values
+            .filter_map(|value| self.token_in(value.as_bytes()))
             .collect();
-        (!texts.is_empty()).then(|| texts.into_iter().filter(|text| !text.is_empty()).collect())
+        (!tokens.is_empty()).then(|| {
+            tokens
+                .into_iter()
+                .filter(|token| !token.is_empty())
+                .collect()
+        })
     }
 
-    fn text<'a>(&self, value: &'a [u8]) -> Option<&'a [u8]> {
+    fn token_in<'a>(&self, value: &'a [u8]) -> Option<&'a [u8]> {
         const SCHEME: &[u8] = b"bearer";
         let value = value.trim_ascii();
         if self.request != AUTHORIZATION {
@@ -81,7 +86,7 @@ impl HeaderCarrier {
         is_bearer.then(|| rest.trim_ascii())
     }
 
-    /// Writes a token to the response. An empty text tells the client that its token is no longer
+    /// Writes a token to the response. An empty one tells the client that its token is no longer
     /// valid.
     pub(crate) fn write(&self, token: &str, headers: &mut HeaderMap) {
         if let Ok(mut value) = HeaderValue::from_str(token) {
@@ -92,7 +97,7 @@ impl HeaderCarrier {
 }
 
 /// Checks that a text is a header name that has no other meaning.
-fn free_name(name: &str) -> Result<HeaderName, InvalidHeader> {
+fn unreserved_name(name: &str) -> Result<HeaderName, InvalidHeader> {
     const TAKEN: [&str; 12] = [
         "authorization",
         "cache-control",

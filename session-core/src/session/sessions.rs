@@ -367,7 +367,7 @@ impl Sessions {
     }
 
     /// Reports what happened to a session whose record is known.
-    pub(crate) fn report_of(&self, kind: EventKind, id: SessionId, record: &Record) {
+    pub(crate) fn report_for_record(&self, kind: EventKind, id: SessionId, record: &Record) {
         self.publish(&self.event(kind, id, Some(record)));
     }
 

@@ -54,7 +54,7 @@ pub(super) async fn run(mesh: &Arc<Mesh>, listener: TcpListener, handler: &Arc<d
                 }
                 Ok(None) => {}
                 Err(_) => {
-                    mesh.counters.certificate();
+                    mesh.counters.count_unverified_peer();
                     let reason = "it did not complete the handshake in time";
                     mesh.refusal_log.log(addr, reason);
                 }
@@ -81,7 +81,7 @@ async fn accept(
     let stream = match stream::accept(tcp, &mesh.local.security).await {
         Ok(stream) => stream,
         Err(error) => {
-            mesh.counters.certificate();
+            mesh.counters.count_unverified_peer();
             let reason = format_args!("it has no valid certificate: {error}");
             mesh.refusal_log.log(addr, reason);
             return None;
@@ -92,7 +92,7 @@ async fn accept(
     let first = match frames.next().await {
         Ok(first) => first,
         Err(error) => {
-            if connection::count(mesh, &error) {
+            if connection::record_peer_error(mesh, &error) {
                 mesh.refusal_log.log(addr, error);
             }
             return None;
@@ -127,7 +127,7 @@ async fn accept(
         return None;
     }
     // It belongs to the cluster, whose sessions take larger frames.
-    frames.trust();
+    frames.allow_large_frames();
     let established = Established {
         frames,
         peer: theirs.peer,

@@ -180,7 +180,7 @@ impl Connection<'_> {
         let (peer, channel) = (self.peer, self.channel);
         match end {
             Ok(()) => tracing::info!(?peer, ?channel, "the peer has closed a connection"),
-            Err(error) if count(self.mesh, &error) => {
+            Err(error) if record_peer_error(self.mesh, &error) => {
                 tracing::warn!(?peer, ?channel, %error, "closed a connection because of an invalid frame");
             }
             Err(error) => tracing::info!(?peer, ?channel, %error, "lost a connection"),
@@ -193,7 +193,7 @@ fn invalid(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
 }
 
 /// Counts an error that the peer has caused. Returns false for any other error.
-pub(super) fn count(mesh: &Mesh, error: &io::Error) -> bool {
+pub(super) fn record_peer_error(mesh: &Mesh, error: &io::Error) -> bool {
     let Some(inner) = error.get_ref() else {
         return false;
     };

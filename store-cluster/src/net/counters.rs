@@ -50,7 +50,7 @@ pub(crate) enum FrameRejected {
 }
 
 impl Counters {
-    pub(crate) fn certificate(&self) {
+    pub(crate) fn count_unverified_peer(&self) {
         self.certificate.fetch_add(1, Ordering::Relaxed);
     }
 

@@ -141,7 +141,7 @@ impl Link {
                     mesh.counters.refusal(*refusal);
                 }
             })?;
-        frames.trust();
+        frames.allow_large_frames();
         Ok(Established {
             frames,
             peer,

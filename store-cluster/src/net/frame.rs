@@ -114,7 +114,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     }
 
     /// Accepts frames of at most [`MAX_FRAME`] from now on: the peer belongs to the cluster.
-    pub(crate) fn trust(&mut self) {
+    pub(crate) fn allow_large_frames(&mut self) {
         self.max = MAX_FRAME;
     }
 
@@ -220,7 +220,7 @@ mod tests {
 
     fn trusting(bytes: &[u8]) -> FrameReader<&[u8]> {
         let mut reader = reader(bytes);
-        reader.trust();
+        reader.allow_large_frames();
         reader
     }
 

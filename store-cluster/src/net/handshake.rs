@@ -55,6 +55,7 @@ pub(crate) struct Handshake {
     pub(crate) peer: Peer,
     pub(crate) channel: Channel,
     pub(crate) versions: RangeInclusive<u8>,
+    /// The [feature level](crate::wire::LEVEL): the optional messages that the node understands.
     pub(crate) level: u8,
     /// The current time by the sender's clock.
     pub(crate) wall: Timestamp,

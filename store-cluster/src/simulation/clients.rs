@@ -348,7 +348,7 @@ impl World {
         let value = |world: &mut Self| JsonText::encode(&world.rng.u64(..1 << 30)).unwrap();
         let name = |name: &str| EntryName::new(name).unwrap();
         let mut change = Change::new();
-        let mut written = Vec::new();
+        let mut names = Vec::new();
         let mut guard = None;
         let mut is_cut = false;
         match self.rng.u64(..10) {
@@ -356,18 +356,18 @@ impl World {
                 let value = value(self);
                 for side in ["left", "right"] {
                     change = change.set(name(side), value.clone());
-                    written.push(side.to_owned());
+                    names.push(side.to_owned());
                 }
             }
             3..5 => {
                 let own = format!("own {}", self.rng.u64(..4));
                 change = change.set(name(&own), value(self));
-                written.push(own);
+                names.push(own);
             }
             5 => {
                 let own = format!("own {}", self.rng.u64(..4));
                 change = change.remove(name(&own));
-                written.push(own);
+                names.push(own);
             }
             6 => {
                 let value = value(self);
@@ -427,7 +427,7 @@ impl World {
                 self.violate(format!("{id} does not show what was just written to it"));
             }
         }
-        let stamps = self.stamps(node, id, &written);
+        let stamps = self.stamps(node, id, &names);
         self.wait(node, written.seq, false, Acked::Wrote(id, stamps));
         Ok(())
     }

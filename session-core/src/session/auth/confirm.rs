@@ -35,14 +35,17 @@ impl SessionHandle {
         user: &U,
         factor: &'static str,
     ) -> Result<(), SessionError> {
-        let verified = self.sessions().describe(user)?;
+        let verified = self.sessions().user_from_row(user)?;
         self.check_csrf().await?;
         self.authenticate().await?;
-        let current = self.current().await?.ok_or(SessionError::NotSignedIn)?;
+        let current = self
+            .current_user()
+            .await?
+            .ok_or(SessionError::NotSignedIn)?;
         if current.digest != verified.digest {
             return Err(SessionError::AnotherUser);
         }
-        self.immediately(move |session| async move {
+        self.run_uncancellable(move |session| async move {
             let (sessions, (_, live)) = (session.sessions(), session.signed_in_as_self()?);
             let mut factors = factors_of(&live.record);
             factors.insert(factor.to_owned(), sessions.now());
@@ -50,7 +53,7 @@ impl SessionHandle {
             if !session.renew_with(Change::new().set(name, text)).await? {
                 return Err(SessionError::NoCookie);
             }
-            sessions.report_of(EventKind::Confirmed, live.id, &live.record);
+            sessions.report_for_record(EventKind::Confirmed, live.id, &live.record);
             Ok(())
         })
         .await

@@ -80,7 +80,10 @@ impl SessionHandle {
     pub async fn user<U: Clone + 'static>(&self) -> Result<Option<U>, SessionError> {
         self.sessions().require_users::<U>()?;
         self.authenticate().await?;
-        self.current().await?.map(|user| user.row()).transpose()
+        self.current_user()
+            .await?
+            .map(|user| user.row())
+            .transpose()
     }
 
     /// Changes the stamp of the signed-in user, usually the password, and keeps them signed in
@@ -111,7 +114,10 @@ impl SessionHandle {
         self.refuse_prefetch()?;
         self.authenticate().await?;
         let (subject, live) = self.signed_in_as_self()?;
-        let before = self.current().await?.ok_or(SessionError::NotSignedIn)?;
+        let before = self
+            .current_user()
+            .await?
+            .ok_or(SessionError::NotSignedIn)?;
         let owner = live.device_id();
 
         // Announced first, so that a concurrent request does not end the session for its new stamp.
@@ -119,21 +125,21 @@ impl SessionHandle {
             digest: before.digest,
             changing_until: Some(sessions.now() + LONGEST_CHANGE),
         };
-        self.immediately(move |session| async move {
+        self.run_uncancellable(move |session| async move {
             session.renew_with(Change::new()).await?;
             session.replace_stamp(owner, &changing).await
         })
         .await?;
 
         let after = match save.await {
-            Ok(row) => sessions.describe(&row)?,
+            Ok(row) => sessions.user_from_row(&row)?,
             Err(error) => return Err(database_error(error.into())),
         };
         if after.id != before.id {
             let detail = "`change_password` is for the signed-in user, but another one was saved";
             return Err(SessionError::Usage { detail });
         }
-        self.immediately(move |session| async move {
+        self.run_uncancellable(move |session| async move {
             let stamp = Stamp::new(after.digest.clone());
             session.state(|state| state.users.insert(subject.clone(), Ok(Some(after))));
             session.replace_stamp(owner, &stamp).await?;
@@ -269,7 +275,7 @@ impl SessionHandle {
     }
 
     /// Returns the user of an authenticated session; `None` if there is no user, or no hook.
-    pub(crate) async fn current(&self) -> Result<Option<User>, SessionError> {
+    pub(crate) async fn current_user(&self) -> Result<Option<User>, SessionError> {
         match (self.signed_in(), &self.sessions().shared.users) {
             (Ok((subject, _)), Some(_)) => self.user_of(&subject).await,
             _ => Ok(None),

@@ -119,7 +119,7 @@ impl SessionHandle {
     pub async fn devices(&self) -> Result<Vec<Device>, SessionError> {
         self.authenticate().await?;
         let (subject, live) = self.signed_in()?;
-        let digest = self.current().await?.map(|user| user.digest);
+        let digest = self.current_user().await?.map(|user| user.digest);
         let (current, presented) = (Some(live.device_id()), &self.inner.presented);
         let devices = (self.sessions()).devices(&subject, current, presented, digest.as_ref());
         Ok(devices.await?)
@@ -144,7 +144,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
         self.authenticate().await?;
-        self.immediately(move |session| async move {
+        self.run_uncancellable(move |session| async move {
             let (subject, _) = session.signed_in_as_self()?;
             let loaded = session
                 .sessions()

@@ -168,7 +168,7 @@ impl SessionHandle {
             let change = session.with_use(change.guarded_by(live.record.revision()), &live);
             session.apply(&live, change).await.map(|_| pending)
         };
-        let pending = self.immediately(spend).await?;
+        let pending = self.run_uncancellable(spend).await?;
         Ok(SecondFactor {
             user: user.row()?,
             attempts_left: pending.attempts_left,
@@ -230,7 +230,7 @@ impl SessionHandle {
         // A session whose user is gone must end now, and not later with the entry. One that cannot
         // be loaded must not prevent a sign-in.
         let _ = self.authenticate().await;
-        self.immediately(move |session| async move {
+        self.run_uncancellable(move |session| async move {
             let keep = |change: Change| change.set(name.clone(), text.clone());
             match session.renew_with(keep(Change::new())).await {
                 Ok(true) => return Ok(()),

@@ -76,7 +76,7 @@ impl SessionHandle {
         let sessions = self.sessions();
         let proof = Verified {
             session: self.clone(),
-            user: sessions.describe(user),
+            user: sessions.user_from_row(user),
         };
         let options = Options::new();
         SignIn { proof, options }.label("device", sessions.client().device())
@@ -143,7 +143,7 @@ impl SessionHandle {
         {
             self.authenticate().await?;
         }
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             let signed_in = session.sign_in_now(session.inheriting(sign_in)).await;
             signed_in.map_err(|error| session.refusal(error, &subject))
         })
@@ -251,7 +251,7 @@ impl SessionHandle {
             }
         };
         self.sessions()
-            .report_of(EventKind::SignedIn, live.id, &record);
+            .report_for_record(EventKind::SignedIn, live.id, &record);
         self.state(|state| {
             state.adopt(token, record);
             state.is_new = true;

@@ -279,7 +279,7 @@ impl SessionHandle {
     pub async fn destroy_keeping(&self, keep: Keep) -> Result<(), SessionError> {
         self.refuse_prefetch()?;
         let loaded = self.load().await;
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             let max = session.sessions().shared.visitor_bytes;
             // Somebody who signs out during an impersonation may leave the browser to others: both
             // sessions end.
@@ -348,7 +348,7 @@ impl SessionHandle {
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
         self.authenticate().await?;
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             // First, because this refuses a cookie that was replaced: its holder must not sign out
             // the owner.
@@ -408,7 +408,7 @@ impl SessionHandle {
     pub async fn sign_out_everywhere(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
         self.authenticate().await?;
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             let sessions = session.sessions();
             let ended = sessions.sign_out_everywhere(&subject, None).await?;

@@ -114,7 +114,7 @@ impl User {
 #[async_trait]
 pub(crate) trait AnyUsers: Send + Sync {
     async fn find(&self, id: &Subject) -> Result<Option<User>, BoxError>;
-    fn describe(&self, row: &dyn Any) -> Option<User>;
+    fn user_from_row(&self, row: &dyn Any) -> Option<User>;
     fn row_type(&self) -> TypeId;
 }
 
@@ -124,7 +124,7 @@ impl<T: Users> AnyUsers for T {
         Ok(self.load(id).await?.map(User::new::<T>))
     }
 
-    fn describe(&self, row: &dyn Any) -> Option<User> {
+    fn user_from_row(&self, row: &dyn Any) -> Option<User> {
         row.downcast_ref().cloned().map(User::new::<T>)
     }
 
@@ -160,8 +160,8 @@ impl Sessions {
     }
 
     /// Takes a row that the application has loaded itself.
-    pub(crate) fn describe(&self, row: &dyn Any) -> Result<User, SessionError> {
-        self.users()?.describe(row).ok_or(WRONG_TYPE)
+    pub(crate) fn user_from_row(&self, row: &dyn Any) -> Result<User, SessionError> {
+        self.users()?.user_from_row(row).ok_or(WRONG_TYPE)
     }
 
     /// Calls the hook.

@@ -52,10 +52,10 @@ impl SessionHandle {
         let user = sessions::user(user)?;
         self.check_csrf().await?;
         self.authenticate().await?;
-        if self.current().await?.is_some() && self.user_of(&user).await?.is_none() {
+        if self.current_user().await?.is_some() && self.user_of(&user).await?.is_none() {
             return Err(SessionError::UnknownUser);
         }
-        self.immediately(|session| async move { session.impersonate_now(user).await })
+        self.run_uncancellable(|session| async move { session.impersonate_now(user).await })
             .await
     }
 
@@ -99,7 +99,7 @@ impl SessionHandle {
         sessions
             .end_children(Vec::from_iter(earlier), EndCause::Replaced)
             .await;
-        sessions.report_of(EventKind::ActingBegan, token.id, &record);
+        sessions.report_for_record(EventKind::ActingBegan, token.id, &record);
         self.state(|state| {
             state.adopt(token, record);
             state.is_new = true;
@@ -133,7 +133,7 @@ impl SessionHandle {
             }
             checked => checked?,
         }
-        self.immediately(|session| async move { session.stop_impersonating_now().await })
+        self.run_uncancellable(|session| async move { session.stop_impersonating_now().await })
             .await
     }
 
@@ -143,7 +143,7 @@ impl SessionHandle {
             return Ok(());
         }
         let stop =
-            self.immediately(|session| async move { session.stop_impersonating_now().await });
+            self.run_uncancellable(|session| async move { session.stop_impersonating_now().await });
         stop.await.map(drop)
     }
 
@@ -185,7 +185,7 @@ impl SessionHandle {
             });
             match retry::apply(sessions.store(), link.parent, &change, &own).await? {
                 ApplyOutcome::Applied { record, .. } => {
-                    sessions.report_of(EventKind::Renewed, link.parent, &record);
+                    sessions.report_for_record(EventKind::Renewed, link.parent, &record);
                     let token = SessionToken {
                         id: link.parent,
                         secret,

@@ -119,8 +119,10 @@ impl SessionHandle {
     #[doc(hidden)]
     pub async fn rotate(&self, number: u32, repeats: Repeats) -> Result<u32, SessionError> {
         self.authenticate().await?;
-        self.immediately(move |session| async move { session.rotate_now(number, repeats).await })
-            .await
+        self.run_uncancellable(
+            move |session| async move { session.rotate_now(number, repeats).await },
+        )
+        .await
     }
 
     async fn rotate_now(&self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {

@@ -144,7 +144,7 @@ impl SessionHandle {
     /// [`SessionError::Acting`]; the store's failure.
     pub async fn web_view_code(&self) -> Result<String, SessionError> {
         self.authenticate().await?;
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             let (_, live) = session.signed_in_as_self()?;
             if live.own.is_none() {
                 return Err(SessionError::NotSignedIn);
@@ -185,7 +185,7 @@ impl SessionHandle {
         self.require_same_origin(None).await?;
         let _ = self.load().await;
         let code = code.to_owned();
-        self.immediately(|session| async move { session.open_web_view_now(&code).await })
+        self.run_uncancellable(|session| async move { session.open_web_view_now(&code).await })
             .await
     }
 
@@ -215,7 +215,7 @@ impl SessionHandle {
             let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
             return Err(error);
         }
-        sessions.report_of(EventKind::SignedIn, token.id, &record);
+        sessions.report_for_record(EventKind::SignedIn, token.id, &record);
         let before = self.state(|state| {
             let before = state.live().cloned();
             // What another session of this browser holds may belong to somebody else.

@@ -87,7 +87,7 @@ impl SessionHandle {
     #[doc(alias = "set_expiry")]
     pub async fn expire_in(&self, life: Duration) -> Result<(), SessionError> {
         self.load().await?;
-        self.immediately(move |session| async move {
+        self.run_uncancellable(move |session| async move {
             session.save_now().await?;
             let Some(live) = session.state(|state| state.live().cloned()) else {
                 return Ok(());
@@ -152,7 +152,7 @@ impl SessionHandle {
         if !is_use || !self.state(|state| state.live().is_some_and(is_due)) {
             return Ok(KeepAlive::Continue);
         }
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             let Some(live) = session.state(|state| state.live().cloned()) else {
                 return Ok(KeepAlive::Continue);
             };

@@ -199,7 +199,7 @@ impl SessionHandle {
         if self.has_nothing_to_save() {
             return Ok(());
         }
-        self.immediately(|session| async move { session.save_now().await })
+        self.run_uncancellable(|session| async move { session.save_now().await })
             .await
     }
 
@@ -283,7 +283,7 @@ impl SessionHandle {
             };
             self.state(|state| state.adopt(token, record.clone()));
             self.sessions()
-                .report_of(EventKind::Renewed, live.id, record);
+                .report_for_record(EventKind::Renewed, live.id, record);
         }
     }
 

@@ -359,7 +359,7 @@ impl SessionHandle {
 
     /// Runs `work` after this session's earlier immediate operations. It continues if the caller is
     /// dropped, because what cannot be done at once is done on a task of its own.
-    pub(crate) async fn immediately<T, F>(
+    pub(crate) async fn run_uncancellable<T, F>(
         &self,
         work: impl FnOnce(Self) -> F + Send + 'static,
     ) -> Result<T, SessionError>

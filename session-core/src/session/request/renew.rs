@@ -35,7 +35,7 @@ impl SessionHandle {
     #[doc(alias = "rotate", alias = "session fixation")]
     pub async fn renew(&self) -> Result<(), SessionError> {
         self.load().await?;
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             if matches!(
                 session.state(|state| state.status.clone()),
                 Status::Superseded
@@ -79,7 +79,7 @@ impl SessionHandle {
         let change = self.with_use(change.renew(renewal), &live);
         let record = self.apply(&live, change).await?;
         self.sessions()
-            .report_of(EventKind::Renewed, live.id, &record);
+            .report_for_record(EventKind::Renewed, live.id, &record);
         let token = SessionToken {
             id: live.id,
             secret,

@@ -33,7 +33,7 @@ impl SessionHandle {
     /// [revoked](Self::renew); the store's failure.
     pub async fn touch(&self) -> Result<(), SessionError> {
         self.load().await?;
-        self.immediately(|session| async move {
+        self.run_uncancellable(|session| async move {
             let live = match session.state(|state| state.status.clone()) {
                 Status::Live(live) => live,
                 Status::Ended => return Err(SessionError::Ended),

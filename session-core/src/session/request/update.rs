@@ -103,7 +103,7 @@ impl SessionHandle {
                 .set(name.clone(), text)
                 .guarded_by(live.record.revision());
             let applied = self
-                .immediately(move |session| async move {
+                .run_uncancellable(move |session| async move {
                     // A sign-in may have replaced the session.
                     if session.state(|state| state.live().map(|now| now.id)) != Some(live.id) {
                         return Err(SessionError::Conflict);

@@ -389,7 +389,7 @@ impl Sessions {
     }
 
     async fn reused(&self, id: SessionId, record: &Record) -> Result<(), SessionError> {
-        self.report_of(EventKind::ReuseSuspected, id, record);
+        self.report_for_record(EventKind::ReuseSuspected, id, record);
         if self.shared.on_reuse == ReusePolicy::EndSession {
             self.end(id, EndCause::ReuseSuspected, Some(record)).await?;
         }

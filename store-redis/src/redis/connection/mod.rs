@@ -27,7 +27,7 @@ use crate::redis::connection::in_use::InUse;
 use crate::redis::connection::pipeline::{PipelineSender, wait};
 use crate::redis::connection::socket::{MAX_IDLE, Socket, Stream};
 use crate::redis::error::{config, of_connecting, unavailable};
-use crate::redis::protocol::command::{Command, Form};
+use crate::redis::protocol::command::{Command, SendOptions};
 use crate::redis::protocol::server_info::ServerInfo;
 
 /// A provider of the password for each new connection.
@@ -326,14 +326,14 @@ impl Connection {
     pub(crate) async fn send(
         &self,
         command: &Arc<Command>,
-        form: Form,
+        options: SendOptions,
         deadline: Deadline,
     ) -> Result<RedisResult<Value>, StoreError> {
         let batcher = match command.is_plain_read() {
             true => &self.reads,
             false => self.writes.as_ref().unwrap_or(&self.reads),
         };
-        let reply = batcher.call((Arc::clone(command), form), deadline).await;
+        let reply = batcher.call((Arc::clone(command), options), deadline).await;
         reply.map_err(|error| match command.writes() {
             true => error,
             false => error.unchanged(),

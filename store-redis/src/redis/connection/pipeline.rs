@@ -9,7 +9,7 @@ use session_core::store::{Applied, SessionId, StoreError};
 
 use crate::redis::connection::socket::Socket;
 use crate::redis::error::{NAME, in_doubt, unavailable};
-use crate::redis::protocol::command::{Command, Form};
+use crate::redis::protocol::command::{Command, SendOptions};
 
 /// Sends batches on a connection.
 ///
@@ -28,7 +28,7 @@ pub(crate) fn wait(replicas: u32, millis: u64) -> Cmd {
 }
 
 impl BatchSender for PipelineSender {
-    type Operation = (Arc<Command>, Form);
+    type Operation = (Arc<Command>, SendOptions);
     type Answer = RedisResult<Value>;
     type Connection = ();
 
@@ -72,15 +72,15 @@ impl BatchSender for PipelineSender {
             false => Ok(vec![Ok(Err(error)); operations.len()]),
         };
         // Most calls find nothing else in flight, and a pipeline would copy the command.
-        if let ([(command, form)], None) = (operations, replicas)
-            && *form == Form::default()
+        if let ([(command, options)], None) = (operations, replicas)
+            && *options == SendOptions::default()
         {
             let reply = self.socket.send_one(command.as_sent()).await;
             return reply.map_or_else(lost, |reply| Ok(vec![Ok(reply.extract_error())]));
         }
         let mut pipeline = Pipeline::with_capacity(operations.len() + 1);
-        for (command, form) in operations {
-            command.add_to(&mut pipeline, *form);
+        for (command, options) in operations {
+            command.add_to(&mut pipeline, *options);
         }
         if let Some((replicas, millis)) = replicas {
             pipeline.add_command(wait(replicas, millis));
@@ -89,16 +89,16 @@ impl BatchSender for PipelineSender {
             Ok(replies) => replies.into_iter(),
             Err(error) => return lost(error),
         };
-        let own = operations.iter().map(|(_, form)| {
+        let results = operations.iter().map(|(_, options)| {
             // The command itself fails if its `ASKING` did.
-            let reply = replies.nth(usize::from(form.asking));
+            let reply = replies.nth(usize::from(options.asking));
             Ok(reply.unwrap_or_default().extract_error())
         });
-        let mut own: Vec<_> = own.collect();
+        let mut results: Vec<_> = results.collect();
         if let Some((replicas, _)) = replicas {
             let reached = replies.next().unwrap_or_default().extract_error();
             if !matches!(reached, Ok(Value::Int(reached)) if reached >= i64::from(replicas)) {
-                for (reply, (command, _)) in own.iter_mut().zip(operations) {
+                for (reply, (command, _)) in results.iter_mut().zip(operations) {
                     if command.writes() && matches!(reply, Ok(Ok(_))) {
                         let why = "too few replicas have received the change";
                         *reply = Err(in_doubt(true).because(why));
@@ -106,6 +106,6 @@ impl BatchSender for PipelineSender {
                 }
             }
         }
-        Ok(own)
+        Ok(results)
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Command {
 
 /// The form in which a command is sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Form {
+pub(crate) struct SendOptions {
     /// With the text of the script, for a server that does not know it yet.
     pub(crate) with_text: bool,
     /// After `ASKING`, for a node to which the slot is moving.
@@ -97,17 +97,17 @@ impl Command {
         })
     }
 
-    /// The command in its usual [form](Form).
+    /// The command with the default [options](SendOptions).
     pub(crate) const fn as_sent(&self) -> &Cmd {
         &self.words
     }
 
     /// Adds the command to a pipeline, after `ASKING` if need be.
-    pub(crate) fn add_to(&self, pipeline: &mut Pipeline, form: Form) {
-        if form.asking {
+    pub(crate) fn add_to(&self, pipeline: &mut Pipeline, options: SendOptions) {
+        if options.asking {
             pipeline.cmd("ASKING");
         }
-        let Some(script) = self.script.filter(|_| form.with_text) else {
+        let Some(script) = self.script.filter(|_| options.with_text) else {
             pipeline.add_command(self.words.clone());
             return;
         };
@@ -161,9 +161,9 @@ impl std::fmt::Debug for Script {
 mod tests {
     use super::*;
 
-    fn sent(command: &Command, form: Form) -> String {
+    fn sent(command: &Command, options: SendOptions) -> String {
         let mut pipeline = redis::pipe();
-        command.add_to(&mut pipeline, form);
+        command.add_to(&mut pipeline, options);
         String::from_utf8_lossy(&pipeline.get_packed_pipeline()).into_owned()
     }
 
@@ -174,10 +174,10 @@ mod tests {
         let rest = "$1\r\n2\r\n$7\r\na{beef}\r\n$7\r\nb{beef}\r\n$1\r\nx\r\n";
         let hash = &READ.hash;
         let short = format!("*6\r\n$7\r\nEVALSHA\r\n$40\r\n{hash}\r\n{rest}");
-        assert_eq!(sent(&command, Form::default()), short);
-        let with_text = Form {
+        assert_eq!(sent(&command, SendOptions::default()), short);
+        let with_text = SendOptions {
             with_text: true,
-            ..Form::default()
+            ..SendOptions::default()
         };
         let (text, length) = (READ.text, READ.text.len());
         let long = format!("*6\r\n$4\r\nEVAL\r\n${length}\r\n{text}\r\n{rest}");
@@ -186,9 +186,9 @@ mod tests {
 
     #[test]
     fn a_node_that_is_taking_over_is_asked_first() {
-        let asking = Form {
+        let asking = SendOptions {
             asking: true,
-            ..Form::default()
+            ..SendOptions::default()
         };
         let command = Command::new("GET", "session:{beef}:s:1", Shard::new(0xbeef), 0);
         let expected = "*1\r\n$6\r\nASKING\r\n*2\r\n$3\r\nGET\r\n$18\r\nsession:{beef}:s:1\r\n";

@@ -15,7 +15,7 @@ use crate::redis::connection::{Connection, Connector};
 use crate::redis::error::{
     Failure, Redirect, config, of_connecting, of_reply, timed_out, unavailable,
 };
-use crate::redis::protocol::command::{Command, Form};
+use crate::redis::protocol::command::{Command, SendOptions};
 use crate::redis::protocol::reply::time_in;
 use crate::redis::protocol::server_info::ServerInfo;
 use crate::redis::routing::cluster::Cluster;
@@ -75,7 +75,7 @@ impl Client {
         command: &Arc<Command>,
         deadline: Deadline,
     ) -> Result<Value, StoreError> {
-        let mut form = Form::default();
+        let mut options = SendOptions::default();
         let mut node = self.node_before(deadline, command.slot()).await?;
         let mut has_retried = false;
         let mut redirections = 0;
@@ -90,7 +90,7 @@ impl Client {
                     continue;
                 }
             };
-            let sending = pin!(connection.send(command, form, deadline));
+            let sending = pin!(connection.send(command, options, deadline));
             let timed =
                 (connection.clock).timed(sending, |it| time_in(it.as_ref().ok()?.as_ref().ok()?));
             let error = match timed.await {
@@ -108,11 +108,11 @@ impl Client {
             };
             // We go on only if the server says that it did nothing, or if the lost command changes
             // no session.
-            let was_asking = std::mem::take(&mut form.asking);
+            let was_asking = std::mem::take(&mut options.asking);
             match of_reply(error, command.writes()) {
                 Failure::NoScript => {
-                    form.with_text = true;
-                    form.asking = was_asking;
+                    options.with_text = true;
+                    options.asking = was_asking;
                 }
                 // The slot has moved for good, so later commands go there as well.
                 Failure::Moved(there) => {
@@ -123,7 +123,7 @@ impl Client {
                 Failure::Ask(there) => {
                     let (cluster, address) = self.redirect_target(&there, &connection)?;
                     node = cluster.node_at(address);
-                    form.asking = true;
+                    options.asking = true;
                 }
                 // The last try must leave time for its reply, or nobody would know its outcome.
                 Failure::TryAgain if deadline <= Deadline::after(self.timeout / 4) => {

@@ -58,7 +58,7 @@ async fn a_server_that_closes_all_connections(kind: Kind) {
     let mut fixture = Fixture::on(kind).await;
     let mut users = fixture.users().await;
     let proxies: &[Proxy] = &[];
-    Fault::Dismissed.happen(&mut fixture.machine, proxies).await;
+    Fault::Dismissed.inject(&mut fixture.machine, proxies).await;
     none_but_unavailable(&fixture.every_operation(&mut users).await);
     fixture.recovers().await;
     fixture.holds().await;

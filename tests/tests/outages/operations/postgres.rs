@@ -147,7 +147,7 @@ async fn a_server_that_does_not_wait_for_the_disk_loses_what_it_acknowledged_las
     let outcomes = fixture.every_operation(&mut users).await;
     refused(&outcomes, &[], ErrorKind::Unavailable);
     Fault::Killed(Duration::ZERO)
-        .happen(&mut fixture.machine, &[])
+        .inject(&mut fixture.machine, &[])
         .await;
     fixture.recovers().await;
     let (lost, revived) = fixture.lost().await;
