@@ -1,6 +1,5 @@
 //! The errors of handlers and extractors.
 
-use std::any::Any;
 use std::error::Error;
 use std::fmt;
 
@@ -155,11 +154,16 @@ impl HandlerError {
     /// Takes an error, and finds the rejection in it.
     pub fn new(error: impl Into<BoxError> + 'static) -> Self {
         // Once it is boxed, an `anyhow::Error` shows the sources of its error, but not that error.
-        let of_anyhow = (&error as &dyn Any).downcast_ref::<anyhow::Error>();
-        let rejection = of_anyhow.and_then(|error| Rejection::find(error.as_ref()));
+        #[cfg(feature = "anyhow")]
+        if let Some(wrapper) = (&error as &dyn std::any::Any).downcast_ref::<anyhow::Error>() {
+            return Self {
+                rejection: Rejection::find(wrapper.as_ref()),
+                source: error.into(),
+            };
+        }
         let source = error.into();
         Self {
-            rejection: rejection.or_else(|| Rejection::find(&*source)),
+            rejection: Rejection::find(&*source),
             source,
         }
     }

@@ -12,8 +12,8 @@ use crate::response;
 ///
 /// An error of a session or of its tokens becomes its own response: a problem document (RFC 9457),
 /// an error page, or the redirect of [`require_sign_in`](crate::require_sign_in). That also holds
-/// inside an `anyhow::Error`, and for the source of another error. Anything else is logged, and the
-/// client gets 500.
+/// inside an `anyhow::Error` (with the feature `anyhow`), and for the source of another error.
+/// Anything else is logged, and the client gets 500.
 ///
 /// ```
 /// use session_tower::{Error, Session};

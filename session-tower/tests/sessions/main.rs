@@ -6,7 +6,7 @@
     reason = "a test stops where something is not as it must be"
 )]
 
-#[cfg(feature = "testing")]
+#[cfg(all(feature = "anyhow", feature = "testing"))]
 mod errors;
 mod layering;
 #[cfg(feature = "aide")]
