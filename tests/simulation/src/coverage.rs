@@ -1,4 +1,4 @@
-//! What the stories of a run have tried. A simulation that tries nothing finds nothing.
+//! The coverage of a run: which moves followed each other, and on which layers.
 
 use std::collections::BTreeSet;
 

@@ -11,60 +11,60 @@ use crate::setup::{Feature, Procedure, Setup};
 use crate::story::{Fault, Step, Story, Trouble};
 
 /// The weight of a kind of move, and the function that makes one.
-type Kind = (usize, fn(&mut Dice) -> Move);
+type Kind = (usize, fn(&mut Generator) -> Move);
 
 const KINDS: &[Kind] = &[
-    (6, |d| Move::Read(d.device())),
-    (3, |d| Move::ReadEverywhere(d.device())),
-    (1, |d| Move::KeepReading(d.device())),
-    (3, |d| Move::Write(d.device())),
-    (1, |d| Move::Remove(d.device())),
-    (1, |d| Move::WriteLookalike(d.device())),
-    (2, |d| Move::TwoTabs(d.browser(), d.rng.u8(..))),
-    (2, |d| Move::TwoWrites(d.browser(), d.rng.u8(..))),
-    (2, |d| Move::TwoUpdates(d.browser(), d.rng.u8(..))),
-    (2, |d| Move::Checkout(d.browser())),
-    (2, |d| Move::Renew(d.browser())),
-    (2, |d| Move::OpenStream(d.browser())),
-    (2, |d| Move::ListDevices(d.device())),
-    (1, |d| Move::LateResponse(d.any())),
-    (4, |d| Move::SignIn(d.browser(), d.login())),
-    (3, |d| Move::Password(d.browser(), d.login())),
-    (4, |d| Move::SecondFactor(d.any())),
-    (1, |d| {
-        Move::SignInRace(d.browser(), d.login(), d.rng.u8(..))
+    (6, |g| Move::Read(g.device())),
+    (3, |g| Move::ReadEverywhere(g.device())),
+    (1, |g| Move::KeepReading(g.device())),
+    (3, |g| Move::Write(g.device())),
+    (1, |g| Move::Remove(g.device())),
+    (1, |g| Move::WriteLookalike(g.device())),
+    (2, |g| Move::TwoTabs(g.browser(), g.rng.u8(..))),
+    (2, |g| Move::TwoWrites(g.browser(), g.rng.u8(..))),
+    (2, |g| Move::TwoUpdates(g.browser(), g.rng.u8(..))),
+    (2, |g| Move::Checkout(g.browser())),
+    (2, |g| Move::Renew(g.browser())),
+    (2, |g| Move::OpenStream(g.browser())),
+    (2, |g| Move::ListDevices(g.device())),
+    (1, |g| Move::LateResponse(g.any())),
+    (4, |g| Move::SignIn(g.browser(), g.login())),
+    (3, |g| Move::Password(g.browser(), g.login())),
+    (4, |g| Move::SecondFactor(g.any())),
+    (1, |g| {
+        Move::SignInRace(g.browser(), g.login(), g.rng.u8(..))
     }),
-    (3, |d| Move::Impersonate(d.browser(), d.user())),
-    (2, |d| Move::StopImpersonating(d.browser())),
-    (1, |d| Move::SignOut(d.device())),
-    (1, |d| Move::SignOutUnread(d.device())),
-    (3, |d| Move::SignOutOthers(d.device())),
-    (2, |d| Move::SignOutEverywhere(d.device())),
-    (1, |d| Move::SignOutDevice(d.device(), d.any())),
-    (3, |d| Move::ProviderLogout(d.claims())),
-    (3, |d| Move::PhoneSignIn(d.phone(), d.login())),
-    (4, |d| Move::Refresh(d.phone())),
-    (2, |d| Move::RefreshTwice(d.phone(), d.rng.u8(..))),
-    (2, |d| Move::RevokeToken(d.phone(), d.token())),
-    (1, |d| Move::PageToken(d.browser())),
-    (4, |d| Move::WebViewLink(d.phone())),
-    (5, |d| Move::OpenWebView(d.browser())),
-    (2, |d| Move::OpenWebViewTwice(d.browser(), d.rng.u8(..))),
-    (3, |d| Move::Steal(d.any())),
-    (2, |d| Move::StealBeforeExpiry(d.any())),
-    (1, |d| Move::StealAfterExpiry(d.any())),
+    (3, |g| Move::Impersonate(g.browser(), g.user())),
+    (2, |g| Move::StopImpersonating(g.browser())),
+    (1, |g| Move::SignOut(g.device())),
+    (1, |g| Move::SignOutUnread(g.device())),
+    (3, |g| Move::SignOutOthers(g.device())),
+    (2, |g| Move::SignOutEverywhere(g.device())),
+    (1, |g| Move::SignOutDevice(g.device(), g.any())),
+    (3, |g| Move::ProviderLogout(g.claims())),
+    (3, |g| Move::PhoneSignIn(g.phone(), g.login())),
+    (4, |g| Move::Refresh(g.phone())),
+    (2, |g| Move::RefreshTwice(g.phone(), g.rng.u8(..))),
+    (2, |g| Move::RevokeToken(g.phone(), g.token())),
+    (1, |g| Move::PageToken(g.browser())),
+    (4, |g| Move::WebViewLink(g.phone())),
+    (5, |g| Move::OpenWebView(g.browser())),
+    (2, |g| Move::OpenWebViewTwice(g.browser(), g.rng.u8(..))),
+    (3, |g| Move::Steal(g.any())),
+    (2, |g| Move::StealBeforeExpiry(g.any())),
+    (1, |g| Move::StealAfterExpiry(g.any())),
     (1, |_| Move::Probe),
-    (1, |d| Move::List(d.via())),
-    (1, |d| Move::Export(d.via(), d.user())),
-    (1, |d| Move::EndUser(d.via(), d.user())),
-    (1, |d| Move::EndSession(d.via(), d.any())),
-    (1, |d| Move::EndAll(d.via())),
-    (5, |d| Move::Wait(d.pick(&[2, 6, 20, 40, 70, 130]))),
-    (3, |d| Move::Wait(60 * d.pick(&[6, 11, 16, 25, 50, 170]))),
-    (1, |d| Move::SetClock(d.skew())),
-    (3, |d| Move::SetFeeds(d.feed_state(), d.rng.u8(1..16))),
-    (5, |d| Move::Deploy(d.procedure())),
-    (4, |d| Move::DeployEverywhere(d.procedure())),
+    (1, |g| Move::List(g.via())),
+    (1, |g| Move::Export(g.via(), g.user())),
+    (1, |g| Move::EndUser(g.via(), g.user())),
+    (1, |g| Move::EndSession(g.via(), g.any())),
+    (1, |g| Move::EndAll(g.via())),
+    (5, |g| Move::Wait(g.pick(&[2, 6, 20, 40, 70, 130]))),
+    (3, |g| Move::Wait(60 * g.pick(&[6, 11, 16, 25, 50, 170]))),
+    (1, |g| Move::SetClock(g.skew())),
+    (3, |g| Move::SetFeeds(g.feed_state(), g.rng.u8(1..16))),
+    (5, |g| Move::Deploy(g.procedure())),
+    (4, |g| Move::DeployEverywhere(g.procedure())),
 ];
 
 /// Moves that do nothing without an earlier one, which a story therefore gets as well.
@@ -122,44 +122,44 @@ const TROUBLES: &[fn(u8) -> Trouble] = &[
 ];
 
 pub(crate) fn generate(seed: u64) -> Story {
-    let mut dice = Dice::new(seed);
-    let setup = dice.setup();
-    let kinds = dice.kinds();
-    let mut troubles = dice.some(TROUBLES);
-    troubles.push(dice.pick(TROUBLES));
-    let trouble_rate = dice.pick(&[0.0, 0.1, 0.3, 0.4]);
+    let mut generator = Generator::new(seed);
+    let setup = generator.setup();
+    let kinds = generator.kinds();
+    let mut troubles = generator.some(TROUBLES);
+    troubles.push(generator.pick(TROUBLES));
+    let trouble_rate = generator.pick(&[0.0, 0.1, 0.3, 0.4]);
 
     let mut steps = Vec::new();
-    let mut add = |dice: &mut Dice, action, trouble| {
-        let server = dice.below(setup.more_servers + 1);
+    let mut add = |generator: &mut Generator, action, trouble| {
+        let server = generator.below(setup.more_servers + 1);
         steps.push(Step {
             action,
             server,
             trouble,
         });
     };
-    for action in dice.prologue(&setup) {
-        add(&mut dice, action, None);
+    for action in generator.prologue(&setup) {
+        add(&mut generator, action, None);
     }
-    for _ in 0..dice.rng.u8(6..30) {
-        let action = dice.pick(&kinds)(&mut dice);
-        let good_calls = dice.pick(&[0, 0, 1, 1, 2, 2, 3, 3, 4, 5, 6, 8, 11]);
-        let trouble = dice.pick(&troubles)(good_calls);
+    for _ in 0..generator.rng.u8(6..30) {
+        let action = generator.pick(&kinds)(&mut generator);
+        let good_calls = generator.pick(&[0, 0, 1, 1, 2, 2, 3, 3, 4, 5, 6, 8, 11]);
+        let trouble = generator.pick(&troubles)(good_calls);
         // A failure that goes unreported does most harm to a sign-out.
         let weight = if action.ends_sessions() { 2.0 } else { 1.0 };
-        let is_troubled = dice.chance(trouble_rate * weight);
-        add(&mut dice, action, is_troubled.then_some(trouble));
-        // People try again.
-        if is_troubled && dice.chance(0.3) {
-            add(&mut dice, action, None);
+        let is_troubled = generator.chance(trouble_rate * weight);
+        add(&mut generator, action, is_troubled.then_some(trouble));
+        // Clients retry.
+        if is_troubled && generator.chance(0.3) {
+            add(&mut generator, action, None);
         }
     }
 
     // A late response arrives a few steps later.
     for at in (0..steps.len()).rev() {
         if steps[at].trouble == Some(Trouble::ResponseLate) {
-            let action = Move::LateResponse(dice.any());
-            let arrival = steps.len().min(at + 2 + dice.below(5));
+            let action = Move::LateResponse(generator.any());
+            let arrival = steps.len().min(at + 2 + generator.below(5));
             steps.insert(
                 arrival,
                 Step {
@@ -175,13 +175,13 @@ pub(crate) fn generate(seed: u64) -> Story {
 
 /// The names of all kinds of moves.
 pub(crate) fn move_names() -> Vec<String> {
-    let mut dice = Dice::new(0);
-    let names = KINDS.iter().map(|(_, make)| name(&make(&mut dice)));
+    let mut generator = Generator::new(0);
+    let names = KINDS.iter().map(|(_, make)| name(&make(&mut generator)));
     names.collect()
 }
 
 /// The random choices of one story.
-struct Dice {
+struct Generator {
     rng: Rng,
     browsers: u8,
     phones: u8,
@@ -191,7 +191,7 @@ struct Dice {
     procedures: [Procedure; 2],
 }
 
-impl Dice {
+impl Generator {
     fn new(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed);
         Self {

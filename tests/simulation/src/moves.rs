@@ -116,9 +116,9 @@ impl Move {
         )
     }
 
-    /// Whether it happens around the servers, so that no [`Trouble`](crate::story::Trouble)
-    /// applies.
-    pub(crate) const fn is_scenery(self) -> bool {
+    /// Whether it changes only the environment of the servers, so that no
+    /// [`Trouble`](crate::story::Trouble) applies.
+    pub(crate) const fn is_environment(self) -> bool {
         self.lets_time_pass()
             || matches!(
                 self,
@@ -184,7 +184,7 @@ impl fmt::Display for User {
     }
 }
 
-/// Who signs in, and how.
+/// The user and the method of a sign-in.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Login {
     Plain(User),
@@ -212,7 +212,7 @@ impl fmt::Display for Login {
     }
 }
 
-/// What an ID token or a logout token says about a user.
+/// The claims of an ID token or a logout token.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Claims(pub(crate) User, pub(crate) Names);
 
@@ -268,7 +268,7 @@ pub(crate) enum FeedState {
     Cut,
 }
 
-/// The way by which the command `sessions` reaches the sessions.
+/// The connection of the command `sessions`: to a server, or to the store.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Via {
     Socket,

@@ -1,4 +1,4 @@
-//! What a site is made of, and the documented procedures that change it while it runs.
+//! The configuration of a site, and the documented procedures that change it while it runs.
 
 use std::time::Duration;
 
@@ -90,7 +90,7 @@ impl Setup {
     }
 }
 
-/// What a deployment can change on a server.
+/// The settings of a server that a deployment can change.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) storage: Storage,
@@ -99,7 +99,7 @@ pub(crate) struct Settings {
     pub(crate) lifetime: Lifetime,
 }
 
-/// Where and how a server stores sessions.
+/// The stores and the encryption of a server.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Storage {
     pub(crate) keys: Keys,

@@ -45,7 +45,7 @@ fn random_stories_keep_the_promises() {
 }
 
 #[test]
-fn stories_that_once_failed_keep_the_promises() {
+fn recorded_stories_keep_the_promises() {
     let backend = Backend::open(&store());
     let mut failures = String::new();
     for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/stories")).unwrap() {

@@ -25,7 +25,7 @@ pub(crate) struct Step {
     pub(crate) trouble: Option<Trouble>,
 }
 
-/// What goes wrong during a step.
+/// A fault that is injected into a step.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Trouble {
     ResponseLost,
@@ -81,7 +81,7 @@ impl FromStr for Story {
     }
 }
 
-/// Defaults are left out of a saved story, so that it shows only what matters.
+/// Defaults are left out of a recorded story, so that it shows only what matters.
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

@@ -172,8 +172,8 @@ impl Model<'_> {
         for form in [Form::Cookie, Form::Stream] {
             self.revoke(s, form, |c, _| Some(c) != new, happens, cause);
         }
-        for acting in self.select(|it| it.kind == Kind::Impersonation(s)) {
-            self.end(acting, happens, cause);
+        for impersonation in self.select(|it| it.kind == Kind::Impersonation(s)) {
+            self.end(impersonation, happens, cause);
         }
     }
 
@@ -181,21 +181,21 @@ impl Model<'_> {
         self.revoke(phone, Form::Link, |_, _| true, happens, cause);
     }
 
-    /// Records that a refresh token was traded, for `successor` if the response says so.
-    pub(crate) fn trade(&mut self, c: CredentialNo, successor: Option<CredentialNo>) {
+    /// Records that a refresh token was exchanged, for `successor` if the response says so.
+    pub(crate) fn rotate(&mut self, c: CredentialNo, successor: Option<CredentialNo>) {
         let happens = Truth::from(successor.is_some()).max(Truth::Maybe);
         self.present(c, true, happens);
         let token = &mut self.credentials[c];
         token
             .replaced
-            .advance(End::at(self.now, "a trade"), happens);
+            .advance(End::at(self.now, "a refresh"), happens);
         if !self.setup.has(Feature::ForgivingRefresh) {
-            let end = End::after(self.now, OVERLAP, "its trade");
+            let end = End::after(self.now, OVERLAP, "its use");
             token.end.advance(end, happens);
         }
         let s = token.session;
         let is_other = |other, _: &Credential| other != c && Some(other) != successor;
-        self.revoke(s, Form::RefreshToken, is_other, happens, "a later trade");
+        self.revoke(s, Form::RefreshToken, is_other, happens, "a later refresh");
     }
 
     fn revoke(

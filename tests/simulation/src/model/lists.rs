@@ -1,4 +1,4 @@
-//! What the product says about sessions: to handlers, in lists and in events.
+//! Checks of the sessions that the product shows to handlers, in lists and in events.
 
 use session_core::{EndCause, Event, EventKind, SessionId};
 
@@ -50,8 +50,8 @@ impl Model<'_> {
                 false => ensure!(expected(s).allows(false), "{list} lacks {kind}"),
             }
         }
-        let nameless = self.select(|it| it.id.is_none());
-        let is_explained = nameless.into_iter().any(|s| expected(s) != Truth::No)
+        let without_id = self.select(|it| it.id.is_none());
+        let is_explained = without_id.into_iter().any(|s| expected(s) != Truth::No)
             || listed.iter().all(|id| self.find(*id).is_some());
         ensure!(is_explained, "{list} has a session that nobody created");
         Ok(())
@@ -85,7 +85,7 @@ impl Model<'_> {
             let is_theirs = subjects.all(|it| Some(it.as_str()) == user || is_hidden(it.as_str()));
             ensure!(is_theirs, "{name} names another user", event.subject);
             if let Some((_, cause)) = unreported.iter().find(|(ended, _)| *ended == s) {
-                let is_true = tells_of(event.kind, cause);
+                let is_true = matches_cause(event.kind, cause);
                 ensure!(
                     is_true,
                     "the end of {kind} by {cause} is reported as {name}"
@@ -102,7 +102,7 @@ impl Model<'_> {
 }
 
 /// Whether an event can stand for an end that the model puts down to `cause`.
-fn tells_of(event: EventKind, cause: &str) -> bool {
+fn matches_cause(event: EventKind, cause: &str) -> bool {
     let expected = match cause {
         "a sign-out" | "a revocation" => EndCause::SignOut,
         "sign_out_others" | "sign_out_device" => EndCause::SignOutOthers,

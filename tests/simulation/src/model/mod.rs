@@ -1,4 +1,4 @@
-//! What must be true: a plain list of sessions and of their credentials. It shares no logic with
+//! The reference model: a plain list of sessions and of their credentials. It shares no logic with
 //! the product.
 //!
 //! # The promises
@@ -16,15 +16,15 @@
 //!
 //! - **E1** A cache may miss another server's end for its bound, and its write for the age of a
 //!   copy, but not a browser's own write (`Cached`).
-//! - **E2** A replaced cookie, and a traded refresh token, work for another 30 s. A cookie whose
+//! - **E2** A replaced cookie, and a used refresh token, work for another 30 s. A cookie whose
 //!   response was overtaken stays if it arrives in that time
 //!   (`docs/contract.md`, clause 9; `docs/tokens.md`).
 //! - **E3** A session keeps four secrets, and drops older ones (clause 9).
 //! - **E4** Idle time is exact to the touch interval (`SessionsBuilder::touch_interval`).
-//! - **E5** During a move or a change of keys, the limit holds for each store or name (`Draining`,
-//!   `docs/encryption.md`).
+//! - **E5** During a migration or a key rotation, the limit holds for each store or name
+//!   (`Draining`, `docs/encryption.md`).
 //! - **E6** A sign-in that spans a step of such a procedure may be refused (the same).
-//! - **E7** Visitors from before a change of keys start empty, and a server without their key
+//! - **E7** Visitors from before a key rotation start empty, and a server without their key
 //!   misses them in `end --all` (`docs/encryption.md`).
 //! - **E8** A session whose cookie has not come back is evicted first (clause 11), and is not
 //!   listed (`SessionHandle::devices`).
@@ -33,10 +33,10 @@
 //! - **E10** `end --all` on the store itself clears the list of keys, so for a moment a wrong key
 //!   passes (the same).
 //! - **E11** A session that shortened timeouts have ended counts towards a limit that evicts, until
-//!   a request meets it (`docs/settings.md`). One that refuses is misled only by a failure or a
-//!   race.
+//!   a request loads it (`docs/configuration.md`). One that refuses is misled only by a failure or
+//!   a race.
 //! - **E12** A sign-out that fails can end its session and miss the one that this replaced, which a
-//!   repetition then does not find (`docs/security.md`).
+//!   retry then does not find (`docs/security.md`).
 //! - **E13** If the store fails during the command, or another sign-out races with it, the end of a
 //!   web view or an impersonation may be reported twice (the same).
 
@@ -66,7 +66,7 @@ pub(crate) struct Failure {
 
 pub(crate) type Checked<T = ()> = Result<T, Failure>;
 
-/// Fails with a kind, which is a format string, and a value that tells more.
+/// Fails with a kind, which is a format string, and a value with details.
 macro_rules! ensure {
     ($holds:expr, $kind:literal $(, $detail:expr)?) => {
         if !$holds {
@@ -131,7 +131,8 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Whether something happens that a server does on the side, and does not report if it fails.
+    /// Whether something happens that a server does as a best effort, and does not report if it
+    /// fails.
     pub(crate) const fn unless_troubled(&self) -> Truth {
         match self.is_troubled {
             true => Truth::Maybe,

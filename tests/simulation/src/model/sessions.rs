@@ -165,14 +165,14 @@ impl Model<'_> {
     pub(crate) fn touch(&mut self, s: SessionNo, happens: Truth) {
         // E4. A touch that failed is only made up for after that interval.
         let recorded = self.now.earliest.saturating_sub(MINUTE);
-        let is_calm = self.last_trouble.is_none_or(|trouble| trouble < recorded);
+        let is_healthy = self.last_trouble.is_none_or(|trouble| trouble < recorded);
         let happens = happens.min(self.unless_troubled()).min(self.is_live(s));
         for s in [s, self.device_of(s)] {
             let last_used = &mut self.sessions[s].last_used;
             if happens != Truth::No {
                 last_used.latest = self.now.latest;
             }
-            if happens == Truth::Yes && is_calm {
+            if happens == Truth::Yes && is_healthy {
                 last_used.earliest = last_used.earliest.max(recorded);
             }
         }

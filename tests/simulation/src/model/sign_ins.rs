@@ -35,7 +35,7 @@ impl Attempt {
     }
 }
 
-/// Whom a sign-out of many sessions concerns.
+/// The scope of a sign-out of many sessions.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Revoked {
     User {
@@ -133,7 +133,7 @@ impl Model<'_> {
     }
 
     /// Whether the limit may refuse a sign-in. Sessions that have run out of shortened timeouts
-    /// make room for it.
+    /// do not count.
     pub(crate) fn may_refuse(&self, user: User, replaces: Option<SessionNo>) -> bool {
         // E11.
         let step = self.now.earliest..=self.now.latest;
@@ -197,7 +197,7 @@ impl Model<'_> {
             self.sign_out(outlived, Truth::Maybe, "a sign-in");
         }
         if let Some(previous) = previous {
-            self.succeed(s, previous);
+            self.take_over(s, previous);
         }
         let is_kept = |max| self.counted(user).len() <= max;
         let limit = self.setup.limit;
@@ -206,16 +206,16 @@ impl Model<'_> {
     }
 
     /// The same user keeps the entries of the previous session. Anybody else ends it at once.
-    fn succeed(&mut self, s: SessionNo, previous: SessionNo) {
+    fn take_over(&mut self, s: SessionNo, previous: SessionNo) {
         let before = self.sessions[previous].clone();
         if let Some(outlived) = before.outlives {
             self.sign_out(outlived, Truth::Maybe, "a sign-in");
         }
-        let is_acting = self.actor_of(previous).is_some();
-        if is_acting || before.user.is_some() && before.user != self.sessions[s].user {
+        let is_impersonating = self.actor_of(previous).is_some();
+        if is_impersonating || before.user.is_some() && before.user != self.sessions[s].user {
             let happens = self.is_live(s).min(self.unless_troubled());
             let cause = "another user's sign-in";
-            if is_acting {
+            if is_impersonating {
                 self.sign_out(self.device_of(previous), happens, cause);
             }
             return self.sign_out(previous, happens, cause);

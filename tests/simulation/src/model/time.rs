@@ -1,4 +1,4 @@
-//! What the model knows, and for how long. After a failure, or near a deadline, it is unsure.
+//! Three-valued logic and time ranges: after a failure, or near a deadline, the model is unsure.
 
 use std::ops::Not;
 use std::time::Duration;

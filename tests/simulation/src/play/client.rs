@@ -1,8 +1,8 @@
-//! What a browser, a phone or a thief holds.
+//! The state of a client: a browser, a phone or a thief.
 
 use std::time::Duration;
 
-use super::sign_in::HalfWay;
+use super::sign_in::KeptTicket;
 use crate::model::{CredentialNo, Form, Model, SessionNo};
 
 pub(super) const SESSION_COOKIE: &str = "__Host-id";
@@ -13,23 +13,23 @@ pub(super) struct Client {
     pub(super) credential: Option<CredentialNo>,
     pub(super) refresh_token: Option<CredentialNo>,
     /// The cookie that makes servers bypass their caches, and the time at which it expires.
-    mark: Option<(String, Duration)>,
-    /// The last write that the mark vouches for: its session, and its place among the notes.
+    bypass_cookie: Option<(String, Duration)>,
+    /// The last write that this cookie covers: its session, and its place among the notes.
     pub(super) written: Option<(SessionNo, usize)>,
     /// A sign-in that waits for its second factor.
-    pub(super) half_way: Option<HalfWay>,
+    pub(super) kept_ticket: Option<KeptTicket>,
     /// Responses that have yet to arrive.
     pub(super) late: Vec<Delivery>,
 }
 
-/// What a response changes in its client.
+/// The changes that a response makes to its client.
 #[derive(Default)]
 pub(super) struct Delivery {
     /// `Some(None)` removes the cookie.
     pub(super) credential: Option<Option<CredentialNo>>,
     pub(super) refresh_token: Option<CredentialNo>,
-    /// The pair of the mark's cookie, and its `Max-Age`.
-    pub(super) mark: Option<(String, Duration)>,
+    /// The cookie that bypasses caches, as `name=value`, and its `Max-Age`.
+    pub(super) bypass_cookie: Option<(String, Duration)>,
 }
 
 impl Client {
@@ -41,10 +41,10 @@ impl Client {
             return vec![("authorization", format!("Bearer {}", credential.text))];
         }
         let mut cookies = format!("{SESSION_COOKIE}={}", credential.text);
-        if let Some((mark, expiry)) = &self.mark
+        if let Some((bypass_cookie, expiry)) = &self.bypass_cookie
             && model.now.latest < *expiry
         {
-            cookies += &format!("; {mark}");
+            cookies += &format!("; {bypass_cookie}");
         }
         vec![("cookie", cookies)]
     }
@@ -52,8 +52,8 @@ impl Client {
     pub(super) fn accept(&mut self, delivery: Delivery, now: Duration) {
         self.credential = delivery.credential.unwrap_or(self.credential);
         self.refresh_token = delivery.refresh_token.or(self.refresh_token);
-        if let Some((mark, max_age)) = delivery.mark {
-            self.mark = Some((mark, now + max_age));
+        if let Some((bypass_cookie, max_age)) = delivery.bypass_cookie {
+            self.bypass_cookie = Some((bypass_cookie, now + max_age));
         }
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Rollout {
 
 impl Player<'_> {
     pub(super) async fn wait(&mut self, time: Duration) -> Checked {
-        tell!(self, "{time:?} pass");
+        narrate!(self, "{time:?} pass");
         self.skip(time).await;
         Ok(())
     }
@@ -40,31 +40,31 @@ impl Player<'_> {
 
     pub(super) fn set_clock(&mut self, seconds: i64) -> Checked {
         if self.world.setup.clocks.is_some() {
-            tell!(self, "the clock is set to {seconds:+} s");
+            narrate!(self, "the clock is set to {seconds:+} s");
             self.world.machine_clocks[self.machine].set_ahead(seconds);
         }
         Ok(())
     }
 
     pub(super) async fn probe_in_trouble(&mut self) -> Checked {
-        tell!(self, "a load balancer probes");
+        narrate!(self, "a load balancer probes");
         let is_ready = self.server.sessions.health().await.is_ready;
-        self.tell_outcome(&is_ready);
-        self.catch_up();
+        self.narrate_outcome(&is_ready);
+        self.update_time();
         ensure!(
             is_ready || self.model.is_troubled,
             "a good server is not ready"
         );
-        let is_cut_off = self.trouble == Some(Trouble::Store(Fault::Outage, 0));
+        let is_unreachable = self.trouble == Some(Trouble::Store(Fault::Outage, 0));
         ensure!(
-            !(is_ready && is_cut_off),
+            !(is_ready && is_unreachable),
             "a server is ready without its store"
         );
         Ok(())
     }
 
     pub(super) fn set_feeds(&mut self, state: FeedState, stores: u8) -> Checked {
-        tell!(self, "the feeds {stores:04b} are {state:?}");
+        narrate!(self, "the feeds {stores:04b} are {state:?}");
         for (store, feed) in self.world.feeds[self.machine].iter().enumerate() {
             if stores >> store & 1 == 1 || state == FeedState::Working {
                 feed.send_replace(state);
@@ -95,7 +95,7 @@ impl Player<'_> {
             self.wait_as_documented(from, to).await?;
         }
 
-        tell!(self, "restarts {}", change(from, to));
+        narrate!(self, "restarts {}", change(from, to));
         for stream in self.streams.extract_if(.., |it| it.machine == machine) {
             stream.ended.abort();
         }
@@ -122,12 +122,12 @@ impl Player<'_> {
             let model = &mut self.model;
             for s in model.select(|it| it.kind == Kind::Visitor && it.began.earliest <= since) {
                 model.sessions[s].is_abandoned = true;
-                model.end_silently(s, Truth::Maybe, "a change of keys");
+                model.end_silently(s, Truth::Maybe, "a key rotation");
             }
         }
         if (from.stores, to.stores) == (Stores::Switched, Stores::New) {
             let draining = self.server.draining.clone().unwrap();
-            tell!(self, "the operator waits until the old store is empty");
+            narrate!(self, "the operator waits until the old store is empty");
             while draining.left(1).await.unwrap() != Some(0) {
                 let is_overdue = self.model.now.latest > since + 10 * 24 * HOUR;
                 ensure!(!is_overdue, "the old store never becomes empty");
@@ -150,7 +150,7 @@ impl Player<'_> {
             Trouble::WrongKey => Keys::One(200),
             _ => Keys::None,
         };
-        tell!(self, "a misconfigured server takes its place for a step");
+        narrate!(self, "a misconfigured server takes its place for a step");
         self.server = Rc::new(self.world.start_server(self.machine, settings).await);
         self.model.is_troubled = true;
         self.model.now.machine = None;

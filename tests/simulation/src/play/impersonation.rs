@@ -9,7 +9,7 @@ use crate::moves::{Device, User};
 
 impl Player<'_> {
     pub(super) async fn impersonate(&mut self, browser: Device, user: User) -> Checked {
-        tell!(self, "{browser} impersonates {user}");
+        narrate!(self, "{browser} impersonates {user}");
         let handler = async move |session: SessionHandle, _| session.act_as(user).await;
         let reply = self.request(browser, Route::Post, handler).await?;
         let is_staff = |s: &SessionNo| self.model.sessions[*s].kind == Kind::SignedIn;
@@ -30,15 +30,15 @@ impl Player<'_> {
     }
 
     pub(super) async fn stop_impersonating(&mut self, browser: Device) -> Checked {
-        tell!(self, "{browser} stops impersonating");
+        narrate!(self, "{browser} stops impersonating");
         let handler = async |session: SessionHandle, _| session.stop_acting().await;
         let reply = self.request(browser, Route::Post, handler).await?;
         let happens = reply.expect("stop_acting", &[])?;
         let model = &mut self.model;
-        let acting = reply.opened.filter(|s| model.actor_of(*s).is_some());
-        let is_true = reply.value.is_none_or(|it| it == acting.is_some());
+        let impersonation = reply.opened.filter(|s| model.actor_of(*s).is_some());
+        let is_true = reply.value.is_none_or(|it| it == impersonation.is_some());
         ensure!(is_true, "stop_acting gives a wrong answer");
-        if let Some(s) = acting {
+        if let Some(s) = impersonation {
             model.end(s, happens, "stop_acting");
             model.revoke_cookies(model.device_of(s), reply.cookie, happens, "stop_acting");
         }

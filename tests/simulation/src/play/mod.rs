@@ -1,9 +1,9 @@
 //! Plays a story: each move acts on the product, checks the answer, and updates the model.
 
-/// Adds a line to the story in words. A move that tells nothing counts as not played.
-macro_rules! tell {
+/// Adds a line to the story in words. A move that adds none counts as not played.
+macro_rules! narrate {
     ($player:expr, $($words:tt)+) => {
-        $player.tell(format_args!($($words)+))
+        $player.narrate(format_args!($($words)+))
     };
 }
 
@@ -42,7 +42,7 @@ use crate::world::{Backend, HANG, Server, World};
 /// The pause between two steps, in which background tasks catch up.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// How a story went. It prints as the story in words.
+/// The result of a story. It prints as the story in words.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     setup: Setup,
@@ -126,18 +126,18 @@ impl<'a> Player<'a> {
                 self.try_what_has_ended().await?;
             }
         }
-        self.sweep().await
+        self.final_check().await
     }
 
     async fn take(&mut self, step: &Step) -> Checked {
         self.begin_step(step.server);
-        self.trouble = step.trouble.filter(|_| !step.action.is_scenery());
+        self.trouble = step.trouble.filter(|_| !step.action.is_environment());
         self.may_remove_cookie = step.action.ends_sessions();
         self.begin_trouble().await?;
         let racer = self.begin_racing_sign_out();
-        let told = self.report.lines.len();
+        let narrated = self.report.lines.len();
         self.act(step.action).await?;
-        if self.report.lines.len() > told {
+        if self.report.lines.len() > narrated {
             let (name, layers) = (name(&step.action), self.server.layers);
             self.report.played.push(Played { name, layers });
         }
@@ -217,7 +217,7 @@ impl<'a> Player<'a> {
         self.model.reports_later = false;
         self.model.now.machine = Some(self.machine);
         self.model.now.earliest = self.world.clock.elapsed();
-        self.catch_up();
+        self.update_time();
     }
 
     async fn begin_trouble(&mut self) -> Checked {
@@ -233,13 +233,13 @@ impl<'a> Player<'a> {
     }
 
     /// Tells the model how long the step has taken so far, and whether the store has failed.
-    fn catch_up(&mut self) {
+    fn update_time(&mut self) {
         self.model.now.latest = self.world.clock.elapsed();
         self.model.is_troubled |= self.world.network.has_failed();
     }
 
     async fn finish_step(&mut self) -> Checked {
-        self.catch_up();
+        self.update_time();
         self.check_cookies()?;
         self.world.network.heal();
         if self.model.is_troubled {
@@ -255,7 +255,7 @@ impl<'a> Player<'a> {
         self.check_streams()
     }
 
-    fn tell(&mut self, what: fmt::Arguments<'_>) {
+    fn narrate(&mut self, what: fmt::Arguments<'_>) {
         let seconds = self.model.now.earliest.as_secs();
         let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
         let server = self.machine + 1;
@@ -266,8 +266,8 @@ impl<'a> Player<'a> {
         self.report.lines.push(line);
     }
 
-    /// Adds what came of it to the last line.
-    fn tell_outcome(&mut self, outcome: &dyn fmt::Display) {
+    /// Appends an outcome to the last line.
+    fn narrate_outcome(&mut self, outcome: &dyn fmt::Display) {
         if let Some(line) = self.report.lines.last_mut() {
             *line += &format!(" → {outcome}");
         }

@@ -10,7 +10,7 @@ use crate::moves::{User, Via};
 use crate::setup::{Keys, Lifetime};
 use crate::story::Trouble;
 
-/// What came of a command.
+/// The result of a command.
 struct Output {
     happens: Truth,
     sessions: Vec<Seen>,
@@ -99,16 +99,16 @@ impl Player<'_> {
         } else {
             "through the socket"
         };
-        tell!(self, "an operator runs `sessions {words}` {way}");
+        narrate!(self, "an operator runs `sessions {words}` {way}");
 
         let sessions = direct.unwrap_or_else(|| self.server.sessions.clone());
         let request = request.to_string();
         let lines = Box::pin(session_admin::carry_out(sessions, is_direct, &request)).await;
         let parse = |line: &String| serde_json::from_str::<Value>(line).unwrap();
         let answers: Vec<_> = lines.unwrap().iter().map(parse).collect();
-        self.catch_up();
+        self.update_time();
         let last = answers.last().unwrap();
-        self.tell_outcome(last);
+        self.narrate_outcome(last);
         let happens = match &last["failed"] {
             Value::Null => Truth::Yes,
             // "There is no such session" is as good as having ended it.

@@ -29,8 +29,8 @@ pub(super) struct Stream {
 
 impl Player<'_> {
     pub(super) async fn read(&mut self, device: Device) -> Checked {
-        tell!(self, "{device} loads a page");
-        let reply = self.request(device, Route::Get, only_look).await?;
+        narrate!(self, "{device} loads a page");
+        let reply = self.request(device, Route::Get, no_op).await?;
         self.expect_page("a page", &reply).map(drop)
     }
 
@@ -54,8 +54,8 @@ impl Player<'_> {
     }
 
     pub(super) async fn two_tabs(&mut self, browser: Device, seed: u8) -> Checked {
-        tell!(self, "{browser} loads two pages at once");
-        let send = |it: &mut Self, _| it.send(browser, Route::Get, only_look);
+        narrate!(self, "{browser} loads two pages at once");
+        let send = |it: &mut Self, _| it.send(browser, Route::Get, no_op);
         for exchange in self.at_once(seed, send).await {
             let reply = self.receive(exchange)?;
             self.expect_page("a page", &reply)?;
@@ -65,18 +65,18 @@ impl Player<'_> {
 
     pub(super) async fn write(&mut self, device: Device, prefix: &str) -> Checked {
         let note = format!("{prefix}{:04}", self.report.lines.len());
-        tell!(self, "{device} stores {note:?}");
+        narrate!(self, "{device} stores {note:?}");
         let exchange = self.send_write(device, NOTE, &note).await;
         let reply = self.receive(exchange)?;
         self.written(device, &reply, note)
     }
 
     pub(super) async fn remove(&mut self, device: Device) -> Checked {
-        tell!(self, "{device} removes its note");
+        narrate!(self, "{device} removes its note");
         let handler = async |session: SessionHandle, _| session.remove::<String>(NOTE).await;
         let reply = self.request(device, Route::Post, handler).await?;
         let happens = self.expect_page("a removal", &reply)?;
-        // It removes nothing if it saw no note, which may be for an old copy's sake.
+        // It removes nothing if it saw no note, which a stale cache may cause.
         if let Some(s) = reply.opened.filter(|_| reply.value != Some(None)) {
             self.model.write(s, None, happens);
         }
@@ -84,7 +84,7 @@ impl Player<'_> {
     }
 
     pub(super) async fn two_updates(&mut self, browser: Device, seed: u8) -> Checked {
-        tell!(self, "{browser} counts, in two tabs at once");
+        narrate!(self, "{browser} counts, in two tabs at once");
         let handler = async |session: SessionHandle, _| {
             let increment = |count: Option<u32>| count.unwrap_or(0) + 1;
             session.update("count", increment).await
@@ -116,7 +116,7 @@ impl Player<'_> {
 
     pub(super) async fn two_writes(&mut self, browser: Device, seed: u8) -> Checked {
         let note = format!("note {:04}", self.report.lines.len());
-        tell!(
+        narrate!(
             self,
             "{browser} stores {note:?}, and another entry in a second tab"
         );
@@ -149,19 +149,20 @@ impl Player<'_> {
             return Ok(());
         };
         self.model.write(s, Some(note), happens);
-        // A server with a cache marks the browser, so that other servers bypass theirs.
+        // A server with a cache sets a cookie that makes other servers bypass theirs.
         let is_delivered = !matches!(
             self.trouble,
             Some(Trouble::ResponseLost | Trouble::ResponseLate)
         );
-        let is_marked = self.server.settings.is_cached && matches!(device, Device::Browser(_));
-        if happens == Truth::Yes && is_marked && is_delivered {
+        let bypasses_caches =
+            self.server.settings.is_cached && matches!(device, Device::Browser(_));
+        if happens == Truth::Yes && bypasses_caches && is_delivered {
             self.client(device).written = Some((s, self.model.sessions[s].notes.len() - 1));
         }
         Ok(())
     }
 
-    /// An ordinary request is refused only for want of a token, and leaves the client its session.
+    /// An ordinary request is refused only for a missing token, and keeps its session.
     pub(super) fn expect_page<T>(&self, what: &str, reply: &Reply<T>) -> Checked<Truth> {
         let is_replaced = reply.opened.is_some() && reply.created.is_some();
         ensure!(!is_replaced, "{what} replaces the session");
@@ -170,8 +171,8 @@ impl Player<'_> {
     }
 
     pub(super) async fn checkout(&mut self, browser: Device) -> Checked {
-        tell!(self, "{browser} pays, which needs a recent sign-in");
-        let reply = self.request(browser, Route::Checkout, only_look).await?;
+        narrate!(self, "{browser} pays, which needs a recent sign-in");
+        let reply = self.request(browser, Route::Checkout, no_op).await?;
         let is_too_old = reply.opened.map_or(Truth::No, |s| {
             let signed_in = self.model.sessions[self.model.device_of(s)].began;
             !End::after(signed_in, 5 * MINUTE, "").is_ahead(self.model.now)
@@ -182,7 +183,7 @@ impl Player<'_> {
     }
 
     pub(super) async fn renew(&mut self, browser: Device) -> Checked {
-        tell!(self, "{browser} has its cookie renewed");
+        narrate!(self, "{browser} has its cookie renewed");
         let handler = async |session: SessionHandle, _| session.renew().await;
         let reply = self.request(browser, Route::Post, handler).await?;
         let happens = self.expect_page("a renewal", &reply)?;
@@ -193,7 +194,7 @@ impl Player<'_> {
     }
 
     pub(super) async fn list_devices(&mut self, device: Device) -> Checked {
-        tell!(self, "{device} lists the user's devices");
+        narrate!(self, "{device} lists the user's devices");
         let handler = async |session: SessionHandle, _| session.devices().await;
         let reply = self.request(device, Route::Get, handler).await?;
         reply.expect("a list of devices", &[self.signed_in(reply.opened)])?;
@@ -224,10 +225,10 @@ impl Player<'_> {
             let is_known = s != current && model.is_live(s) == Truth::Yes;
             let is_true = !is_known || (end.sure_until..=end.gone_from).contains(&expiry);
             ensure!(is_true, "a device's expiry is wrong", (expiry, end));
-            let acts = model.select(|it| it.kind == Kind::Impersonation(s));
-            let is_acting = acts.into_iter().map(|it| model.is_live(it)).max();
-            let is_acting = is_acting.unwrap_or(Truth::No);
-            let is_true = is_acting.allows(device.acting_as.is_some());
+            let impersonations = model.select(|it| it.kind == Kind::Impersonation(s));
+            let is_impersonating = impersonations.into_iter().map(|it| model.is_live(it)).max();
+            let is_impersonating = is_impersonating.unwrap_or(Truth::No);
+            let is_true = is_impersonating.allows(device.acting_as.is_some());
             ensure!(is_true, "a device's acting_as is wrong", device.acting_as);
         }
         Ok(())
@@ -237,7 +238,7 @@ impl Player<'_> {
         let waiting = self.clients.iter().filter(|(_, it)| !it.late.is_empty());
         let waiting: Vec<_> = waiting.map(|(device, _)| *device).collect();
         if let Some(device) = pick(&waiting, nth) {
-            tell!(self, "{device} gets a late response");
+            narrate!(self, "{device} gets a late response");
             let delivery = self.client(device).late.remove(0);
             self.deliver(device, delivery);
         }
@@ -245,7 +246,7 @@ impl Player<'_> {
     }
 
     pub(super) async fn open_stream(&mut self, browser: Device) -> Checked {
-        tell!(self, "{browser} opens a stream");
+        narrate!(self, "{browser} opens a stream");
         let handler = async |session: SessionHandle, _| Ok::<_, SessionError>(session);
         let reply = self.request(browser, Route::Get, handler).await?;
         let is_open = self.expect_page("a stream", &reply)? == Truth::Yes;
@@ -268,7 +269,7 @@ impl Player<'_> {
     pub(super) fn check_streams(&mut self) -> Checked {
         let now = self.model.now;
         let delay = STREAM_DELAY + SECOND;
-        // A stream that could not reach the store looks again later.
+        // A stream that could not reach the store retries later.
         let is_behind = (self.model.last_trouble).is_some_and(|at| now.earliest < at + delay);
         for stream in std::mem::take(&mut self.streams) {
             self.model.server = self.servers[stream.machine].settings;
@@ -289,7 +290,7 @@ impl Player<'_> {
     }
 }
 
-/// The handler of a page that does nothing but look at its session.
-pub(super) fn only_look(_: SessionHandle, _: Tokens) -> Ready<Result<(), SessionError>> {
+/// The handler of a page that does nothing but read its session.
+pub(super) fn no_op(_: SessionHandle, _: Tokens) -> Ready<Result<(), SessionError>> {
     ready(Ok(()))
 }

@@ -1,4 +1,4 @@
-//! Things that happen at the same time, on one server or on two.
+//! Concurrent requests and sign-outs, on one server or on two.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -83,7 +83,7 @@ impl Player<'_> {
 
     pub(super) async fn finish_racing_sign_out(&mut self, racer: Racer) -> Checked {
         match racer.task.await.unwrap() {
-            Ok(()) => self.catch_up(),
+            Ok(()) => self.update_time(),
             Err(error) => return self.failed(&error).map(drop),
         }
         self.may_have_signed_out(&racer.sessions, racer.everywhere);

@@ -22,17 +22,17 @@ use crate::world::{Handler, Request, Response};
 /// The name of the entry that every request reads.
 pub(super) const NOTE: &str = "note";
 
-/// What a request asks for.
+/// The method and the route of a request.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Route {
     Get,
     Post,
-    /// A `POST` whose handler does not look at its session first.
+    /// A `POST` whose handler does not read its session first.
     Unread,
     Checkout,
 }
 
-/// A request that has been answered, before the model has heard of it.
+/// A request that has been answered, before the model has checked it.
 pub(super) struct Exchange<T> {
     device: Device,
     route: Route,
@@ -43,7 +43,7 @@ pub(super) struct Exchange<T> {
     value: Option<T>,
 }
 
-/// What came of a request.
+/// The result of a request.
 pub(super) struct Reply<T> {
     pub(super) presented: Option<CredentialNo>,
     /// The session that the handler found.
@@ -52,7 +52,7 @@ pub(super) struct Reply<T> {
     pub(super) cookie: Option<CredentialNo>,
     /// The session of that cookie, if it is a new one. So far, the model takes it for a visitor's.
     pub(super) created: Option<SessionNo>,
-    /// What the handler returned.
+    /// The handler's return value.
     pub(super) value: Option<T>,
     pub(super) outcome: Outcome,
     /// The refusals that any request may get if its credential is old.
@@ -98,7 +98,7 @@ impl<T> Reply<T> {
 }
 
 impl Player<'_> {
-    /// Sends a request whose handler looks at its session, and then calls `handler`.
+    /// Sends a request whose handler reads its session, and then calls `handler`.
     pub(super) async fn request<T, E, F>(
         &mut self,
         device: Device,
@@ -131,7 +131,7 @@ impl Player<'_> {
         let handler = Handler::new(Box::new(move |session, tokens| {
             Box::pin(async move {
                 if route != Route::Unread {
-                    let seen = look(&session).boxed().await?;
+                    let seen = inspect(&session).boxed().await?;
                     noted.lock().0 = Some(seen);
                 }
                 let value = handler(session, tokens).await.map_err(E::into)?;
@@ -173,7 +173,7 @@ impl Player<'_> {
         } = exchange;
         let outcome = self.outcome(&exchange.response)?;
 
-        // Promises 1, 2 and 4. `Bearer` refuses a request before its handler can look.
+        // Promises 1, 2 and 4. `Bearer` refuses a request before its handler runs.
         let is_unread = exchange.route == Route::Unread;
         let is_judged = seen.is_some() || outcome != Outcome::Failed && !is_unread;
         let seen = seen.flatten();
@@ -183,7 +183,7 @@ impl Player<'_> {
             ensure!(is_private, "a proxy may give a response to others", said);
         }
         if let Some(seen) = &seen {
-            self.tell_outcome(&seen.user.as_deref().unwrap_or("a visitor"));
+            self.narrate_outcome(&seen.user.as_deref().unwrap_or("a visitor"));
         }
         let opened = match is_judged {
             true => self.model.check_opened(presented, seen.as_ref())?,
@@ -247,8 +247,8 @@ impl Player<'_> {
 
     /// Reads the status of a response, and checks promise 6: only trouble excuses an error.
     pub(super) fn outcome(&mut self, response: &Response) -> Checked<Outcome> {
-        self.catch_up();
-        self.tell_outcome(&response.status);
+        self.update_time();
+        self.narrate_outcome(&response.status);
         Ok(match response.status {
             200..300 => Outcome::Done,
             400..500 => {
@@ -263,7 +263,7 @@ impl Player<'_> {
 
     /// As [`Player::outcome`], for a direct call that has failed.
     pub(super) fn failed(&mut self, error: &dyn std::fmt::Debug) -> Checked<Outcome> {
-        self.catch_up();
+        self.update_time();
         ensure!(self.model.is_troubled, "a healthy site fails", error);
         Ok(Outcome::Failed)
     }
@@ -292,7 +292,7 @@ impl Player<'_> {
                     delivery.credential = Some(Some(c));
                     self.cookies.push((c, max_age));
                 }
-                _ => delivery.mark = Some((pair.to_owned(), max_age.unwrap())),
+                _ => delivery.bypass_cookie = Some((pair.to_owned(), max_age.unwrap())),
             }
         }
         delivery
@@ -341,7 +341,7 @@ impl Player<'_> {
     }
 }
 
-async fn look(session: &SessionHandle) -> Result<Option<Seen>, SessionError> {
+async fn inspect(session: &SessionHandle) -> Result<Option<Seen>, SessionError> {
     let Some(id) = session.id().await? else {
         return Ok(None);
     };

@@ -10,7 +10,7 @@ use crate::moves::{Device, Login};
 use crate::world::provider;
 
 /// A sign-in between its two steps.
-pub(super) struct HalfWay {
+pub(super) struct KeptTicket {
     attempt: Attempt,
     ticket: Ticket,
     /// The session that keeps the ticket.
@@ -19,7 +19,7 @@ pub(super) struct HalfWay {
 
 impl Player<'_> {
     pub(super) async fn sign_in(&mut self, browser: Device, login: Login) -> Checked {
-        tell!(self, "{browser} signs in as {login}");
+        narrate!(self, "{browser} signs in as {login}");
         let Some((attempt, ticket)) = self.begin(browser, login).await? else {
             return Ok(());
         };
@@ -30,8 +30,8 @@ impl Player<'_> {
     }
 
     pub(super) async fn password(&mut self, browser: Device, login: Login) -> Checked {
-        tell!(self, "{browser} begins to sign in as {login}");
-        self.client(browser).half_way = None;
+        narrate!(self, "{browser} begins to sign in as {login}");
+        self.client(browser).kept_ticket = None;
         let Some((attempt, ticket)) = self.begin(browser, login).await? else {
             return Ok(());
         };
@@ -52,7 +52,7 @@ impl Player<'_> {
             self.model.revoke_cookies(s, cookie, is_renewed, cause);
         }
         if let (Truth::Yes, Some(cookie)) = (happens, reply.cookie) {
-            self.client(browser).half_way = Some(HalfWay {
+            self.client(browser).kept_ticket = Some(KeptTicket {
                 attempt,
                 ticket,
                 session: self.model.credentials[cookie].session,
@@ -62,14 +62,17 @@ impl Player<'_> {
     }
 
     pub(super) async fn second_factor(&mut self, nth: usize) -> Checked {
-        let waiting = self.clients.iter().filter(|(_, it)| it.half_way.is_some());
+        let waiting = self
+            .clients
+            .iter()
+            .filter(|(_, it)| it.kept_ticket.is_some());
         let waiting: Vec<_> = waiting.map(|(browser, _)| *browser).collect();
         let Some(browser) = pick(&waiting, nth) else {
             return Ok(());
         };
-        tell!(self, "{browser} enters the second factor");
-        let half_way = self.client(browser).half_way.take().unwrap();
-        let (attempt, ticket) = (half_way.attempt, half_way.ticket);
+        narrate!(self, "{browser} enters the second factor");
+        let kept_ticket = self.client(browser).kept_ticket.take().unwrap();
+        let (attempt, ticket) = (kept_ticket.attempt, kept_ticket.ticket);
         let sign_in = self.options(attempt, ticket.clone());
         let handler = async move |session: SessionHandle, _| {
             let is_kept = session.kept_ticket().await? == Some(ticket);
@@ -81,7 +84,7 @@ impl Player<'_> {
         let reply = self.request(browser, Route::Post, handler).await?;
         if reply.value == Some(false) {
             let is_valid = self.model.is_revoked(attempt) == Truth::No;
-            let is_lost = is_valid && reply.opened == Some(half_way.session);
+            let is_lost = is_valid && reply.opened == Some(kept_ticket.session);
             ensure!(!is_lost, "a kept ticket is lost");
             return Ok(());
         }
@@ -90,7 +93,7 @@ impl Player<'_> {
 
     /// Whichever comes first, the user ends up signed out.
     pub(super) async fn race(&mut self, browser: Device, login: Login, seed: u8) -> Checked {
-        tell!(
+        narrate!(
             self,
             "{browser} signs in as {login}, who is just being signed out"
         );
@@ -135,7 +138,7 @@ impl Player<'_> {
             Ok(ticket) => ticket,
             Err(error) => return self.failed(&error).map(|_| None),
         };
-        self.catch_up();
+        self.update_time();
         let attempt = Attempt {
             device,
             login,

@@ -11,7 +11,7 @@ use crate::world::{Response, provider};
 
 impl Player<'_> {
     pub(super) async fn sign_out(&mut self, device: Device, route: Route) -> Checked {
-        tell!(self, "{device} signs out");
+        narrate!(self, "{device} signs out");
         let handler = async |session: SessionHandle, _| session.destroy().await;
         let reply = self.request(device, route, handler).await?;
         let happens = self.expect_page("a sign-out", &reply)?;
@@ -20,9 +20,9 @@ impl Player<'_> {
             return Ok(());
         };
         if let Kind::Impersonation(staff) = self.model.sessions[s].kind {
-            let is_acting = self.model.is_live(s).max(Truth::Maybe);
+            let is_impersonating = self.model.is_live(s).max(Truth::Maybe);
             self.model
-                .sign_out(staff, happens.min(is_acting), "a sign-out");
+                .sign_out(staff, happens.min(is_impersonating), "a sign-out");
         }
         self.model.sign_out(s, happens, "a sign-out");
         Ok(())
@@ -30,7 +30,7 @@ impl Player<'_> {
 
     pub(super) async fn sign_out_others(&mut self, device: Device) -> Checked {
         let cause = "sign_out_others";
-        tell!(self, "{device} signs out the other devices");
+        narrate!(self, "{device} signs out the other devices");
         let handler = async |session: SessionHandle, _| session.sign_out_others().await;
         let reply = self.request(device, Route::Post, handler).await?;
         let happens = reply.expect(cause, &self.in_person(reply.opened))?;
@@ -52,7 +52,7 @@ impl Player<'_> {
 
     pub(super) async fn sign_out_everywhere(&mut self, device: Device) -> Checked {
         let cause = "sign_out_everywhere";
-        tell!(self, "{device} signs out everywhere");
+        narrate!(self, "{device} signs out everywhere");
         let handler = async |session: SessionHandle, _| session.sign_out_everywhere().await;
         let reply = self.request(device, Route::Post, handler).await?;
         let happens = reply.expect(cause, &self.in_person(reply.opened))?;
@@ -70,7 +70,7 @@ impl Player<'_> {
         let Some(target) = pick(&all, nth) else {
             return Ok(());
         };
-        tell!(self, "{device} signs out session {}", target + 1);
+        narrate!(self, "{device} signs out session {}", target + 1);
         let id = self.model.sessions[target].id.unwrap();
         let handler = async move |session: SessionHandle, _| session.sign_out_device(id).await;
         let reply = self.request(device, Route::Post, handler).await?;
@@ -84,7 +84,7 @@ impl Player<'_> {
 
     pub(super) async fn provider_logout(&mut self, claims: Claims) -> Checked {
         let cause = "the provider's logout";
-        tell!(self, "the provider sends a logout ({claims})");
+        narrate!(self, "the provider sends a logout ({claims})");
         let form = provider::logout_form(claims, self.world.clock.now());
         let response = self.post("/logout", form.clone()).await;
         let happens = self.outcome(&response)?.expect(cause, &[])?;

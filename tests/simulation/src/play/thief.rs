@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::client::Client;
-use super::pages::only_look;
+use super::pages::no_op;
 use super::request::Route;
 use super::{Player, pick};
 use crate::model::{Checked, Credential, CredentialNo, End, Form, Truth};
@@ -12,7 +12,7 @@ use crate::setup::{MINUTE, SECOND};
 
 impl Player<'_> {
     pub(super) async fn steal(&mut self, nth: usize) -> Checked {
-        match pick(&self.loot(), nth) {
+        match pick(&self.stolen(), nth) {
             Some(c) => self.try_stolen(c).await,
             None => Ok(()),
         }
@@ -28,7 +28,7 @@ impl Player<'_> {
     }
 
     async fn steal_at(&mut self, nth: usize, moment: impl Fn(End) -> Duration) -> Checked {
-        let mut working = self.loot();
+        let mut working = self.stolen();
         working.retain(|c| self.model.works(*c) == Truth::Yes);
         let Some(c) = pick(&working, nth) else {
             return Ok(());
@@ -43,7 +43,7 @@ impl Player<'_> {
     /// timeout would hide that it was not.
     pub(super) async fn try_what_has_ended(&mut self) -> Checked {
         for machine in 0..self.servers.len() {
-            for c in self.loot() {
+            for c in self.stolen() {
                 self.begin_step(machine);
                 let Credential { form, session, .. } = self.model.credentials[c];
                 // A used refresh token would end its session.
@@ -66,12 +66,12 @@ impl Player<'_> {
     }
 
     /// Ends every story: whatever went wrong unnoticed shows now.
-    pub(super) async fn sweep(&mut self) -> Checked {
+    pub(super) async fn final_check(&mut self) -> Checked {
         // Using a link or a refresh token changes what the others open, so these come last.
         let is_spent = |form| matches!(form, Form::Link | Form::RefreshToken);
-        let loot = self.loot().into_iter();
+        let stolen = self.stolen().into_iter();
         let (spent, reusable): (Vec<_>, Vec<_>) =
-            loot.partition(|c| is_spent(self.model.credentials[*c].form));
+            stolen.partition(|c| is_spent(self.model.credentials[*c].form));
         let servers = 0..self.servers.len();
         let everywhere = |c| servers.clone().map(move |server| (c, server));
         let tries = reusable.into_iter().flat_map(everywhere);
@@ -92,7 +92,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// Takes a step that is told only if it fails.
+    /// Takes a step that is narrated only if it fails.
     async fn check_quietly(
         &mut self,
         server: usize,
@@ -105,7 +105,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    fn loot(&self) -> Vec<CredentialNo> {
+    fn stolen(&self) -> Vec<CredentialNo> {
         let all = &self.model.credentials;
         let can_be_copied = |c: &CredentialNo| all[*c].form != Form::Stream;
         (0..all.len()).filter(can_be_copied).collect()
@@ -115,7 +115,7 @@ impl Player<'_> {
         let credential = &self.model.credentials[c];
         let (form, session) = (credential.form, credential.session + 1);
         let name = form.name();
-        tell!(self, "a thief tries {name} (no. {c}) of session {session}");
+        narrate!(self, "a thief tries {name} (no. {c}) of session {session}");
         self.clients.insert(Device::Thief, Client::default());
         match form {
             Form::Link => self.open_link(Device::Thief, c).await,
@@ -125,7 +125,7 @@ impl Player<'_> {
             }
             Form::Cookie | Form::AccessToken | Form::Stream => {
                 self.client(Device::Thief).credential = Some(c);
-                let reply = self.request(Device::Thief, Route::Get, only_look).await?;
+                let reply = self.request(Device::Thief, Route::Get, no_op).await?;
                 self.expect_page("a page", &reply).map(drop)
             }
         }

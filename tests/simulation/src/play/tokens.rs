@@ -24,7 +24,7 @@ const BLANK: Device = Device::Browser(0);
 
 impl Player<'_> {
     pub(super) async fn phone_sign_in(&mut self, phone: Device, login: Login) -> Checked {
-        tell!(self, "{phone} signs in as {login}");
+        narrate!(self, "{phone} signs in as {login}");
         let Some((attempt, ticket)) = self.begin(phone, login).await? else {
             return Ok(());
         };
@@ -49,7 +49,7 @@ impl Player<'_> {
         let Some(token) = self.client(phone).refresh_token else {
             return Ok(());
         };
-        tell!(self, "{phone} refreshes its tokens");
+        narrate!(self, "{phone} refreshes its tokens");
         let response = self.post_refresh(token).await;
         self.refreshed(phone, token, &response).map(drop)
     }
@@ -58,7 +58,7 @@ impl Player<'_> {
         let Some(token) = self.client(phone).refresh_token else {
             return Ok(());
         };
-        tell!(self, "{phone} refreshes its tokens twice at once");
+        narrate!(self, "{phone} refreshes its tokens twice at once");
         let [first, second] = self.at_once(seed, |it, _| it.post_refresh(token)).await;
         let first = self.refreshed(phone, token, &first)?;
         let second = self.refreshed(phone, token, &second)?;
@@ -92,7 +92,7 @@ impl Player<'_> {
         match outcome {
             Outcome::Refused(_) => Ok(None),
             Outcome::Failed => {
-                model.trade(token, None);
+                model.rotate(token, None);
                 Ok(None)
             }
             Outcome::Done => {
@@ -100,7 +100,7 @@ impl Player<'_> {
                 let delivery =
                     self.grant(s, end, &serde_json::from_str(&response.body).unwrap())?;
                 let successor = delivery.refresh_token;
-                self.model.trade(token, successor);
+                self.model.rotate(token, successor);
                 self.deliver(device, delivery);
                 Ok(successor)
             }
@@ -116,7 +116,7 @@ impl Player<'_> {
         let Some(token) = token.map(|c| self.model.credentials[c].clone()) else {
             return Ok(());
         };
-        tell!(self, "{phone} revokes {}", token.form.name());
+        narrate!(self, "{phone} revokes {}", token.form.name());
         let response = self.post("/revoke", format!("token={}", token.text)).await;
         let happens = self.outcome(&response)?.expect("a revocation", &[])?;
         self.model.sign_out(token.session, happens, "a revocation");
@@ -124,7 +124,7 @@ impl Player<'_> {
     }
 
     pub(super) async fn page_token(&mut self, browser: Device) -> Checked {
-        tell!(self, "{browser} asks for an access token");
+        narrate!(self, "{browser} asks for an access token");
         let presented = self.client(browser).credential;
         // The token is made before the request counts as use.
         let end = presented.map(|c| self.model.last_moment(c));
@@ -150,7 +150,7 @@ impl Player<'_> {
         Ok(Delivery {
             credential: Some(issue(Form::AccessToken, "access_token", expiry)),
             refresh_token: issue(Form::RefreshToken, "refresh_token", End::NEVER),
-            mark: None,
+            bypass_cookie: None,
         })
     }
 
@@ -158,7 +158,7 @@ impl Player<'_> {
         let Some(c) = self.client(phone).refresh_token else {
             return Ok(());
         };
-        tell!(self, "{phone} asks for a link to a web view");
+        narrate!(self, "{phone} asks for a link to a web view");
         let token = self.model.credentials[c].clone();
         let handler = async move |_, tokens: Tokens| tokens.web_view_code(&token.text).await;
         let reply = self.request(BLANK, Route::Post, handler).await?;
@@ -177,7 +177,7 @@ impl Player<'_> {
         let Some(link) = self.newest_link() else {
             return Ok(());
         };
-        tell!(self, "{browser} opens the link as a web view");
+        narrate!(self, "{browser} opens the link as a web view");
         self.open_link(browser, link).await
     }
 
@@ -185,7 +185,7 @@ impl Player<'_> {
         let Some(link) = self.newest_link() else {
             return Ok(());
         };
-        tell!(self, "{browser} and a thief open the link at once");
+        narrate!(self, "{browser} and a thief open the link at once");
         self.clients.insert(Device::Thief, Client::default());
         let send = |it: &mut Self, n: usize| it.send_link([browser, Device::Thief][n], link);
         let [first, second] = self.at_once(seed, send).await;

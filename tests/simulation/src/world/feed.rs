@@ -1,4 +1,4 @@
-//! The way from a store's feed to a server.
+//! The relay from a store's feed to a server, which can delay or drop messages.
 
 use futures_util::FutureExt as _;
 use session_core::store::feed::{Feed, FeedItem, FeedPublisher};

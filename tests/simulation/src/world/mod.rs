@@ -1,4 +1,4 @@
-//! The real product, and what it stands on: stores, a network, clocks, servers and a provider.
+//! The real product, and its environment: stores, a network, clocks, servers and a provider.
 
 mod app;
 mod backend;
@@ -22,7 +22,7 @@ pub(crate) use self::server::{LAYERS, Server};
 use crate::moves::FeedState;
 use crate::setup::Setup;
 
-/// What all servers of a story share.
+/// The environment that all servers of a story share.
 pub(crate) struct World<'a> {
     pub(crate) setup: &'a Setup,
     pub(crate) backend: &'a Backend,

@@ -1,4 +1,4 @@
-//! The way from the servers to the stores: it carries the time, fails calls and reorders them.
+//! The network between servers and stores: it sets the store's clock, and fails and reorders calls.
 
 use std::sync::Arc;
 use std::thread;
@@ -19,7 +19,7 @@ use super::{SimulatedClock, World};
 use crate::moves::FeedState;
 use crate::story::Fault;
 
-/// The time after which a call that hangs is given up.
+/// The timeout of a call that hangs.
 pub(crate) const HANG: Duration = Duration::from_secs(3);
 
 /// The number of a store among the backend's four.
@@ -174,7 +174,7 @@ impl Interceptor<SharedStore> for Connection {
         &self.facts
     }
 
-    /// A status would go past this connection, and tell of real time.
+    /// A status would go past this connection, and report real time.
     fn abilities<'a>(&self, mut all: Abilities<'a>) -> Abilities<'a> {
         all.status = None;
         all

@@ -13,14 +13,14 @@ use super::app::App;
 use super::network::StoreNo;
 use crate::setup::{CACHE_BOUND, Feature, Keys, Lifetime, MINUTE, Settings, Storage, Stores};
 
-/// What every move must have met in an ordinary run.
+/// The layers on which every move must be played in an ordinary run.
 pub(crate) const LAYERS: [&str; 7] = [
     "actix-web",
     "Sharded",
     "Draining",
     "Encrypted",
     "hidden users",
-    "a change of keys",
+    "a key rotation",
     "Cached",
 ];
 
