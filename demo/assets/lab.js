@@ -146,10 +146,13 @@ function line({ way, request, credential, server, ms, set, ...answer }) {
   return item;
 }
 
-/** Says what a press did, with the answers or texts that prove it. */
-function say(sentence, proof = []) {
-  put($("said"), sentence);
-  $("wire").replaceChildren(...proof.map((one) => (typeof one === "string" ? element("li", one) : line(one))));
+/** Shows the result of a button in its own section, with the responses that prove it, and clears the others. */
+function say(sentence, proof = [], section = $("card")) {
+  const lines = proof.map((one) => (typeof one === "string" ? element("li", one) : line(one)));
+  for (const other of document.querySelectorAll("main > section")) {
+    put(other.querySelector(".said"), other === section ? sentence : "");
+    other.querySelector(".wire").replaceChildren(...(other === section ? lines : []));
+  }
 }
 
 let queue = Promise.resolve();
@@ -160,17 +163,17 @@ function onPress(button, decide) {
     // The second click of a double click would press what the first one changed.
     if (event.detail > 1) return;
     const work = decide();
-    queue = queue.then(() => run(work));
+    queue = queue.then(() => run(work, button.closest("section")));
   });
 }
 
-async function run(work) {
+async function run(work, section) {
   try {
     const [sentence, proof] = await work();
-    say(sentence, proof);
+    say(sentence, proof, section);
     await refresh();
   } catch (error) {
-    say(error instanceof TypeError ? "The lab does not answer." : error.message);
+    say(error instanceof TypeError ? "The lab is not responding." : error.message, [], section);
   }
 }
 
@@ -271,30 +274,48 @@ async function measure() {
     button.textContent = "Measure all";
   }
   if (isMember) await signIn();
-  return ["Measured: see below the table how many of the 30 visitors were still signed in each time."];
+  return ["Done. The last rows show how many of the 30 visitors were still signed in each time."];
 }
 
 // --- The second table: how a server knows who you are ---
 
+/** Gives a row one cell for each column, in place of the text that explains its button. */
+function addCells(row) {
+  row.querySelector("td[colspan]")?.remove();
+  for (const head of [...row.closest("table").tHead.rows[0].cells].slice(row.cells.length)) {
+    const cell = row.insertCell();
+    cell.dataset.head = head.firstChild.data;
+    if (row.className === "place") cell.append($("place").content.cloneNode(true));
+    if (row.id === "signed-in") cell.append(element("b", "", "big"), element("span"));
+  }
+}
+
 function fill(row, texts, isBad = () => false) {
+  addCells($(row));
   cells(row).forEach((cell, at) => {
     put(cell, texts[at]);
     cell.classList.toggle("bad", Boolean(isBad(at)));
   });
 }
 
+/** Shows your credentials. For one that you do not have, it says what it would be. */
 function showCredentials() {
-  const record = lab.you.record_bytes ? count(lab.you.record_bytes, "byte") : "nothing";
-  const signed = token ? `who you are, signed (${token.text.length} characters)` : "nothing";
-  const isOver = !token || token.endsAt < Date.now();
-  const end = !token ? "–" : isOver ? "it has ended" : `at ${clock(token.endsAt)}, whatever happens`;
-  fill("browser-keeps", [cookies.cookie ?? "nothing", cookies.cluster ?? "nothing", signed, signed]);
+  const record = `your session${lab.you.record_bytes ? ` (${count(lab.you.record_bytes, "byte")})` : ", once you sign in"}`;
+  const signed = `who you are, signed${token ? ` (${token.text.length} characters)` : ", once you get a token"}`;
+  const isOver = token && token.endsAt < Date.now();
+  const end = isOver ? "it has expired" : `at ${token ? clock(token.endsAt) : "a fixed time"}, whatever happens`;
+  fill("browser-keeps", [
+    cookies.cookie ?? "your name, once you sign in",
+    cookies.cluster ?? "an id and a secret, once you sign in",
+    signed,
+    signed,
+  ]);
   fill("server-keeps", ["nothing", record, "nothing", record]);
   fill("ends", [
-    cookies.cookie ? "when your browser drops it" : "–",
-    expiresAt ? `when you sign out, or at ${clock(expiresAt)} if you do nothing` : "–",
+    "when your browser drops it",
+    `when you sign out, or ${expiresAt ? `at ${clock(expiresAt)} if you stay idle` : "after the idle timeout"}`,
     end,
-    isOver ? end : expiresAt ? "with the session" : "it has ended",
+    isOver ? end : token && !expiresAt ? "it has ended with the session" : "with the session",
   ]);
 }
 
@@ -485,15 +506,7 @@ async function refresh() {
 }
 
 function build() {
-  for (const row of document.querySelectorAll("tbody tr:not(#measure)")) {
-    const heads = [...row.closest("table").tHead.rows[0].cells].slice(1);
-    for (const head of heads) {
-      const cell = row.insertCell();
-      cell.dataset.head = head.firstChild.data;
-      if (row.className === "place") cell.append($("place").content.cloneNode(true));
-      if (row.id === "signed-in") cell.append(element("b", "", "big"), element("span"));
-    }
-  }
+  document.querySelectorAll("tbody tr:not(:has(td))").forEach(addCells);
   cells("storage")[2].append(Object.assign(element("small"), { id: "storage-note" }));
   document.querySelectorAll("nav a").forEach((link, at) => (link.title = STEPS[at]?.title ?? "Visit the servers"));
   for (const [word, meaning] of WORDS) $("words").append(element("dt", word), element("dd", meaning));
@@ -505,7 +518,7 @@ function build() {
   onPress($("stolen").querySelector("button"), () => steal);
   onPress($("do"), () => pressCard);
   onPress($("sign"), () => pressSign);
-  $("measure").querySelector("button").addEventListener("click", () => run(measure));
+  $("measure").querySelector("button").addEventListener("click", () => run(measure, $("ways")));
 }
 
 /** Finds out how things stand when the page opens, or when the lab is back. */

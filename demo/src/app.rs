@@ -20,6 +20,7 @@ use crate::live::Live;
 use crate::problem::Problem;
 use crate::provider::Provider;
 use crate::stores::{CacheUsage, Move};
+use crate::users::UserTable;
 use crate::{recorder, stores, tokens};
 
 /// The interval at which expired sessions are removed.
@@ -89,6 +90,7 @@ impl App {
         recorder::install();
         let live = Live::new();
         let sessions = Sessions::shared_builder(store)
+            .users(UserTable)
             .timeouts(config.timeouts())
             .visitor_timeouts(config.timeouts())
             .limit(Some(config.limit()))

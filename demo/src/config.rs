@@ -16,20 +16,32 @@ pub struct Config {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:3000", value_parser = address)]
     pub listen: SocketAddr,
 
-    /// The session store: sqlite: (the file demo-sessions.db in the current directory),
-    /// sqlite:FILE, memory:, memory:?max=50 (at most 50 sessions), redis://host, rediss://host,
-    /// redis-cluster://a,b,c, redis-sentinel://a,b,c/name, postgres://host/database,
-    /// mysql://host/database, or cluster://NAME@127.0.0.1:7001?seeds=127.0.0.1:7002,127.0.0.1:7003.
-    /// With cluster:// this server is a node of the cluster NAME, and listens for the other nodes
-    /// on the address before the question mark. Further options of cluster:// are node=NAME,
-    /// certs=DIRECTORY, ack=local, one or all (the number of other nodes that must have a write
-    /// before it is acknowledged), limit=TIME (the time limit of a call, 1s by default), wait=TIME
-    /// (the time to look for other nodes before starting an empty cluster, 5s by default),
-    /// expect=NUMBER (the number of nodes that start an empty cluster together), memory=SIZE (such
-    /// as 200MiB, the maximum for sessions, by default half of the container's limit), and
-    /// plaintext (no certificates, only for nodes on one machine). Certificates are created on
-    /// first use, in demo-certs/NAME.
-    #[arg(long, value_name = "URL", default_value = "sqlite:")]
+    /// The session store.
+    ///
+    /// sqlite:             the file demo-sessions.db in the current directory
+    /// sqlite:FILE         another file
+    /// memory:             memory; memory:?max=50 keeps at most 50 sessions
+    /// redis://host        also rediss://host, redis-cluster://a,b,c
+    ///                     and redis-sentinel://a,b,c/name
+    /// postgres://host/db  also mysql://host/db
+    /// cluster://NAME@127.0.0.1:7001?seeds=127.0.0.1:7002,127.0.0.1:7003
+    ///                     a node of the cluster NAME, listening on port 7001
+    ///
+    /// Further options of cluster://, with their defaults:
+    ///   node=NAME          the name of this node
+    ///   certs=DIRECTORY    certificates (demo-certs/NAME, created on first use)
+    ///   plaintext          no certificates; only for nodes on one machine
+    ///   ack=local|one|all  other nodes that must have a write before it returns
+    ///   limit=TIME         the timeout of a call (1s)
+    ///   wait=TIME          the search for nodes before starting empty (5s)
+    ///   expect=NUMBER      the number of nodes that start empty together
+    ///   memory=SIZE        for sessions, as in 200MiB (half the container's limit)
+    #[arg(
+        long,
+        value_name = "URL",
+        default_value = "sqlite:",
+        verbatim_doc_comment
+    )]
     pub store: String,
 
     /// Starts even if the store cannot be opened, and keeps trying. Until then, whatever needs a
@@ -93,7 +105,7 @@ pub struct Config {
     pub max_sessions: NonZeroUsize,
 
     /// The maximum age of a sign-in for checking out or signing out other devices. After that, the
-    /// user must sign in again.
+    /// user must confirm the password.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = humantime::parse_duration)]
     pub fresh_sign_in: Duration,
 
@@ -179,7 +191,7 @@ impl Config {
 }
 
 /// Reads an address such as `127.0.0.1:3000` or `localhost:3000`.
-fn address(text: &str) -> Result<SocketAddr, String> {
+pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
     let found = text.to_socket_addrs().ok();
     let first = found.and_then(|mut addresses| addresses.next());
     first.ok_or_else(|| "an address has a port, as in 127.0.0.1:3000".to_owned())

@@ -1,6 +1,6 @@
 //! Signing in with a name and a password, for the sign-in page and the API.
 
-use session_core::{SessionError, SessionHandle, SignIn};
+use session_core::{SessionHandle, SignIn};
 
 use crate::app::App;
 use crate::config::Config;
@@ -30,27 +30,12 @@ pub(crate) async fn sign_in(
     session: &SessionHandle,
     credentials: &Credentials<'_>,
 ) -> Result<(), Problem> {
-    let wrong = || {
-        Problem::new(
-            Kind::WrongCredentials,
-            "the sign-in page lists the users and their passwords",
-        )
-    };
-    // The ticket must come before the password check: if the user is signed out everywhere in
-    // between, the old password no longer signs anybody in. A ticket is requested for unknown
-    // users, too, so that the response time does not reveal which users exist. The typed name can
-    // be the subject only because these users have no other id, and their names are compared byte
-    // for byte: with a database, pass the user's id.
-    let ticket = match app.sessions().begin_sign_in(credentials.user).await {
-        Ok(ticket) => ticket,
-        Err(SessionError::Name(_)) => return Err(wrong()),
-        Err(error) => return Err(error.into()),
-    };
-    if !users::is_password(credentials.user, credentials.password) {
-        return Err(wrong());
-    }
-    let sign_in = labelled(SignIn::new(ticket), session);
-    let remembered = |sign_in: SignIn| {
+    let user = users::verify(credentials.user, credentials.password).ok_or_else(|| {
+        let detail = "the sign-in page lists the users and their passwords";
+        Problem::new(Kind::WrongCredentials, detail)
+    })?;
+    let sign_in = labelled(session.sign_in_as(user).factor("pwd"), session);
+    let remembered = |sign_in: SignIn<_>| {
         sign_in
             .remember(Config::REMEMBERED)
             .timeouts(app.config().remembered())
@@ -60,12 +45,13 @@ pub(crate) async fn sign_in(
         Device::Browser { remember: true } => remembered(sign_in),
         Device::Phone => remembered(sign_in).label("kind", "phone"),
     };
-    Ok(session.sign_in(sign_in).await?)
+    Ok(sign_in.await?)
 }
 
 /// Labels a sign-in, so that its user recognises it in the list of devices.
-pub(crate) fn labelled(sign_in: SignIn, session: &SessionHandle) -> SignIn {
+pub(crate) fn labelled<P>(sign_in: SignIn<P>, session: &SessionHandle) -> SignIn<P> {
     let client = session.sessions().client();
+    // `sign_in_as` stores the same as `device`, but clients of /api/devices read this label.
     let sign_in = sign_in.label("browser", client.device());
     match client.address {
         Some(address) => sign_in.label("address", address.to_string()),

@@ -196,6 +196,7 @@ impl Listener {
         if event.session == Some(self.place.id) {
             return match event.kind {
                 EventKind::Renewed => Some("It was given a new secret; its id stays"),
+                EventKind::Confirmed => Some("The password was confirmed"),
                 EventKind::SupersededToken => Some("An old cookie was presented and refused"),
                 EventKind::ReuseSuspected => {
                     Some("An old secret was presented: the cookie may have been stolen")

@@ -1,57 +1,83 @@
 //! The built-in users. The sign-in page shows their passwords, because this is a demo.
 
-use session_core::Subject;
+use std::borrow::Cow;
+
+use session_core::{BoxError, Subject, Users};
 use sha2::{Digest, Sha256};
 use subtle::{Choice, ConstantTimeEq};
 
-/// A user who can sign in.
-#[derive(Debug)]
+/// A user of the shop.
+#[derive(Clone, Debug)]
 pub(crate) struct User {
-    pub(crate) name: &'static str,
+    pub(crate) name: Cow<'static, str>,
     pub(crate) password: &'static str,
-    /// `true` for the support, who can act as customers.
+    /// `true` for support staff, who can impersonate customers.
     pub(crate) is_staff: bool,
 }
 
-/// All users.
-pub(crate) const USERS: [User; 2] = [
+/// The users who can sign in with a password.
+pub(crate) static USERS: [User; 2] = [
     User {
-        name: "alice",
+        name: Cow::Borrowed("alice"),
         password: "wonderland",
         is_staff: false,
     },
     User {
-        name: "bob",
+        name: Cow::Borrowed("bob"),
         password: "builder",
         is_staff: true,
     },
 ];
 
-/// Returns the subject for this name, if there is such a user.
-pub(crate) fn subject(name: &str) -> Option<Subject> {
-    USERS
-        .iter()
-        .find(|user| user.name == name)
-        .and_then(|user| Subject::new(user.name).ok())
+/// The table of users, from which a session loads its current user.
+#[derive(Debug)]
+pub(crate) struct UserTable;
+
+impl Users for UserTable {
+    type User = User;
+
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        // A real application returns `None` for an unknown id, which ends the session. The lab
+        // signs in visitors under any name, so here they are customers whom `verify` never accepts.
+        let visitor = || User {
+            name: Cow::Owned(id.to_string()),
+            password: "",
+            is_staff: false,
+        };
+        Ok(Some(find(id.as_str()).cloned().unwrap_or_else(visitor)))
+    }
+
+    /// These names never change. With a database, return the row's id.
+    fn id(user: &User) -> String {
+        user.name.to_string()
+    }
+
+    /// With a database, return the password hash.
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        user.password
+    }
 }
 
-/// Returns `true` if this is the name of somebody who works for the support.
-pub(crate) fn is_staff(name: &str) -> bool {
-    USERS.iter().any(|user| user.is_staff && user.name == name)
+/// Returns the built-in user with this name.
+pub(crate) fn find(name: &str) -> Option<&'static User> {
+    USERS.iter().find(|user| user.name == name)
 }
 
-/// Returns all whom the support can act as.
+/// Returns the users whom support staff can impersonate.
 pub(crate) fn customers() -> impl Iterator<Item = &'static User> {
     USERS.iter().filter(|user| !user.is_staff)
 }
 
-/// Checks a user's password. Compares all users, in constant time, whatever the name is.
-pub(crate) fn is_password(name: &str, password: &str) -> bool {
-    let mut found = Choice::from(0);
+/// Returns the user with this name and password. Compares all users, in constant time, so that the
+/// response time does not reveal which names exist.
+pub(crate) fn verify(name: &str, password: &str) -> Option<&'static User> {
+    let mut found = None;
     for user in &USERS {
-        found |= same(user.name, name) & same(user.password, password);
+        if bool::from(same(&user.name, name) & same(user.password, password)) {
+            found = Some(user);
+        }
     }
-    found.into()
+    found
 }
 
 /// Compares two texts in constant time. Comparing their hashes hides even the length of the text.
@@ -67,10 +93,11 @@ mod tests {
 
     #[test]
     fn a_user_has_its_own_password_and_no_other() {
-        assert!(is_password("alice", "wonderland"));
-        assert!(is_password("bob", "builder"));
-        assert!(!is_password("alice", "builder"));
-        assert!(!is_password("alice", ""));
-        assert!(!is_password("carol", "wonderland"));
+        assert_eq!(verify("alice", "wonderland").unwrap().name, "alice");
+        assert_eq!(verify("bob", "builder").unwrap().name, "bob");
+        assert!(verify("alice", "builder").is_none());
+        assert!(verify("alice", "").is_none());
+        assert!(verify("carol", "wonderland").is_none());
+        assert!(verify("visitor-1", "").is_none());
     }
 }

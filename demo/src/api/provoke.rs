@@ -40,7 +40,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/store-fault", post(store_fault))
         .route("/lose-response", post(lose_response))
         .route("/switch", post(switch))
-        .route("/sign-in", post(sign_in_as))
+        .route("/sign-in", post(sign_in_anyone))
         .route("/kept", get(kept))
         .route("/token", get(token))
         .route_layer(from_fn(by_address))
@@ -89,19 +89,14 @@ fn alice() -> String {
 }
 
 /// Signs a user in without a password, which only a lab may do.
-async fn sign_in(app: &App, session: &Session, user: &str) -> Result<(), Problem> {
-    let subject = users::subject(user)
+async fn sign_in(session: &Session, user: &str) -> Result<(), Problem> {
+    let user = users::find(user)
         .ok_or_else(|| Problem::new(Kind::WrongCredentials, "there is no such user"))?;
-    let ticket = app
-        .sessions()
-        .begin_sign_in(&subject)
-        .await
-        .map_err(|error| Problem::from(&error))?;
-    Ok(session.sign_in(SignIn::new(ticket)).await?)
+    Ok(session.sign_in_as(user).await?)
 }
 
-/// Signs anybody in, whatever the name is.
-async fn sign_in_as(
+/// Signs in any name, with a ticket, as an application without a table of users does.
+async fn sign_in_anyone(
     State(app): State<App>,
     session: Session,
     Json(Who { user }): Json<Who>,
@@ -153,7 +148,7 @@ async fn wipe_and_sign_in(
     Json(Who { user }): Json<Who>,
 ) -> View {
     session.clear().await?;
-    sign_in(&app, &session, &user).await?;
+    sign_in(&session, &user).await?;
     view(&app, &session).await
 }
 
@@ -171,7 +166,7 @@ async fn slow_sign_in(
 ) -> View {
     session.id().await?;
     tokio::time::sleep(Duration::from_millis(ms)).await;
-    sign_in(&app, &session, &alice()).await?;
+    sign_in(&session, &alice()).await?;
     view(&app, &session).await
 }
 
@@ -242,13 +237,12 @@ enum After {
 struct Lost;
 
 async fn lose_response(
-    State(app): State<App>,
     session: Session,
     Json(LoseResponse { after, user }): Json<LoseResponse>,
 ) -> Result<Response, Problem> {
     match after {
         After::Look => drop(session.id().await?),
-        After::SignIn => sign_in(&app, &session, &user).await?,
+        After::SignIn => sign_in(&session, &user).await?,
         After::Renew => session.renew().await?,
         After::SignOut => session.destroy().await?,
     }

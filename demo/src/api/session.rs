@@ -33,6 +33,8 @@ impl SessionView {
         app: &App,
         session: &session_core::SessionHandle,
     ) -> Result<Self, SessionError> {
+        // First, because loading the user may end the session.
+        let subject = session.subject().await?;
         let record = session.record().await?;
         let record = record.as_ref();
         let mut entries = BTreeMap::new();
@@ -47,7 +49,7 @@ impl SessionView {
         Ok(Self {
             id: session.id().await?,
             is_new: session.is_new().await?,
-            subject: session.subject().await?,
+            subject,
             created_at: record.map(session_core::Record::created_at),
             last_seen_at: record.map(session_core::Record::last_seen_at),
             authenticated_at: record.and_then(session_core::Record::authenticated_at),

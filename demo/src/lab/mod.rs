@@ -28,6 +28,7 @@ use tokio::net::TcpListener;
 
 use self::farm::Farm;
 use self::storage::Storage;
+use crate::config::address;
 use crate::connections;
 
 pub use self::server::run_lab_server;
@@ -39,6 +40,11 @@ const PORT: u16 = 3000;
 /// and see who is still signed in.
 #[derive(Clone, Debug, Args)]
 pub struct Lab {
+    /// The address and port of the page. Defaults to 127.0.0.1:3000, or to a free port if that one
+    /// is taken. Anybody who can reach the page can kill the lab's servers.
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "measure", value_parser = address)]
+    listen: Option<SocketAddr>,
+
     /// Prints a table of how many visitors stay signed in through each failure, and ends.
     #[arg(long)]
     measure: bool,
@@ -55,7 +61,7 @@ impl Lab {
     ///
     /// # Errors
     ///
-    /// If a process cannot be started, or does not get ready.
+    /// If the address is taken, or a process cannot be started or does not become ready.
     pub async fn run(
         self,
         shutdown: impl Future<Output = ()>,
@@ -63,7 +69,7 @@ impl Lab {
         writeln!(io::stderr(), "Starting three servers and 30 visitors.")?;
         let farm = Arc::new(Farm::new(Storage::find(self.storage)?));
         let result = tokio::select! {
-            result = run(&farm, self.measure) => result,
+            result = run(&farm, self.measure, self.listen) => result,
             () = shutdown => Ok(()),
         };
         farm.end().await;
@@ -71,19 +77,23 @@ impl Lab {
     }
 }
 
-async fn run(farm: &Arc<Farm>, is_measured: bool) -> Result<(), Box<dyn Error + Send + Sync>> {
+async fn run(
+    farm: &Arc<Farm>,
+    is_measured: bool,
+    address: Option<SocketAddr>,
+) -> Result<(), Box<dyn Error + Send + Sync>> {
     let mut machines = farm.machines().await?;
     if is_measured {
         let report = measure::measure(farm, &mut machines).await?;
         write!(io::stdout(), "{}", report.markdown)?;
         return Ok(());
     }
-    let listener = listen().await?;
+    let listener = listen(address).await?;
     farm.restore(&mut machines).await?;
     drop(machines);
     let address = listener.local_addr()?;
     writeln!(io::stdout(), "http://{address} — Ctrl-C stops it")?;
-    let routes = page::routes(farm, address.port());
+    let routes = page::routes(farm, address);
     tokio::select! {
         () = connections::serve(listener, routes, std::future::pending()) => {}
         () = farm.be_visited() => {}
@@ -92,10 +102,14 @@ async fn run(farm: &Arc<Farm>, is_measured: bool) -> Result<(), Box<dyn Error + 
     Ok(())
 }
 
-async fn listen() -> io::Result<TcpListener> {
-    let at = |port| TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
-    match at(PORT).await {
-        Ok(listener) => Ok(listener),
-        Err(_) => at(0).await,
+async fn listen(address: Option<SocketAddr>) -> Result<TcpListener, String> {
+    let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    if address.is_none()
+        && let Ok(listener) = TcpListener::bind(local(PORT)).await
+    {
+        return Ok(listener);
     }
+    let address = address.unwrap_or_else(|| local(0));
+    let listener = TcpListener::bind(address).await;
+    listener.map_err(|error| format!("cannot listen on {address}: {error}"))
 }

@@ -1,8 +1,10 @@
 //! The page of the lab: its files, its state, and its buttons.
 
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use axum::extract::{Path, Request, State};
+use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -43,8 +45,8 @@ impl From<String> for Refused {
 
 type Done = Result<StatusCode, Refused>;
 
-/// Returns the routes of the lab, which serves them on this port of this machine alone.
-pub(super) fn routes(farm: &Arc<Farm>, port: u16) -> Router {
+/// Returns the routes of the lab, which listens on `address`.
+pub(super) fn routes(farm: &Arc<Farm>, address: SocketAddr) -> Router {
     let actions = Router::new()
         .route("/state", get(state))
         .route("/events", get(events))
@@ -60,32 +62,42 @@ pub(super) fn routes(farm: &Arc<Farm>, port: u16) -> Router {
         .route("/", get(|| PAGE.serve()))
         .nest("/lab", actions)
         .merge(pass_on::routes(farm))
-        .layer(from_fn_with_state(port, own_requests_only))
+        .layer(from_fn_with_state(address, own_requests_only))
         .layer(from_fn(guards::security_headers))
 }
 
 /// Refuses requests that pages of other sites can make a browser send: those for another host name,
 /// which may lead here all the same, and those that another site has sent. Links from other sites
 /// to the page itself work.
-async fn own_requests_only(State(port): State<u16>, request: Request, next: Next) -> Response {
+async fn own_requests_only(
+    State(address): State<SocketAddr>,
+    request: Request,
+    next: Next,
+) -> Response {
     let guard = SameOrigin::new().with_json_programs(true);
     let verdict = guard.judge(RequestHead::from(&request));
     let is_safe = request.method() == Method::GET && verdict == OriginVerdict::NeedsCsrfToken;
     let is_page = request.method() == Method::GET && request.uri().path() == "/";
-    if is_own_host(request.headers(), port)
+    if is_own_host(request.headers(), address)
         && (verdict == OriginVerdict::Allowed || is_safe || is_page)
     {
         return next.run(request).await;
     }
-    let reason = format!("This request did not come from the page at http://127.0.0.1:{port}.\n");
+    let reason = format!("This request did not come from the page at http://{address}.\n");
     Refused(StatusCode::FORBIDDEN, reason).into_response()
 }
 
-fn is_own_host(headers: &HeaderMap, port: u16) -> bool {
-    let host = headers.get(header::HOST).map(|host| host.as_bytes());
-    ["127.0.0.1", "localhost"]
-        .iter()
-        .any(|name| host == Some(format!("{name}:{port}").as_bytes()))
+/// Accepts `localhost` and the IP addresses on which the lab listens. Any other name could belong to
+/// another site (DNS rebinding).
+fn is_own_host(headers: &HeaderMap, address: SocketAddr) -> bool {
+    let host = headers.get(header::HOST);
+    let host = host.and_then(|host| host.to_str().ok()?.parse::<Authority>().ok());
+    host.is_some_and(|host| {
+        let name = host.host().trim_matches(['[', ']']);
+        let is_served = |ip: IpAddr| ip == address.ip() || address.ip().is_unspecified();
+        host.port_u16().unwrap_or(80) == address.port()
+            && (name == "localhost" || name.parse().is_ok_and(is_served))
+    })
 }
 
 async fn state(State(farm): State<Arc<Farm>>) -> impl IntoResponse {

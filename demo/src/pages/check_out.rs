@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::response::Redirect;
 use serde::de::IgnoredAny;
+use session_core::SessionHandle;
 
 use super::member::{Member, refusal};
 use super::notice::{Next, Notice};
@@ -15,10 +16,15 @@ pub(crate) async fn check_out(
     State(app): State<App>,
     Member(user): Member,
 ) -> Result<Redirect, Problem> {
-    if let Some(refusal) = refusal(&app, &user, Next::Shop) {
+    if let Some(refusal) = refusal(&app, &user, Next::CheckOut) {
         return Ok(refusal);
     }
-    let cart = user.remove::<IgnoredAny>(CART.name()).await?;
+    place_order(&user).await
+}
+
+/// Orders what is in the cart. The caller has checked that the password was given recently.
+pub(super) async fn place_order(session: &SessionHandle) -> Result<Redirect, Problem> {
+    let cart = session.remove::<IgnoredAny>(CART.name()).await?;
     let notice = cart.map_or(Notice::NothingToOrder, |_| Notice::Ordered);
     Ok(to("/", notice))
 }

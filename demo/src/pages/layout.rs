@@ -98,7 +98,7 @@ fn header(visitor: Option<&Visitor>) -> Markup {
             @if let Some(visitor) = visitor {
                 div.account {
                     @if let Some(name) = visitor.subject() {
-                        span { "Signed in as " strong #who { (name) } }
+                        span { span.wide { "Signed in as " } strong #who { (name) } }
                         form method="post" action="/sign-out" {
                             button.quiet #sign-out type="submit" { "Sign out" }
                         }

@@ -32,7 +32,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Member {
             _ => Notice::SignInFirst,
         };
         let next = match parts.uri.path() {
-            "/check-out" | "/support/act" => Next::Shop,
+            "/check-out" | "/confirm" | "/support/act" => Next::Shop,
             _ => Next::Devices,
         };
         Err(to_sign_in(notice, next).into_response())

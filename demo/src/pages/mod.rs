@@ -1,6 +1,7 @@
 //! The HTML pages. All of them work without scripts.
 
 mod check_out;
+mod confirm;
 mod devices;
 mod home;
 mod layout;
@@ -32,6 +33,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/cart", post(home::change_cart))
         .route("/check-out", post(check_out::check_out))
         .route("/sign-in", get(sign_in::form).post(sign_in::sign_in))
+        .route("/confirm", get(confirm::to_form).post(confirm::confirm))
         .route("/sign-out", post(sign_out::sign_out))
         .route("/devices", get(devices::list))
         .route("/devices/{id}/sign-out", post(devices::sign_out_one))

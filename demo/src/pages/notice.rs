@@ -19,6 +19,7 @@ pub(crate) enum Notice {
     SignInFirst,
     SessionEnded,
     SignInAgain,
+    Confirmed,
     InPersonOnly,
     Back,
     WebView,
@@ -41,11 +42,13 @@ impl Query {
     }
 }
 
-/// The page to open after a sign-in. A fixed set of pages prevents redirects to other sites.
+/// The page to open after a sign-in or a confirmation. A fixed set of pages prevents redirects to other sites.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Next {
     Devices,
+    /// The checkout, which a password confirmation completes. A sign-in leads to the shop.
+    CheckOut,
     #[default]
     #[serde(other)]
     Shop,
@@ -56,12 +59,13 @@ impl Next {
         match self {
             Self::Shop => "shop",
             Self::Devices => "devices",
+            Self::CheckOut => "check-out",
         }
     }
 
     pub(crate) const fn path(self) -> &'static str {
         match self {
-            Self::Shop => "/",
+            Self::Shop | Self::CheckOut => "/",
             Self::Devices => "/devices",
         }
     }
@@ -86,6 +90,7 @@ impl Notice {
                 "Your session has expired, or was ended on another device. Please sign in."
             }
             Self::SignInAgain => "You signed in a while ago: please enter your password again.",
+            Self::Confirmed => "Your password is confirmed. You can go ahead.",
             Self::InPersonOnly => "Refused: only the customer can do this, not support staff.",
             Self::Back => "You are yourself again.",
             Self::WebView => "This web view is signed in, for as long as the phone is.",
@@ -108,6 +113,7 @@ impl Notice {
             Self::SignInFirst => "sign-in-first",
             Self::SessionEnded => "session-ended",
             Self::SignInAgain => "sign-in-again",
+            Self::Confirmed => "confirmed",
             Self::InPersonOnly => "in-person-only",
             Self::Back => "back",
             Self::WebView => "web-view",

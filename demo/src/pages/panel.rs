@@ -1,7 +1,5 @@
 //! The panel beside every page, which shows the session as the server sees it.
 
-use std::time::Duration;
-
 use maud::{Markup, html};
 use session_core::Identity;
 use session_core::store::record::{RESERVED_PREFIX, SecretState};
@@ -63,7 +61,8 @@ pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
                     }
                 }
                 @if let Some(draining) = app.draining() {
-                    " " span.dim {
+                    br;
+                    span.dim {
                         (app.left().unwrap_or_default()) " left in the old store"
                         @if !draining.has_switched() { ", which still gets new sessions" }
                     }
@@ -83,7 +82,7 @@ fn of_record(id: SessionId, record: &Record, now: Timestamp) -> Markup {
                 @match Identity::of(record) {
                     Some(user) => {
                         strong { (user.subject) }
-                        @if let Some(actor) = user.actor { ", as whom " strong { (actor) } " acts" }
+                        @if let Some(actor) = user.actor { ", impersonated by " strong { (actor) } }
                     }
                     None => { "nobody: an anonymous session" }
                 }
@@ -92,16 +91,14 @@ fn of_record(id: SessionId, record: &Record, now: Timestamp) -> Markup {
         (entries(record))
         h3 { "Times" }
         dl {
-            dt { "Ends" }
-            dd {
-                (time(record.expires_at(), &ahead(record.expires_at(), now)))
-                @if let Some(idle) = header.idle { " if you do nothing, " (length(idle)) " after each use" }
-                @else { ", used or not: it is remembered" }
-            }
+            dt { "Expires" }
+            dd { (time(record.expires_at(), &ahead(record.expires_at(), now))) }
             @if record.deadline() != record.expires_at() {
                 dt { "At the latest" }
                 dd { (time(record.deadline(), &ahead(record.deadline(), now))) }
             }
+            dt { "Idle timeout" }
+            dd { (header.idle.map_or_else(|| "none: it is remembered".to_owned(), length)) }
             dt { "Last seen" }
             dd { (time(record.last_seen_at(), &ago(record.last_seen_at(), now))) }
             dt { "Created" }
@@ -112,22 +109,23 @@ fn of_record(id: SessionId, record: &Record, now: Timestamp) -> Markup {
             dt { "Id" }
             dd { code #session-id { (id) } }
             dt { "Secret" }
-            dd { (secrets(record, header.renewal)) }
+            dd { (secrets(record)) }
+            @if let Some(renewal) = header.renewal.filter(|_| record.subject().is_some()) {
+                dt { "Renewed" }
+                dd { "every " (length(renewal)) }
+            }
         }
     }
 }
 
 /// Renders the number and states of the session's secrets, but never a secret or its hash.
-fn secrets(record: &Record, renewal: Option<Duration>) -> Markup {
-    let count = |standing| record.slots().filter(|slot| slot.state == standing).count();
+fn secrets(record: &Record) -> Markup {
+    let count = |state| record.slots().filter(|slot| slot.state == state).count();
     let (unseen, former) = (count(SecretState::Unpresented), count(SecretState::Former));
     html! {
-        (if record.was_presented() { "in use" } else { "not seen yet" })
-        @if record.was_presented() && unseen > 0 { ", " (unseen) " newer on the way" }
-        @if former > 0 { ", " (former) " former" }
-        @if let Some(renewal) = renewal.filter(|_| record.subject().is_some()) {
-            " " span.dim { "new every " (length(renewal)) }
-        }
+        (if record.was_presented() { "in use" } else { "not used yet" })
+        @if record.was_presented() && unseen > 0 { ", " (unseen) " newer not used yet" }
+        @if former > 0 { ", " (former) " replaced" }
     }
 }
 
@@ -139,7 +137,7 @@ fn entries(record: &Record) -> Markup {
     };
     let count = own().count();
     html! {
-        h3 { "What it keeps" }
+        h3 { "Entries" }
         @if count == 0 { p.hint { "Nothing yet." } }
         dl.entries {
             @for (name, value) in own().take(MOST_ENTRIES) {

@@ -5,7 +5,6 @@
 use axum::extract::State;
 use maud::{Markup, html};
 use serde::Deserialize;
-use session_core::SignIn;
 use session_core::store::{SessionId, Shard};
 use session_tower::Session;
 
@@ -50,7 +49,7 @@ pub(crate) async fn play(
     session: Session,
     Form(mut known): Form<Known>,
 ) -> Result<Markup, Problem> {
-    let [alice, ..] = USERS;
+    let [alice, ..] = &USERS;
     let mut answer = None;
     match known.action {
         Action::SignIn => {
@@ -58,14 +57,11 @@ pub(crate) async fn play(
                 sid: SessionId::generate(Shard::random()).to_string(),
                 ..Known::default()
             };
-            let ticket = app.sessions().begin_sign_in(alice.name).await?;
-            let sign_in = SignIn::new(ticket).provider(Provider::names(alice.name, &known.sid));
-            session
-                .sign_in(credentials::labelled(sign_in, &session))
-                .await?;
+            let names = Provider::names(&alice.name, &known.sid);
+            credentials::labelled(session.sign_in_as(alice).provider(names), &session).await?;
         }
         Action::SignOut => {
-            let claims = Provider::logout_claims(alice.name, &known.sid, app.sessions().now());
+            let claims = Provider::logout_claims(&alice.name, &known.sid, app.sessions().now());
             known.token = app.provider().signed(&claims);
             answer = Some(told(&app, &known.token).await);
         }

@@ -1,4 +1,4 @@
-//! The sign-in page.
+//! The sign-in page. For a user whose sign-in is too old, it shows the password confirmation.
 
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use session_tower::Session;
 
+use super::confirm;
 use super::layout::Page;
 use super::notice::{self, Next, Notice};
 use super::redirect::to;
@@ -25,6 +26,10 @@ pub(crate) async fn form(
 ) -> Result<Markup, Problem> {
     let Query(query) = query.unwrap_or_default();
     let visitor = Visitor::of(&session).await?;
+    let is_own_session = visitor.subject().is_some() && visitor.actor().is_none();
+    if is_own_session && query.notice() == Some(Notice::SignInAgain) {
+        return confirm::page(&app, &session, query.next, false).await;
+    }
     let page = Page {
         title: "Sign in",
         notice: query.notice(),
@@ -64,7 +69,7 @@ fn body(failed: Option<&SignInForm>, next: Next, visitor: &Visitor) -> Markup {
         }
         section.card {
             h2 { "Who can sign in" }
-            table {
+            table.users {
                 thead {
                     tr { th scope="col" { "User" } th scope="col" { "Password" } td {} }
                 }
@@ -89,7 +94,9 @@ fn row(user: &User, next: Next) -> Markup {
                     input type="hidden" name="next" value=(next.name());
                     input type="hidden" name="user" value=(user.name);
                     input type="hidden" name="password" value=(user.password);
-                    button.quiet type="submit" { "Sign in as " (user.name) }
+                    button.quiet type="submit" aria-label={ "Sign in as " (user.name) } {
+                        "Sign in" span.wide { " as " (user.name) }
+                    }
                 }
             }
         }

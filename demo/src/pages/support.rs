@@ -4,7 +4,7 @@ use axum::extract::State;
 use axum::response::Redirect;
 use maud::{Markup, html};
 use serde::Deserialize;
-use session_tower::Session;
+use session_tower::{Current, Session};
 
 use super::member::{Member, refusal};
 use super::notice::{Next, Notice};
@@ -13,7 +13,7 @@ use super::visitor::Visitor;
 use crate::app::App;
 use crate::body::Form;
 use crate::problem::{Kind, Problem};
-use crate::users;
+use crate::users::{self, User};
 
 /// Renders the mark that stands on every page while somebody acts as the user.
 pub(crate) fn mark(visitor: &Visitor) -> Markup {
@@ -31,9 +31,8 @@ pub(crate) fn mark(visitor: &Visitor) -> Markup {
 
 /// Renders the customers to choose from, for somebody who works for the support.
 pub(crate) fn customers(visitor: &Visitor) -> Markup {
-    let is_staff = visitor.actor().is_none() && visitor.subject().is_some_and(users::is_staff);
     html! {
-        @if is_staff {
+        @if visitor.is_staff() {
             section.card aria-labelledby="support-title" {
                 h2 #support-title { "Support" }
                 p.hint { "You work here: see the shop as a customer does. Only the customer can pay." }
@@ -58,18 +57,19 @@ pub(crate) struct Customer {
 pub(crate) async fn act(
     State(app): State<App>,
     Member(staff): Member,
+    Current(user): Current<User>,
     Form(form): Form<Customer>,
 ) -> Result<Redirect, Problem> {
     if let Some(refusal) = refusal(&app, &staff, Next::Shop) {
         return Ok(refusal);
     }
-    if !users::is_staff(staff.subject().as_str()) {
+    if !user.is_staff {
         return Err(Problem::new(Kind::StaffOnly, "you do not work here"));
     }
     let customer = users::customers().find(|customer| customer.name == form.user);
     let customer =
         customer.ok_or_else(|| Problem::new(Kind::BadRequest, "there is no such customer"))?;
-    staff.act_as(customer.name).await?;
+    staff.act_as(&*customer.name).await?;
     Ok(Redirect::to("/"))
 }
 

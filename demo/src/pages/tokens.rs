@@ -98,9 +98,9 @@ pub(crate) async fn play(
 
 /// Signs the phone in as Alice, whose password is public.
 async fn sign_in(app: &App, page: &Session) -> Result<Phone, Problem> {
-    let [user, ..] = USERS;
+    let [user, ..] = &USERS;
     let credentials = Credentials {
-        user: user.name,
+        user: &user.name,
         password: user.password,
         device: Device::Phone,
     };
@@ -250,14 +250,19 @@ fn access_token(token: &str, now: Timestamp) -> Markup {
     html! {
         section.card aria-labelledby="access-title" {
             h2 #access-title { "Access token" }
-            dl {
-                dt { "Header" } dd { code { (header) } }
-                dt { "Claims" } dd { code #claims { (claims) } }
+            dl.token {
+                dt { "Header" } dd { pre { code { (indented(&header)) } } }
+                dt { "Claims" } dd { pre { code #claims { (indented(&claims)) } } }
                 dt { "Signature" } dd { code { (parts.get(2).unwrap_or(&"")) } }
                 dt { "Expires" } dd { (expires_at.map_or_else(String::new, |at| ahead(at, now))) }
             }
         }
     }
+}
+
+/// Formats JSON with one field per line. Any other text is returned unchanged.
+fn indented(json: &str) -> String {
+    serde_json::from_str::<Value>(json).map_or_else(|_| json.to_owned(), |json| format!("{json:#}"))
 }
 
 /// Renders the parts of a refresh token: a session id of 16 bytes, a number of 4 bytes, and a MAC
@@ -272,7 +277,7 @@ fn refresh_token(token: &str) -> Markup {
     html! {
         section.card aria-labelledby="refresh-title" {
             h2 #refresh-title { "Refresh token" }
-            dl {
+            dl.token {
                 dt { "Session" } dd { code #session { (id.unwrap_or_default()) } }
                 dt { "Number" } dd { strong #number { (number.map_or(0, u32::from_be_bytes)) } }
                 dt { "MAC" } dd { code { (URL_SAFE_NO_PAD.encode(mac)) } }

@@ -2,17 +2,22 @@
 
 use session_core::{Identity, Record, SessionError, SessionHandle, SessionId};
 
+use crate::users::User;
+
 /// The visitor of a page, with the session as the server has it, if there is one.
 #[derive(Debug, Default)]
 pub(crate) struct Visitor {
     live: Option<(SessionId, Record)>,
     identity: Option<Identity>,
+    user: Option<User>,
     csrf_token: Option<String>,
 }
 
 impl Visitor {
     /// Reads the session data that a page shows. Creates no session.
     pub(crate) async fn of(session: &SessionHandle) -> Result<Self, SessionError> {
+        // First, because loading the user may end the session.
+        let user = session.user().await?;
         let (Some(id), Some(record)) = (session.id().await?, session.record().await?) else {
             return Ok(Self::default());
         };
@@ -21,6 +26,7 @@ impl Visitor {
         Ok(Self {
             identity: Identity::of(&record),
             live: Some((id, record)),
+            user,
             csrf_token,
         })
     }
@@ -37,6 +43,11 @@ impl Visitor {
     /// Returns the member of staff who acts as that user.
     pub(crate) fn actor(&self) -> Option<&str> {
         Some(self.identity.as_ref()?.actor.as_ref()?.as_str())
+    }
+
+    /// Returns `true` for support staff, unless they are impersonating a customer.
+    pub(crate) fn is_staff(&self) -> bool {
+        self.user.as_ref().is_some_and(|user| user.is_staff)
     }
 
     /// Returns the CSRF token, for scripts in browsers that do not send the origin of a request.

@@ -177,14 +177,14 @@ async fn devices_are_listed_and_signed_out_by_handles_that_grant_nothing() {
     assert_eq!(problem(nobody, 401).await, "not-signed-in");
 }
 
-/// The server asks the store for known and unknown users alike, so neither the answer nor its
-/// timing reveals which users exist.
+/// A wrong password never reaches the store, so neither the response nor its timing reveals which
+/// users exist, even during an outage.
 #[tokio::test]
 async fn a_sign_in_does_the_same_for_a_user_that_does_not_exist() {
     let server = Server::lab();
     let client = server.client();
-    for (fault, status) in [(0, 401), (60_000, 503)] {
-        let fault = json!({"kind": "unavailable", "ms": fault});
+    for ms in [0, 60_000] {
+        let fault = json!({"kind": "unavailable", "ms": ms});
         client
             .post("/api/lab/store-fault", &fault)
             .send()
@@ -193,7 +193,7 @@ async fn a_sign_in_does_the_same_for_a_user_that_does_not_exist() {
         for user in ["alice", "nobody"] {
             let body = json!({"user": user, "password": "wrong"});
             let answer = client.post("/api/sign-in", &body).send().await.unwrap();
-            assert_eq!(answer.status().as_u16(), status, "{user}");
+            assert_eq!(problem(answer, 401).await, "wrong-credentials", "{user}");
         }
     }
     assert_eq!(client.session().await["id"], json!(null));

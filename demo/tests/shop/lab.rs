@@ -22,7 +22,11 @@ struct Lab {
 impl Lab {
     /// Starts the lab on a machine that has only these programs.
     fn start(programs: &[PathBuf]) -> Self {
-        let mut child = command(programs).spawn().expect("the lab starts");
+        Self::run(&mut command(programs))
+    }
+
+    fn run(command: &mut Command) -> Self {
+        let mut child = command.spawn().expect("the lab starts");
         let mut line = String::new();
         BufReader::new(child.stdout.as_mut().unwrap())
             .read_line(&mut line)
@@ -384,6 +388,29 @@ async fn only_its_own_page_may_use_it_and_all_its_processes_end_with_it() {
         !processes.iter().any(|process| is_running(*process))
     })
     .await;
+}
+
+#[tokio::test]
+async fn the_page_is_served_on_the_address_of_listen() {
+    let host = host();
+    let lab = Lab::run(command(&[]).args(["--listen", &format!("{host}:0")]));
+    let address = lab.base.strip_prefix("http://").unwrap();
+    let port = address.strip_prefix(&format!("{host}:")).unwrap();
+    lab.does("steal").await;
+    let rebound = Client::of(&lab.base).get("/lab/state");
+    let rebound = rebound.header("host", format!("evil.example:{port}"));
+    assert_eq!(
+        rebound.send().await.unwrap().status(),
+        StatusCode::FORBIDDEN
+    );
+
+    let mut second = command(&[]);
+    let second = second.args(["--listen", address]).stderr(Stdio::piped());
+    let error = String::from_utf8(second.output().unwrap().stderr).unwrap();
+    assert!(
+        error.contains(&format!("cannot listen on {address}")),
+        "{error}"
+    );
 }
 
 #[tokio::test]

@@ -343,6 +343,68 @@ async fn checking_out_asks_for_a_recent_sign_in() {
     }
 }
 
+#[tokio::test]
+async fn confirming_the_password_places_the_order_and_keeps_the_session() {
+    let server = Server::start(&["--insecure-cookies", "--fresh-sign-in", "1ms"]);
+    let client = server.client();
+    send(&client, "/cart", "action=add&tea=assam").await;
+    let credentials = "user=alice&password=wonderland&remember=yes";
+    send(&client, "/sign-in", credentials).await;
+    let (before, cookie) = (client.devices().await, client.cookie());
+    let signed_in_by = now_ms();
+    eventually("time passes", async || now_ms() > signed_in_by + 1).await;
+
+    let form = send(&client, "/check-out", "").await;
+    assert!(form.contains("Confirm and pay € 5.40"), "{form}");
+    assert!(form.contains(r#"name="next" value="check-out""#));
+    assert!(!form.contains(r#"name="user""#) && !form.contains(r#"name="remember""#));
+
+    // No order is placed by a GET, by another user's password, or from another site.
+    let right = "password=wonderland&next=check-out";
+    let link = client.get(&format!("/confirm?{right}"));
+    page(&client, &location(&link.send().await.unwrap())).await;
+    let wrong = client.form("/confirm", "password=builder&next=check-out");
+    let wrong = wrong.send().await.unwrap();
+    assert_eq!(wrong.status(), StatusCode::UNAUTHORIZED);
+    let wrong = wrong.text().await.unwrap();
+    assert!(wrong.contains("role=\"alert\"") && wrong.contains("Confirm and pay"));
+    let foreign = client
+        .request(Method::POST, "/confirm")
+        .header("content-type", "application/x-www-form-urlencoded")
+        .header("sec-fetch-site", "cross-site");
+    let foreign = foreign.body(right).send().await.unwrap();
+    assert_eq!(foreign.status(), StatusCode::FORBIDDEN);
+    assert_eq!(client.entry("cart").await, json!({"assam": 1}));
+
+    let confirmed = client.form("/confirm", right).send().await.unwrap();
+    assert_eq!(location(&confirmed), "/?notice=ordered");
+    assert_eq!(client.entry("cart").await, Value::Null);
+    assert_ne!(client.cookie(), cookie);
+    let set_cookie = set_cookies(&confirmed).concat();
+    let (_, max_age) = set_cookie.split_once("Max-Age=").expect("remembered");
+    let max_age: u64 = max_age.split(';').next().unwrap().parse().unwrap();
+    assert!(max_age > 29 * 86_400, "{max_age}");
+    let after = client.devices().await;
+    assert_eq!(after.len(), 1);
+    for field in ["id", "created_at", "expires_at", "labels"] {
+        assert_eq!(after[0][field], before[0][field], "{field}");
+    }
+}
+
+#[tokio::test]
+async fn a_confirmation_for_another_page_places_no_order() {
+    let server = Server::lab();
+    let client = server.client();
+    send(&client, "/cart", "action=add&tea=assam").await;
+    let body = "password=wonderland&next=devices";
+    let anonymous = client.form("/confirm", body).send().await.unwrap();
+    assert!(location(&anonymous).starts_with("/sign-in?notice=sign-in-first"));
+    client.sign_in("alice").await;
+    let confirmed = client.form("/confirm", body).send().await.unwrap();
+    assert_eq!(location(&confirmed), "/devices?notice=confirmed");
+    assert_eq!(client.entry("cart").await, json!({"assam": 1}));
+}
+
 /// SECURITY 45: requests that another site makes a browser send are refused, in any form.
 #[tokio::test]
 async fn requests_of_other_sites_are_refused() {

@@ -39,6 +39,8 @@ async fn support_alone_acts_as_a_customer_who_alone_pays() {
     send(&bob, "/cart", "action=add&tea=assam").await;
     let refused = send(&bob, "/check-out", "").await;
     assert_eq!(location(&refused), "/?notice=in-person-only");
+    let refused = send(&bob, "/confirm", "password=wonderland&next=check-out").await;
+    assert_eq!(location(&refused), "/?notice=in-person-only");
     assert_eq!(bob.entry("cart").await, json!({"assam": 1}));
     let refused = bob.call("/api/sign-out-everywhere").await;
     assert_eq!(problem(refused, 403).await, "acting");

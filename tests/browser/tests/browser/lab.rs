@@ -118,6 +118,9 @@ async fn the_tour_shows_what_the_servers_say() {
     let tab = device.tab(&lab.base).await;
     signed_in(&tab, [30; 3]).await;
     lab.is_shown_by(&tab).await;
+    tab.shows("document.querySelector('#who td:empty:not(thead *)') === null")
+        .await;
+    crate::fits(&tab, "lab").await;
 
     press(&tab, "Ask twice").await;
     let lines = proof(&tab).await;
@@ -213,6 +216,14 @@ async fn everything_can_be_killed_and_started() {
         .await;
     }
     signed_in(&tab, [0; 3]).await;
+    // The result of a table's button appears at that table, not in the card.
+    tab.shows("document.querySelector('#ways .said').textContent.includes('storage was killed')")
+        .await;
+    assert_eq!(
+        tab.text("document.querySelector('#card .said').textContent")
+            .await,
+        ""
+    );
     tab.picture("lab-all-killed.png").await;
     for place in ["storage", "a", "b", "c"] {
         tab.click(&format!("#{place} button")).await;
@@ -302,7 +313,7 @@ async fn the_lab_fits_every_screen_needs_no_mouse_and_keeps_still_if_told_to() {
     tab.prefers("prefers-reduced-motion", "no-preference").await;
     tab.press_key("Enter").await;
     tab.shows("moved > 0").await;
-    for (width, is_phone) in [(320, true), (390, true), (820, true), (1280, false)] {
+    for (width, is_phone) in [(320, true), (375, true), (820, true), (1280, false)] {
         for step in ["1", "4", "6", "you"] {
             tab.is_wide(width, is_phone).await;
             tab.click(&format!("nav a[href='#{step}']")).await;

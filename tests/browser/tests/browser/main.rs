@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use chromium::{Chromium, Tab};
 use demo::Config;
+use people::fits;
 use server::Server;
 
 /// The timeout of everything that a browser does: a guard against hangs.
@@ -92,6 +93,36 @@ async fn a_browser_keeps_the_cookie_takes_the_cart_along_and_forgets_the_cookie(
             .await
             .contains("\nsession_store_sessions 0\n")
     );
+    chromium.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_checkout_asks_only_for_the_password_and_then_resumes() {
+    let config = Config {
+        fresh_sign_in: Duration::from_millis(1),
+        ..Config::default()
+    };
+    let server = Server::start(config).await;
+    let chromium = Chromium::start().await;
+    let device = chromium.other_device().await;
+    let tab = device.tab(&format!("{}/sign-in", server.base)).await;
+    tab.fill("input[name=user]", "alice").await;
+    tab.fill("input[name=password]", "wonderland").await;
+    tab.click("input[name=remember]").await;
+    tab.submit("form.stack button").await;
+    let id = "document.querySelector('#session-id').textContent";
+    let before = tab.text(id).await;
+
+    tab.submit(ADD_ASSAM).await;
+    tab.submit("form[action='/check-out'] button").await;
+    tab.says("Confirm and pay € 5.40").await;
+    fits(&tab, "confirm").await;
+    tab.fill("input[name=password]", "wonderland").await;
+    tab.submit("form.stack button").await;
+    tab.says("Thank you!").await;
+    assert_eq!(tab.text(id).await, before);
+    let cookies = tab.cookies(&server.base).await;
+    assert!(cookies.len() == 1 && !cookies[0].session, "{cookies:?}");
     chromium.close().await;
 }
 
@@ -257,7 +288,7 @@ async fn pages_fit_a_phone_and_a_desktop() {
     let chromium = Chromium::start().await;
     let device = chromium.other_device().await;
     let tab = device.tab(&server.base).await;
-    let sizes = [(320, true), (390, true), (820, true), (1280, false)];
+    let sizes = [(320, true), (375, true), (820, true), (1280, false)];
     for page in ["stranger", "sign-in", "shop", "devices", "nowhere"] {
         match page {
             "shop" => {
@@ -319,7 +350,7 @@ async fn a_page_plays_a_phone_whose_stolen_token_ends_its_session() {
         tab.says("alice").await;
         press("refresh").await;
         assert_eq!(number().await, "1");
-        tab.picture("tokens.png").await;
+        fits(&tab, "tokens").await;
 
         press("reuse").await;
         assert_eq!(status().await, reused);

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use axum::extract::Request;
+use axum::extract::{Path, Request};
 use axum::middleware::map_request;
 use axum::response::Html;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use session_tower::{
     CookieOptions, Key, SameOrigin, SameSite, Session, SessionLayer, SessionRejection, Sessions,
-    SignIn, SignedIn,
+    SignIn, SignedIn, require_sign_in,
 };
 use store_memory::MemoryStore;
 use tokio::net::TcpListener;
@@ -77,6 +77,27 @@ async fn count_prefetch(count: Extension<Count>, request: Request) -> Request {
     request
 }
 
+/// A service worker that passes all requests on: `with-options.js` adds an option to them.
+async fn service_worker(Path(name): Path<String>) -> ([(&'static str, &'static str); 1], String) {
+    let options = match name.as_str() {
+        "with-options.js" => ", {cache: 'no-cache'}",
+        _ => "",
+    };
+    let script = format!("onfetch = event => event.respondWith(fetch(event.request{options}))");
+    ([("content-type", "text/javascript")], script)
+}
+
+/// A page for other sites to embed. It submits the sign-in form into a frame of its own, and sends
+/// the response and the page `/me` to the embedding page.
+const WIDGET: &str = "<iframe name=result></iframe><form method=post action=/enter target=result></form>\
+    <script>onload = () => {\
+        document.querySelector('iframe').onload = async () => {\
+            const me = await (await fetch('/me')).text();\
+            top.postMessage(result.document.body.textContent + me, '*')\
+        };\
+        document.forms[0].submit()\
+    }</script>";
+
 /// Serves an application with sessions, and returns its port.
 async fn application(layer: Layer, count: &Count) -> u16 {
     let me = async |user: Option<SignedIn>| {
@@ -86,6 +107,10 @@ async fn application(layer: Layer, count: &Count) -> u16 {
         })
     };
     let app = Router::new()
+        .route("/private", get(async |_: SignedIn| "Private."))
+        .route_layer(require_sign_in("/form"))
+        .route("/{worker}", get(service_worker))
+        .route("/widget", get(Html(WIDGET)))
         .route(
             "/form",
             get(Html(
@@ -122,6 +147,21 @@ fn posts_to(address: &str) -> String {
     format!(
         "<form method=post action='{address}'></form><script>document.forms[0].submit()</script>"
     )
+}
+
+/// A page that embeds this address in a frame, and shows the messages that the frame sends.
+fn embeds(address: &str) -> String {
+    format!(
+        "<script>onmessage = event => document.body.append(event.data)</script>\
+         <iframe src='{address}'></iframe>"
+    )
+}
+
+/// The settings of an application that other sites embed.
+fn partitioned(sessions: Sessions) -> SessionLayer {
+    let cookie = CookieOptions::new().with_partitioned(true);
+    let cookie = cookie.with_same_site(SameSite::None).build();
+    SessionLayer::new(sessions).with_cookie(cookie.unwrap())
 }
 
 async fn sign_in(tab: &Tab, site: &str) {
@@ -206,16 +246,8 @@ async fn another_site_signs_nobody_in_by_a_prefetch() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_page_that_another_site_embeds_keeps_its_session() {
-    let partitioned = |sessions| {
-        let cookie = CookieOptions::new().with_partitioned(true);
-        let cookie = cookie.with_same_site(SameSite::None).build();
-        SessionLayer::new(sessions).with_cookie(cookie.unwrap())
-    };
     let port = application(partitioned, &Count::default()).await;
-    let page = format!(
-        "<script>onmessage = event => document.body.append(event.data)</script>\
-         <iframe src='http://localhost:{port}/visit'></iframe>"
-    );
+    let page = embeds(&format!("http://localhost:{port}/visit"));
     let chromium = Chromium::start().await;
     let device = chromium.other_device().await;
     let tab = device.tab(&other_site(page).await).await;
@@ -288,6 +320,53 @@ async fn two_applications_on_one_host_keep_their_users_if_their_cookies_differ()
         sign_in(&tab, &format!("http://localhost:{second}")).await;
         tab.open(&format!("http://localhost:{first}/me")).await;
         tab.says(expected).await;
+    }
+    chromium.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn links_and_redirects_work_through_a_service_worker() {
+    let port = application(SessionLayer::new, &Count::default()).await;
+    let site = format!("http://localhost:{port}");
+    let link = other_site(format!("<a href='{site}/visit'>Visit</a>")).await;
+    let chromium = Chromium::start().await;
+    for worker in ["plain.js", "with-options.js"] {
+        let device = chromium.other_device().await;
+        let tab = device.tab(&format!("{site}/me")).await;
+        let installed = format!(
+            "navigator.serviceWorker.register('/{worker}').then(it => it.active?.state === 'activated')"
+        );
+        tab.shows(&installed).await;
+        for visit in ["visit 1.", "visit 2."] {
+            tab.open(&link).await;
+            tab.click("a").await;
+            tab.says(visit).await;
+            tab.shows("navigator.serviceWorker.controller !== null")
+                .await;
+        }
+        tab.open(&format!("{site}/private")).await;
+        let address = tab.text("location.pathname + decodeURIComponent(location.search)");
+        assert_eq!(address.await, "/form?return_to=/private", "{worker}");
+    }
+    chromium.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sign_in_in_a_frame_of_another_site_needs_a_partitioned_cookie() {
+    let chromium = Chromium::start().await;
+    // Tests are debug builds, in which the refusal names the setting.
+    let layers: [(Layer, [&str; 2]); 2] = [
+        (SessionLayer::new, ["with_partitioned", "I am nobody."]),
+        (partitioned, ["Welcome.", "I am alice."]),
+    ];
+    for (layer, expected) in layers {
+        let port = application(layer, &Count::default()).await;
+        let device = chromium.other_device().await;
+        let page = embeds(&format!("http://localhost:{port}/widget"));
+        let tab = device.tab(&other_site(page).await).await;
+        for text in expected {
+            tab.says(text).await;
+        }
     }
     chromium.close().await;
 }

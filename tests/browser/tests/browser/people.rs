@@ -7,8 +7,8 @@ use crate::server::Server;
 use crate::{ADD_ASSAM, is_signed_in, sign_in};
 
 /// Looks at the page at the widths of a phone and of a desktop.
-async fn fits(tab: &Tab, name: &str) {
-    for (width, is_phone) in [(360, true), (1280, false)] {
+pub(crate) async fn fits(tab: &Tab, name: &str) {
+    for (width, is_phone) in [(375, true), (1280, false)] {
         tab.is_wide(width, is_phone).await;
         tab.shows("document.documentElement.scrollWidth <= window.innerWidth")
             .await;

@@ -1,0 +1,103 @@
+//! Password confirmation, for a user whose sign-in is too old for a sensitive action.
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use session_core::SessionHandle;
+use session_tower::Current;
+
+use super::check_out::place_order;
+use super::layout::Page;
+use super::member::Member;
+use super::notice::{Next, Notice};
+use super::redirect::{to, to_sign_in};
+use super::visitor::Visitor;
+use crate::app::App;
+use crate::body::Form;
+use crate::problem::Problem;
+use crate::shop::{self, CART};
+use crate::users::{self, User};
+
+#[derive(Deserialize)]
+pub(crate) struct Confirmation {
+    password: String,
+    #[serde(default)]
+    next: Next,
+}
+
+/// Confirms the password. The session keeps its id, its labels and "remember me".
+pub(crate) async fn confirm(
+    State(app): State<App>,
+    Member(session): Member,
+    Current(user): Current<User>,
+    Form(form): Form<Confirmation>,
+) -> Result<Response, Problem> {
+    if session.in_person().is_err() {
+        return Ok(to(form.next.path(), Notice::InPersonOnly).into_response());
+    }
+    let Some(user) = users::verify(&user.name, &form.password) else {
+        let page = page(&app, &session, form.next, true).await?;
+        return Ok((StatusCode::UNAUTHORIZED, page).into_response());
+    };
+    session.confirm(user, "pwd").await?;
+    let redirect = match form.next {
+        // The order is placed by this POST. A redirect could only lead to a GET, which other sites
+        // can trigger.
+        Next::CheckOut => place_order(&session).await?,
+        next => to(next.path(), Notice::Confirmed),
+    };
+    Ok(redirect.into_response())
+}
+
+/// Leads back to the form from its own address, which the browser shows after a wrong password.
+pub(crate) async fn to_form() -> Redirect {
+    to_sign_in(Notice::SignInAgain, Next::Shop)
+}
+
+/// Renders the form, which asks only for the password.
+pub(super) async fn page(
+    app: &App,
+    session: &SessionHandle,
+    next: Next,
+    was_wrong: bool,
+) -> Result<Markup, Problem> {
+    let visitor = Visitor::of(session).await?;
+    let cart = session.get(CART).await?.unwrap_or_default();
+    let body = html! {
+        section.card {
+            h1 { "Confirm your password" }
+            p.lead { (Notice::SignInAgain.text()) }
+            @if was_wrong { p.alert #wrong role="alert" { "The password is wrong." } }
+            form.stack method="post" action="/confirm" {
+                input type="hidden" name="next" value=(next.name());
+                label {
+                    "Password"
+                    input type="password" name="password" autocomplete="current-password"
+                        required autofocus maxlength="64"
+                        aria-describedby=[was_wrong.then_some("wrong")];
+                }
+                div.row {
+                    button type="submit" {
+                        "Confirm"
+                        @if next == Next::CheckOut { " and pay " (shop::price(shop::total(&cart))) }
+                    }
+                    a href=(next.path()) { "Cancel" }
+                }
+                p.hint {
+                    @if let Some(user) = visitor.subject().and_then(users::find) {
+                        "Yours is " code { (user.password) } ". "
+                    }
+                    "The session keeps its id and its lifetime; only the cookie changes."
+                }
+            }
+        }
+    };
+    let page = Page {
+        title: "Confirm your password",
+        notice: None,
+        body,
+    };
+    Ok(page.render(app, &visitor))
+}
