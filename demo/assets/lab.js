@@ -1,5 +1,5 @@
 // The lab's page. It shows the lab's newest snapshot, and what the servers answered you.
-import { MEMBER, STEPS, STRANGER, WORDS } from "./tour.js";
+import { SIGNED_IN, SIGNED_OUT, STEPS, WORDS } from "./tour.js";
 
 const WAYS = ["sticky", "cluster", "storage"];
 const NAMES = { sticky: "sticky session", cluster: "clustering", storage: "storage" };
@@ -9,7 +9,7 @@ const PLACES = [...SERVERS, "storage"];
 const ALICE = { user: "alice", password: "wonderland" };
 
 let lab; // the newest snapshot
-let isMember = false; // whether you signed in, and have not signed out
+let isSignedIn = false; // whether you signed in, and have not signed out
 const cookies = {}; // the cookies that your browser sent last, by way
 let home; // the server that knew you when you last asked with your sticky session
 let expiresAt; // when your session ends if you do nothing
@@ -84,13 +84,13 @@ async function signIn({ anew = false } = {}) {
     const isKnown = !anew && (await ask(way)).said.subject;
     return isKnown ? null : ask(way, "sign-in", { method: "POST", body: ALICE });
   };
-  isMember = true;
+  isSignedIn = true;
   return Promise.all([...WAYS, "cookie"].map(one));
 }
 
 async function signOut() {
   await Promise.all([...WAYS, "cookie"].map((way) => ask(way, "sign-out", { method: "POST" })));
-  isMember = false;
+  isSignedIn = false;
 }
 
 const read = (part) => JSON.parse(atob(part.replaceAll("-", "+").replaceAll("_", "/")));
@@ -110,12 +110,12 @@ async function newToken() {
 
 function verdict({ status, said }) {
   if (said.subject) return `you are ${said.subject}`;
-  if (status === 200) return "you are a stranger";
+  if (status === 200) return "you are anonymous";
   return status === 401 ? "refused" : "cannot tell who you are";
 }
 
 /** Says in which ways the servers know you. */
-function standing(answers) {
+function summary(answers) {
   const names = (holds) => answers.filter(holds).map(({ way }) => NAMES[way]);
   const known = names(({ said }) => said.subject);
   const strange = names(({ status, said }) => status === 200 && !said.subject);
@@ -182,7 +182,7 @@ async function run(work, section) {
 const cells = (row) => [...$(row).cells].slice(1);
 const stateOf = (place) => (place === "storage" ? lab.storage.state : lab.servers[place]);
 const nameOf = (place) => (place === "storage" ? "the storage" : `server ${place.toUpperCase()}`);
-const isWhole = () => PLACES.every((place) => stateOf(place) === "up");
+const isAllUp = () => PLACES.every((place) => stateOf(place) === "up");
 
 function showPlace(place) {
   const state = stateOf(place);
@@ -242,10 +242,10 @@ function showNumbers(way, at) {
 
 async function kill(place) {
   await act(place === "storage" ? "storage/kill" : `servers/${place}/kill`);
-  const answers = isMember ? await visit() : [];
+  const answers = isSignedIn ? await visit() : [];
   await refresh();
   const lost = WAYS.filter((way) => lab.ways[way].lost[place]).map((way) => count(lab.ways[way].lost[place], KINDS[way]));
-  return [`${capital(nameOf(place))} was killed, and ${list(lost) || "no session"} with it. ${standing(answers)}`, answers];
+  return [`${capital(nameOf(place))} was killed, and ${list(lost) || "no session"} with it. ${summary(answers)}`, answers];
 }
 
 /** Starts one place, or all, and signs you in again where you were signed out. */
@@ -253,9 +253,9 @@ async function start(place) {
   await act(place === "all" ? "start-all" : place === "storage" ? "storage/start" : `servers/${place}/start`);
   await refresh();
   const runs = place === "all" ? "Everything runs again." : `${capital(nameOf(place))} runs again.`;
-  if (!isWhole()) return [runs];
-  if (isMember) await signIn();
-  return [`${runs} Whoever was signed out signs in again.`];
+  if (!isAllUp()) return [runs];
+  if (isSignedIn) await signIn();
+  return [`${runs} Visitors who were signed out sign in again.`];
 }
 
 async function measure() {
@@ -273,7 +273,7 @@ async function measure() {
   } finally {
     button.textContent = "Measure all";
   }
-  if (isMember) await signIn();
+  if (isSignedIn) await signIn();
   return ["Done. The last rows show how many of the 30 visitors were still signed in each time."];
 }
 
@@ -334,7 +334,7 @@ async function changeLetter() {
   const answers = await askWithEach("changed", forged);
   fill("changed", answers.map((answer) => capital(verdict(answer))), (at) => answers[at].said.subject);
   const believed = answers.filter(({ said }) => said.subject).length;
-  return [`One letter of each was changed, as anybody can do. ${believed} of 4 were believed.`, answers];
+  return [`One letter of each was changed, as anybody can do. ${believed} of 4 were accepted.`, answers];
 }
 
 async function remember() {
@@ -375,7 +375,7 @@ async function steal() {
   await visit();
   const heads = [...$("who").querySelectorAll("th[scope=col]")].map((head) => head.firstChild.data.toLowerCase());
   const names = list(heads.filter((_, at) => isIn[at])) || "nothing";
-  return [`You are signed out. Still good in the hands of a thief: ${names}.`, answers];
+  return [`You are signed out. Still valid for a thief: ${names}.`, answers];
 }
 
 // --- The tour ---
@@ -395,7 +395,7 @@ const actions = {
   async signIn() {
     const [sticky] = await signIn({ anew: true });
     const answers = await visit();
-    return [standing(answers), [sticky, answers[0]]];
+    return [summary(answers), [sticky, answers[0]]];
   },
 
   async visitFiveTimes() {
@@ -430,11 +430,11 @@ function showCard() {
   const isTour = step < STEPS.length;
   const sign = $("sign");
   sign.hidden = $("words").hidden = isTour;
-  put(sign, isMember ? "Sign out" : "Sign in");
+  put(sign, isSignedIn ? "Sign out" : "Sign in");
   if (phase === "done") put($("do"), "Next");
   if (phase !== "ready") return;
 
-  const { title, text, button } = isTour ? STEPS[step] : isMember ? MEMBER : STRANGER;
+  const { title, text, button } = isTour ? STEPS[step] : isSignedIn ? SIGNED_IN : SIGNED_OUT;
   const withHere = (text) => text.replaceAll("{here}", here ? nameOf(here) : "one server");
   put($("number"), isTour ? `${step + 1} of ${STEPS.length}` : "");
   put($("title"), title);
@@ -460,17 +460,17 @@ function goToHash() {
 async function pressCard() {
   if (step === STEPS.length) {
     const answers = await visit();
-    return [standing(answers), answers];
+    return [summary(answers), answers];
   }
   if (phase === "done") {
-    const result = isWhole() ? [""] : await start("all");
+    const result = isAllUp() ? [""] : await start("all");
     history.pushState(null, "", step + 1 < STEPS.length ? `#${step + 2}` : "#you");
     go(step + 1);
     return result;
   }
   if (!isReady()) {
     await signIn();
-    return [standing(await visit())];
+    return [summary(await visit())];
   }
   phase = "working";
   try {
@@ -483,9 +483,9 @@ async function pressCard() {
 }
 
 async function pressSign() {
-  await (isMember ? signOut() : signIn());
+  await (isSignedIn ? signOut() : signIn());
   const answers = await visit();
-  return [standing(answers), answers];
+  return [summary(answers), answers];
 }
 
 // --- All together ---
@@ -524,7 +524,7 @@ function build() {
 /** Finds out how things stand when the page opens, or when the lab is back. */
 async function arrive() {
   await refresh();
-  isMember = Boolean(lab.you.name) && (await visit()).some(({ said }) => said.subject);
+  isSignedIn = Boolean(lab.you.name) && (await visit()).some(({ said }) => said.subject);
 }
 
 build();

@@ -2,7 +2,7 @@
 "use strict";
 
 (() => {
-  const MOST = 12;
+  const MAX_EVENTS = 12;
 
   // Reloads a page that the browser restored from its cache, because its content may be out of date.
   addEventListener("pageshow", (event) => {
@@ -22,7 +22,7 @@
     item.append(at, text);
     item.className = over ? "new over" : "new";
     list.prepend(item);
-    while (list.children.length > MOST) list.lastElementChild.remove();
+    while (list.children.length > MAX_EVENTS) list.lastElementChild.remove();
   };
 
   const source = new EventSource("/live");

@@ -3,7 +3,7 @@
 export const STEPS = [
   {
     title: "The web forgets you",
-    text: "To a web server, every request comes from a stranger. Ask two times who you are.",
+    text: "To a web server, every request comes from a stranger. Ask twice who you are.",
     button: "Ask twice",
     run: "askTwice",
   },
@@ -18,7 +18,7 @@ export const STEPS = [
   {
     title: "Three servers: which one knows you?",
     text:
-      "A balancer hands out your requests to three servers. With a sticky session only one knows you, so it always " +
+      "A load balancer spreads your requests over three servers. With a sticky session only one knows you, so it always " +
       "sends you there: the cookie “node” says where. With clustering all know you. With a storage none does: they ask it.",
     button: "Visit five times",
     run: "visitFiveTimes",
@@ -41,8 +41,8 @@ export const STEPS = [
   {
     title: "What a token cannot do",
     text:
-      "It cannot be taken back: whoever has a copy is you until it expires, even after you have signed out. Unless it " +
-      "names your session, and the server looks whether that has ended. Try it: play the thief.",
+      "It cannot be revoked: whoever has a copy is you until it expires, even after you have signed out. Unless it " +
+      "names your session, and the server checks whether that has ended. Try it: play the thief.",
     button: "Steal a copy, then sign out",
     run: "steal",
     table: "who",
@@ -51,12 +51,12 @@ export const STEPS = [
 
 // The card after the last step, for who is signed in and for who is not, and the words that the tour explained.
 const text = "Break what you like, visit the servers, and see who still knows you. The words that you have met:";
-export const MEMBER = { title: "You are signed in as alice", text, button: "Visit" };
-export const STRANGER = { title: "You are signed out", text, button: "Visit" };
+export const SIGNED_IN = { title: "You are signed in as alice", text, button: "Visit" };
+export const SIGNED_OUT = { title: "You are signed out", text, button: "Visit" };
 export const WORDS = [
   ["Cookie", "a note that a server gives your browser, which shows it with every request"],
   ["Session", "what the server keeps about you; the cookie only says which one is yours"],
-  ["Token", "a signed note that says itself who you are; it holds until it expires"],
+  ["Token", "a signed note that says itself who you are; it is valid until it expires"],
   ["Sticky session", "one server has your session, and you are always sent there; it is lost with that server"],
   ["Session clustering", "the servers copy every session to each other; only all of them together can lose it"],
   ["Session storage", "the servers ask one storage; without it they know nobody, until it is back"],

@@ -28,7 +28,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(5);
 /// The interval at which the sessions left in the drained store are counted.
 const COUNT_EVERY: Duration = Duration::from_secs(1);
 /// The number of sessions at which that count stops.
-const MOST_LEFT: usize = 10_000;
+const MAX_COUNTED: usize = 10_000;
 
 /// The application with its store, shared by all handlers. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -49,9 +49,9 @@ struct Inner {
     draining: Option<Move>,
     node: Option<Node>,
     stopping: watch::Sender<bool>,
-    /// Answers the command `sessions` as long as it exists.
+    /// Serves the `sessions` command as long as it exists.
     #[cfg(unix)]
-    _answers: Option<session_admin::Listening>,
+    _admin: Option<session_admin::Listening>,
 }
 
 impl fmt::Debug for Inner {
@@ -98,9 +98,9 @@ impl App {
             .upkeep(Some(SWEEP_EVERY))
             .build();
         #[cfg(unix)]
-        let _answers = match &config.admin_socket {
+        let _admin = match &config.admin_socket {
             Some(path) => Some(
-                answers(&sessions, opened.node.as_ref())
+                admin_handler(&sessions, opened.node.as_ref())
                     .listen(path)
                     .await?,
             ),
@@ -108,7 +108,7 @@ impl App {
         };
         Ok(Self(Arc::new(Inner {
             #[cfg(unix)]
-            _answers,
+            _admin,
             cookie: cookie(&config)?,
             sticky,
             tokens: tokens::open(&config, &sessions)?,
@@ -167,7 +167,7 @@ impl App {
         self.sessions().store().facts().name
     }
 
-    /// Returns the usage figures of the cache in front of the store, if there is one.
+    /// Returns the usage metrics of the cache in front of the store, if there is one.
     pub(crate) fn cache_usage(&self) -> Option<CachedUsage> {
         self.0.cache.as_ref().map(|usage| usage())
     }
@@ -209,7 +209,7 @@ impl App {
     }
 
     /// Starts the task that watches the drained store.
-    pub(crate) fn spawn_upkeep(&self) -> JoinHandle<()> {
+    pub(crate) fn spawn_drain_monitor(&self) -> JoinHandle<()> {
         let app = self.clone();
         tokio::spawn(async move {
             app.watch_draining().await;
@@ -223,13 +223,13 @@ impl App {
         };
         let mut was_empty = false;
         loop {
-            match draining.left(MOST_LEFT).await {
+            match draining.left(MAX_COUNTED).await {
                 Ok(Some(left)) => {
                     let count = u32::try_from(left).unwrap_or(u32::MAX);
                     self.0.left.store(count, Ordering::Relaxed);
                     let is_empty = draining.has_switched() && left == 0;
                     if is_empty && !was_empty {
-                        tracing::info!("the store that was drained is empty: it can be taken out");
+                        tracing::info!("the drained store is empty and can be removed");
                     }
                     was_empty = is_empty;
                 }
@@ -241,14 +241,14 @@ impl App {
     }
 }
 
-/// Answers the command `sessions`.
+/// Returns the handler of the `sessions` command.
 #[cfg(unix)]
-fn answers(sessions: &Sessions, node: Option<&Node>) -> session_admin::Answers {
-    let answers = session_admin::Answers::new(sessions.clone());
+fn admin_handler(sessions: &Sessions, node: Option<&Node>) -> session_admin::Answers {
+    let handler = session_admin::Answers::new(sessions.clone());
     let Some(node) = node.cloned() else {
-        return answers;
+        return handler;
     };
-    answers.forget(move |name| {
+    handler.forget(move |name| {
         let store = node.store.clone();
         async move { store.forget(&name).await }
     })

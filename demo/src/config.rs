@@ -44,9 +44,8 @@ pub struct Config {
     )]
     pub store: String,
 
-    /// Starts even if the store cannot be opened, and keeps trying. Until then, whatever needs a
-    /// session is answered with
-    /// 503. A node of a cluster waits for the others in any case.
+    /// Starts even if the store cannot be opened, and keeps trying. Until then, requests that need
+    /// a session get a 503. A node of a cluster waits for the others in any case.
     #[arg(long)]
     pub wait_for_store: bool,
 
@@ -100,7 +99,7 @@ pub struct Config {
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = humantime::parse_duration)]
     pub renew_every: Duration,
 
-    /// The maximum number of sessions per user. A further sign-in ends the user's oldest session.
+    /// The maximum number of sessions per user. A further sign-in evicts the user's oldest session.
     #[arg(long, value_name = "NUMBER", default_value = "10")]
     pub max_sessions: NonZeroUsize,
 
@@ -125,13 +124,13 @@ pub struct Config {
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = humantime::parse_duration)]
     pub token_life: Duration,
 
-    /// The time during which a refresh token that is sent again gets the same answer. Defaults to
+    /// The time during which a refresh token that is sent again gets the same response. Defaults to
     /// 30s, and is at most a twentieth of --token-life.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     pub token_window: Option<Duration>,
 
     /// Accepts a used refresh token again, at any time, until its successor has been used: the
-    /// answer with the successor may have been lost.
+    /// response with the successor may have been lost.
     #[arg(long)]
     pub forgive_lost_answers: bool,
 
@@ -141,7 +140,7 @@ pub struct Config {
     #[arg(long)]
     pub insecure_cookies: bool,
 
-    /// Answers the command `sessions`, on a socket at this path: sessions --store app:PATH list.
+    /// Serves the `sessions` command on a socket at this path: sessions --store app:PATH list.
     #[cfg(unix)]
     #[arg(long, value_name = "PATH")]
     pub admin_socket: Option<PathBuf>,
@@ -197,7 +196,7 @@ pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
     first.ok_or_else(|| "an address has a port, as in 127.0.0.1:3000".to_owned())
 }
 
-/// Reads the time for which a session lives.
+/// Reads a session lifetime, which must not be zero.
 fn lifetime(text: &str) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
     if time.is_zero() {
@@ -217,14 +216,14 @@ mod tests {
     }
 
     #[test]
-    fn told_nothing_it_listens_on_this_machine_alone() {
+    fn the_default_address_is_loopback() {
         assert!(Config::default().listen.ip().is_loopback());
         assert!(!Config::default().lab);
         assert!(!Config::default().insecure_cookies);
     }
 
     #[test]
-    fn told_nothing_it_keeps_its_sessions_in_a_file() {
+    fn the_default_store_is_a_file() {
         assert_eq!(Config::parse_from(["demo"]).store, "sqlite:");
         assert_eq!(Config::default().store, "memory:");
     }

@@ -1,4 +1,4 @@
-//! The server's connections: limited in number, with time limits, and finished before the program
+//! The server's connections: limited in number, with timeouts, and finished before the program
 //! ends.
 
 use std::net::SocketAddr;
@@ -19,20 +19,20 @@ use tokio::time::{sleep, timeout};
 use tokio_util::io::InspectWriter;
 use tower::ServiceExt;
 
-use crate::guards::TIME_LIMIT;
+use crate::guards::REQUEST_TIMEOUT;
 
 /// The maximum number of connections served at once. Further connections wait in the system's
 /// queue.
 const MAX_CONNECTIONS: usize = 1_024;
-/// The time limit for the first request of a connection to begin, and for the head of each later
+/// The timeout for the first request of a connection to begin, and for the head of each later
 /// request.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The longest time for which the server may send nothing on a connection. Responses start sooner
 /// than that, and streams send keep-alives more often. After a longer silence, the client is either
 /// idle or not reading.
-const SILENCE: Duration = TIME_LIMIT.saturating_add(HEAD_TIMEOUT);
+const IDLE_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_add(HEAD_TIMEOUT);
 /// The time that requests in flight have to finish once the program is stopping.
-const GRACE: Duration = Duration::from_secs(10);
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The connection on which a request arrived.
 #[derive(Clone, Debug, Default)]
@@ -81,8 +81,8 @@ pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Fut
         });
     }
     drop(listener);
-    if timeout(GRACE, graceful.shutdown()).await.is_err() {
-        tracing::warn!("stopping before all requests are finished: the time limit is reached");
+    if timeout(GRACE_PERIOD, graceful.shutdown()).await.is_err() {
+        tracing::warn!("stopping before all requests are finished: the grace period is over");
     }
 }
 
@@ -124,7 +124,7 @@ async fn connection(
 /// time, or the server has sent nothing for too long.
 async fn unused(asked: &Notify, taken: &Notify) {
     if timeout(HEAD_TIMEOUT, asked.notified()).await.is_ok() {
-        while timeout(SILENCE, taken.notified()).await.is_ok() {}
+        while timeout(IDLE_TIMEOUT, taken.notified()).await.is_ok() {}
     }
 }
 
@@ -140,9 +140,9 @@ mod tests {
 
     use super::*;
 
-    /// Starts a server and sends `said` to it. Returns the client's end, the server's task, and the
-    /// guard that keeps the server running.
-    async fn says(said: &[u8]) -> (DuplexStream, JoinHandle<()>, GracefulShutdown) {
+    /// Starts a server and sends `request` to it. Returns the client's end, the server's task, and
+    /// the guard that keeps the server running.
+    async fn connect_and_send(request: &[u8]) -> (DuplexStream, JoinHandle<()>, GracefulShutdown) {
         let large = get(async || vec![b'x'; 1 << 20]);
         let live = get(async || {
             let nothing = pending::<Result<Event, Infallible>>();
@@ -153,21 +153,22 @@ mod tests {
         let graceful = GracefulShutdown::new();
         let peer = SocketAddr::from(([127, 0, 0, 1], 1));
         let served = tokio::spawn(connection(server, peer, app, graceful.watcher()));
-        client.write_all(said).await.unwrap();
+        client.write_all(request).await.unwrap();
         (client, served, graceful)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_takes_nothing_of_its_answer_is_cut_off() {
-        let (_client, served, _graceful) = says(b"GET /large HTTP/1.1\r\nhost: a\r\n\r\n").await;
-        let cut = timeout(SILENCE + HEAD_TIMEOUT, served).await;
+    async fn a_client_that_does_not_read_is_disconnected() {
+        let (_client, served, _graceful) =
+            connect_and_send(b"GET /large HTTP/1.1\r\nhost: a\r\n\r\n").await;
+        let cut = timeout(IDLE_TIMEOUT + HEAD_TIMEOUT, served).await;
         assert!(cut.is_ok());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_takes_its_answer_slowly_gets_all_of_it() {
+    async fn a_slow_reader_gets_the_whole_response() {
         let (mut client, _served, _graceful) =
-            says(b"GET /large HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
+            connect_and_send(b"GET /large HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
         let (mut taken, mut part) = (0, [0; 1 << 10]);
         while let count @ 1.. = client.read(&mut part).await.unwrap() {
             taken += count;
@@ -177,9 +178,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_stream_that_has_nothing_to_tell_lives_on() {
+    async fn an_idle_stream_stays_open() {
         let (mut client, mut served, _graceful) =
-            says(b"GET /live HTTP/1.1\r\nhost: a\r\n\r\n").await;
+            connect_and_send(b"GET /live HTTP/1.1\r\nhost: a\r\n\r\n").await;
         tokio::spawn(async move {
             let mut part = [0; 1 << 10];
             while client.read(&mut part).await.is_ok_and(|count| count > 0) {}
@@ -188,17 +189,17 @@ mod tests {
         assert!(cut.is_err());
     }
 
-    /// HTTP/2 has no time limit of its own. The server's first frames to a silent client must not
+    /// HTTP/2 has no timeout of its own. The server's first frames to a silent client must not
     /// count as use.
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_asks_for_nothing_is_cut_off() {
+    async fn a_client_that_sends_no_request_is_disconnected() {
         let http2 = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-        for said in [b"".as_slice(), b"P", b"GET /live HT", http2] {
-            let (_client, mut served, _graceful) = says(said).await;
+        for request in [b"".as_slice(), b"P", b"GET /live HT", http2] {
+            let (_client, mut served, _graceful) = connect_and_send(request).await;
             let early = timeout(HEAD_TIMEOUT / 2, &mut served).await;
-            assert!(early.is_err(), "{}", said.escape_ascii());
+            assert!(early.is_err(), "{}", request.escape_ascii());
             let late = timeout(HEAD_TIMEOUT, served).await;
-            assert!(late.is_ok(), "{}", said.escape_ascii());
+            assert!(late.is_ok(), "{}", request.escape_ascii());
         }
     }
 }

@@ -13,8 +13,8 @@ use session_core::store::{
     StoreError, StoreFacts, Subject, Ticket, Timestamp,
 };
 
-/// The maximum time for which a call hangs. Real stores have a time limit, too.
-const HANGS: Duration = Duration::from_secs(2);
+/// The maximum time for which a call hangs. Real stores have a timeout, too.
+const MAX_HANG: Duration = Duration::from_secs(2);
 
 /// The ways in which a store can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -22,9 +22,9 @@ const HANGS: Duration = Duration::from_secs(2);
 pub(crate) enum Fault {
     /// The call does nothing and returns an error.
     Unavailable,
-    /// The call takes effect, but its answer is lost.
+    /// The call takes effect, but its response is lost.
     Unknown,
-    /// The call does nothing and hangs until the time limit.
+    /// The call does nothing and hangs until the timeout.
     Hang,
     /// The store is full.
     Full,
@@ -35,9 +35,9 @@ pub(crate) enum Fault {
 pub(crate) struct Faults(Arc<Mutex<Option<(Fault, Timestamp)>>>);
 
 impl Faults {
-    /// Makes all calls fail in this way for the duration `lasts`. Replaces an earlier fault.
-    pub(crate) fn inject(&self, fault: Fault, lasts: Duration) {
-        *self.0.lock() = Some((fault, SystemClock.now() + lasts));
+    /// Makes all calls fail in this way for the duration `duration`. Replaces an earlier fault.
+    pub(crate) fn inject(&self, fault: Fault, duration: Duration) {
+        *self.0.lock() = Some((fault, SystemClock.now() + duration));
     }
 
     fn now(&self) -> Option<Fault> {
@@ -76,7 +76,7 @@ impl FaultStore {
                 Err(failure(ErrorKind::Unavailable).unknown())
             }
             Some(Fault::Hang) => {
-                tokio::time::sleep(HANGS).await;
+                tokio::time::sleep(MAX_HANG).await;
                 Err(failure(ErrorKind::Unavailable).unknown())
             }
         }
@@ -93,7 +93,7 @@ impl SessionStore for FaultStore {
     fn abilities(&self) -> Abilities<'_> {
         let mut abilities = self.inner.abilities();
         if self.faults.now().is_some() {
-            // The store behind would say that all is well.
+            // The inner store would report itself as healthy.
             abilities.status = None;
         }
         abilities

@@ -1,4 +1,4 @@
-//! Middleware around all handlers: a time limit and security headers; and the answers for unknown
+//! Middleware around all handlers: a timeout and security headers; and the responses for unknown
 //! routes.
 
 use std::time::Duration;
@@ -10,13 +10,13 @@ use axum::response::{IntoResponse, Response};
 
 use crate::problem::{Kind, Problem};
 
-/// The time limit for a request, until the head of its response.
-pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(30);
+/// The timeout for a request, until the head of its response.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Ends requests that take too long. No session is left half written: a commit happens completely
 /// or not at all.
-pub(crate) async fn time_limit(request: Request, next: Next) -> Response {
-    match tokio::time::timeout(TIME_LIMIT, next.run(request)).await {
+pub(crate) async fn timeout(request: Request, next: Next) -> Response {
+    match tokio::time::timeout(REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
         Err(_) => Problem::new(Kind::Timeout, "try again later").into_response(),
     }

@@ -37,31 +37,31 @@ impl Live {
         self.events.subscribe()
     }
 
-    /// Reserves a place for one more panel, or returns `None` if too many are open.
-    pub(crate) fn open(&self, id: SessionId, is_visitor: bool) -> Option<Place> {
+    /// Reserves a permit for one more panel, or returns `None` if too many are open.
+    pub(crate) fn open(&self, id: SessionId, is_visitor: bool) -> Option<Permit> {
         let mut shown = self.shown.lock();
         let of_session = shown.iter().filter(|other| **other == id).count();
-        // Half of the places are reserved for signed-in users.
+        // Half of the permits are reserved for signed-in users.
         let max = MAX_LISTENERS / if is_visitor { 2 } else { 1 };
         if shown.len() >= max || of_session >= MAX_OF_SESSION {
             return None;
         }
         shown.push(id);
-        Some(Place {
+        Some(Permit {
             shown: Arc::clone(&self.shown),
             id,
         })
     }
 }
 
-/// The place of one open panel, released on drop.
+/// The permit of one open panel, released on drop.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct Permit {
     shown: Arc<Mutex<Vec<SessionId>>>,
     pub(crate) id: SessionId,
 }
 
-impl Drop for Place {
+impl Drop for Permit {
     fn drop(&mut self) {
         let mut shown = self.shown.lock();
         if let Some(index) = shown.iter().position(|other| *other == self.id) {

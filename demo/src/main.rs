@@ -54,33 +54,33 @@ fn arguments() -> impl Iterator<Item = OsString> {
         .map(|(_, argument)| argument)
 }
 
-async fn run(told: CommandLine) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let CommandLine { config, command } = told;
-    let (level, of_sessions) = match command {
-        // The lab kills its servers: what they then say about each other is no news.
+async fn run(command_line: CommandLine) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let CommandLine { config, command } = command_line;
+    let (level, session_level) = match command {
+        // The lab kills its servers: their warnings about each other are expected.
         Some(Command::Lab(_) | Command::LabServer) => (Level::ERROR, Level::ERROR),
-        // Whoever tries this out wants to see what happens to visitors, too.
+        // Events of anonymous sessions are of interest in a demo, too.
         _ => (Level::INFO, Level::DEBUG),
     };
     tracing_subscriber::fmt()
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
-        .with_max_level(of_sessions)
+        .with_max_level(session_level)
         .finish()
         .with(
             Targets::new()
                 .with_default(level)
-                .with_target("sessions", of_sessions),
+                .with_target("sessions", session_level),
         )
         .init();
     match command {
-        // It is large.
+        // Boxed, because the future is large.
         None => Box::pin(serve(config)).await,
         Some(Command::Certs(certificates)) => {
             writeln!(io::stdout(), "{}", certificates.make()?)?;
             Ok(())
         }
-        Some(Command::Lab(lab)) => lab.run(told_to_stop()?).await,
+        Some(Command::Lab(lab)) => lab.run(shutdown_signal()?).await,
         Some(Command::LabServer) => run_lab_server().await,
     }
 }
@@ -92,7 +92,7 @@ async fn serve(config: Config) -> Result<(), Box<dyn Error + Send + Sync>> {
             config.listen
         )
     })?;
-    let mut stop = Box::pin(told_to_stop()?);
+    let mut stop = Box::pin(shutdown_signal()?);
     let app = tokio::select! {
         app = App::open(config) => app?,
         () = &mut stop => return Ok(()),
@@ -109,7 +109,7 @@ async fn serve(config: Config) -> Result<(), Box<dyn Error + Send + Sync>> {
 
 /// Resolves on Ctrl-C or SIGTERM. After this call, neither signal ends the process by itself.
 #[cfg(unix)]
-fn told_to_stop() -> io::Result<impl Future<Output = ()>> {
+fn shutdown_signal() -> io::Result<impl Future<Output = ()>> {
     use tokio::signal::unix::{SignalKind, signal};
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -123,7 +123,7 @@ fn told_to_stop() -> io::Result<impl Future<Output = ()>> {
 
 /// Resolves on Ctrl-C.
 #[cfg(not(unix))]
-fn told_to_stop() -> io::Result<impl Future<Output = ()>> {
+fn shutdown_signal() -> io::Result<impl Future<Output = ()>> {
     Ok(async {
         let _ = tokio::signal::ctrl_c().await;
     })

@@ -20,28 +20,28 @@ use tokio::sync::{broadcast, watch};
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 use crate::app::App;
-use crate::live::Place;
+use crate::live::Permit;
 use crate::pages::details;
 use crate::problem::{Kind, Problem};
 
 /// The interval at which the record is read again, for changes that no feed reports.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The duration of one stream. The browser reconnects by itself.
-const LASTS: Duration = Duration::from_secs(15 * 60);
+const STREAM_DURATION: Duration = Duration::from_secs(15 * 60);
 
-/// Opens the event stream of one panel. Without a session the answer is 204, so that the browser
+/// Opens the event stream of one panel. Without a session the response is 204, so that the browser
 /// does not reconnect.
 pub(crate) async fn live(State(app): State<App>, session: Session) -> Result<Response, Problem> {
     let (Some(id), Some(record)) = (session.id().await?, session.record().await?) else {
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
-    let Some(place) = app.live().open(id, record.subject().is_none()) else {
+    let Some(permit) = app.live().open(id, record.subject().is_none()) else {
         return Err(Problem::new(
             Kind::TooManyRequests,
             "too many panels are open",
         ));
     };
-    let listener = Listener::new(app, session, record, place);
+    let listener = Listener::new(app, session, record, permit);
     Ok(Sse::new(listener.messages())
         .keep_alive(KeepAlive::default())
         .into_response())
@@ -56,106 +56,106 @@ struct Listener {
     shown: Record,
     feed: Option<Feed>,
     events: broadcast::Receiver<Event>,
-    look: Interval,
+    poll: Interval,
     stopping: watch::Receiver<bool>,
-    waiting: VecDeque<Message>,
+    pending: VecDeque<Message>,
     has_ended: bool,
-    place: Place,
+    permit: Permit,
 }
 
 /// An event that a listener waits for.
-enum News {
+enum Notification {
     Refused,
-    OfFeed(FeedItem),
-    OfEvents(Event),
-    Look,
+    Feed(FeedItem),
+    Event(Event),
+    Poll,
     Stop,
 }
 
 impl Listener {
-    fn new(app: App, session: Session, shown: Record, place: Place) -> Self {
+    fn new(app: App, session: Session, shown: Record, permit: Permit) -> Self {
         let watch = app.sessions().store().abilities().watch;
         let feed = watch.map(session_core::store::Watch::watch);
-        let mut look = interval(LOOK_EVERY);
-        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut poll = interval(POLL_INTERVAL);
+        poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self {
             refused: Box::pin(async move { session.ended().await }),
             feed,
             events: app.live().events(),
-            look,
+            poll,
             stopping: app.stopping(),
-            waiting: VecDeque::new(),
+            pending: VecDeque::new(),
             has_ended: false,
-            place,
+            permit,
             app,
             shown,
         }
     }
 
     fn messages(self) -> impl Stream<Item = Result<Message, Infallible>> {
-        let end = Box::pin(sleep(LASTS));
+        let end = Box::pin(sleep(STREAM_DURATION));
         unfold((self, end), async |(mut listener, mut end)| {
             loop {
-                if let Some(message) = listener.waiting.pop_front() {
+                if let Some(message) = listener.pending.pop_front() {
                     return Some((Ok(message), (listener, end)));
                 }
                 if listener.has_ended {
                     return None;
                 }
                 tokio::select! {
-                    news = listener.news() => listener.take(news).await,
+                    notification = listener.notification() => listener.handle(notification).await,
                     () = &mut end => return None,
                 }
             }
         })
     }
 
-    async fn news(&mut self) -> News {
-        let of_feed = async {
+    async fn notification(&mut self) -> Notification {
+        let from_feed = async {
             match &mut self.feed {
                 Some(feed) => feed.next().await,
                 None => None,
             }
         };
-        let of_session = async {
+        let from_session = async {
             tokio::select! {
-                Some(item) = of_feed => News::OfFeed(item),
+                Some(item) = from_feed => Notification::Feed(item),
                 event = self.events.recv() => match event {
-                    Ok(event) => News::OfEvents(event),
-                    Err(_) => News::Look,
+                    Ok(event) => Notification::Event(event),
+                    Err(_) => Notification::Poll,
                 },
-                _ = self.look.tick() => News::Look,
-                _ = self.stopping.wait_for(|stopping| *stopping) => News::Stop,
+                _ = self.poll.tick() => Notification::Poll,
+                _ = self.stopping.wait_for(|stopping| *stopping) => Notification::Stop,
             }
         };
         tokio::select! {
             // Checked first: data written after the cookie was replaced must not reach the holder
             // of the old cookie.
             biased;
-            () = &mut self.refused => News::Refused,
-            news = of_session => news,
+            () = &mut self.refused => Notification::Refused,
+            notification = from_session => notification,
         }
     }
 
-    async fn take(&mut self, news: News) {
-        match news {
-            News::Refused => self.refuse().await,
-            News::OfFeed(FeedItem::Renewed(id)) if id == self.place.id => {
-                self.tell("The store's feed: a secret was issued, or used for the first time");
-                self.look().await;
+    async fn handle(&mut self, notification: Notification) {
+        match notification {
+            Notification::Refused => self.refuse().await,
+            Notification::Feed(FeedItem::Renewed(id)) if id == self.permit.id => {
+                self.publish("The store's feed: a secret was issued, or used for the first time");
+                self.poll().await;
             }
-            News::OfFeed(FeedItem::Changed(id)) if id == self.place.id => {
-                self.tell("The store's feed: the record has changed");
-                self.look().await;
+            Notification::Feed(FeedItem::Changed(id)) if id == self.permit.id => {
+                self.publish("The store's feed: the record has changed");
+                self.poll().await;
             }
-            News::OfFeed(_) => {}
-            News::OfEvents(event) => {
+            Notification::Feed(_) => {}
+            Notification::Event(event) => {
                 if let Some(text) = self.text(&event) {
-                    self.tell(text);
+                    self.publish(text);
                 }
             }
-            News::Look => self.look().await,
-            News::Stop => self.has_ended = true,
+            Notification::Poll => self.poll().await,
+            Notification::Stop => self.has_ended = true,
         }
     }
 
@@ -163,10 +163,10 @@ impl Listener {
     /// replaced, and the browser reconnects with the new one.
     async fn refuse(&mut self) {
         let store = self.app.sessions().store();
-        let loaded = store.load(self.place.id, Freshness::Source).await;
+        let loaded = store.load(self.permit.id, Freshness::Source).await;
         if let Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) = loaded {
             let text = "The session has ended: it was signed out, or it expired.";
-            self.waiting
+            self.pending
                 .push_back(Message::default().event("ended").data(text));
         }
         self.has_ended = true;
@@ -174,26 +174,26 @@ impl Listener {
 
     /// Updates the panel if the record has changed. Reading the record here does not count as use
     /// and moves no timeout.
-    async fn look(&mut self) {
+    async fn poll(&mut self) {
         let store = self.app.sessions().store();
-        // On an error, the next look will try again.
-        let Ok(LoadOutcome::Live(record)) = store.load(self.place.id, Freshness::Any).await else {
+        // On an error, the next poll will try again.
+        let Ok(LoadOutcome::Live(record)) = store.load(self.permit.id, Freshness::Any).await else {
             return;
         };
         if record == self.shown {
             return;
         }
         if record.entries_block() != self.shown.entries_block() {
-            self.tell("Its entries have changed");
+            self.publish("Its entries have changed");
         }
-        let details = details(&self.app, Some((self.place.id, &record))).into_string();
-        self.waiting
+        let details = details(&self.app, Some((self.permit.id, &record))).into_string();
+        self.pending
             .push_back(Message::default().event("session").data(details));
         self.shown = record;
     }
 
     fn text(&self, event: &Event) -> Option<&'static str> {
-        if event.session == Some(self.place.id) {
+        if event.session == Some(self.permit.id) {
             return match event.kind {
                 EventKind::Renewed => Some("It was given a new secret; its id stays"),
                 EventKind::Confirmed => Some("The password was confirmed"),
@@ -216,8 +216,8 @@ impl Listener {
         }
     }
 
-    fn tell(&mut self, text: &str) {
-        self.waiting
+    fn publish(&mut self, text: &str) {
+        self.pending
             .push_back(Message::default().event("happened").data(text));
     }
 }

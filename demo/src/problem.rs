@@ -29,7 +29,7 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// Returns the name used in `type`, the status, and the title of this kind.
-    const fn facts(self) -> (&'static str, StatusCode, &'static str) {
+    const fn info(self) -> (&'static str, StatusCode, &'static str) {
         match self {
             Self::BadRequest => (
                 "bad-request",
@@ -131,7 +131,7 @@ impl IntoResponse for Problem {
                 (problem.status(), problem.headers(), problem.to_json()).into_response()
             }
             Self::Own(kind, detail) => {
-                let (name, status, title) = kind.facts();
+                let (name, status, title) = kind.info();
                 let document = Document {
                     r#type: format!("/problems/{name}"),
                     title,

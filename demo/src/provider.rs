@@ -1,5 +1,5 @@
-//! An identity provider (OpenID Connect), which the page "Provider" plays: its key, and what the
-//! shop knows of it.
+//! An identity provider (OpenID Connect), which the page "Provider" simulates: its key, and what
+//! the shop knows of it.
 
 use std::error::Error;
 
@@ -33,7 +33,7 @@ impl Provider {
         ProviderSession::new(ISSUER, Some(user), Some(sid))
     }
 
-    /// The claims of the token that tells of the end of a session.
+    /// The claims of a logout token.
     pub(crate) fn logout_claims(user: &str, sid: &str, now: Timestamp) -> Value {
         let now = now.as_millis() / 1000;
         json!({

@@ -13,20 +13,21 @@ const BUCKETS: [f64; 10] = [
 
 /// The time after which a gauge that is no longer set disappears, such as those of a cluster node
 /// that was forgotten.
-const GONE: Duration = Duration::from_secs(10);
+const GAUGE_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the recorder of this process, and installs it the first time.
 pub(crate) fn install() -> &'static PrometheusHandle {
     static RECORDER: OnceLock<PrometheusHandle> = OnceLock::new();
     RECORDER.get_or_init(|| {
-        let builder = PrometheusBuilder::new().idle_timeout(MetricKindMask::GAUGE, Some(GONE));
+        let builder =
+            PrometheusBuilder::new().idle_timeout(MetricKindMask::GAUGE, Some(GAUGE_IDLE_TIMEOUT));
         // Fails only without a bucket.
         let recorder = builder
             .set_buckets(&BUCKETS)
             .unwrap_or_default()
             .build_recorder();
         let handle = recorder.handle();
-        // Fails only if whoever has the application in its own process chose another one.
+        // Fails only if the program that embeds the application has installed another recorder.
         let _ = metrics::set_global_recorder(recorder);
         handle
     })

@@ -21,8 +21,8 @@ impl App {
     ///
     /// # Errors
     ///
-    /// None: errors of single connections are logged. Programs that were written for b105123 expect
-    /// a result.
+    /// None: errors of single connections are logged. The `Result` is part of the released
+    /// signature.
     pub async fn serve(
         self,
         listener: TcpListener,
@@ -33,9 +33,9 @@ impl App {
             shutdown.await;
             self.stop();
         };
-        let upkeep = self.spawn_upkeep();
+        let drain_monitor = self.spawn_drain_monitor();
         connections::serve(listener, router, shutdown).await;
-        upkeep.abort();
+        drain_monitor.abort();
         if let Some(node) = self.cluster() {
             node.clone().leave().await;
         }
@@ -45,19 +45,19 @@ impl App {
 
 /// Returns the routes of the program.
 fn router(app: App) -> Router {
-    // Forms and scripts from other sites are refused on all routes; programs may send JSON.
-    let own = SameOrigin::new()
+    // Forms and scripts from other sites are refused on all routes; API clients may send JSON.
+    let same_origin = SameOrigin::new()
         .with_unsafe_methods(true)
         .with_json_programs(true);
-    let mut without_guard = SessionLayer::new(app.sessions().clone())
+    let mut without_csrf_check = SessionLayer::new(app.sessions().clone())
         .with_cookie(app.cookie().clone())
         .with_tokens(app.tokens().clone())
         // `error_page::as_page` makes pages of all problem documents.
         .with_error_page(|_| None::<String>);
     if let Some(sticky) = app.sticky() {
-        without_guard = without_guard.with_sticky(sticky.clone());
+        without_csrf_check = without_csrf_check.with_sticky(sticky.clone());
     }
-    let session = without_guard.clone().with_same_origin(own);
+    let session = without_csrf_check.clone().with_same_origin(same_origin);
 
     let mut with_session = Router::new()
         .merge(pages::routes())
@@ -78,11 +78,11 @@ fn router(app: App) -> Router {
         .route("/healthz", get(status::healthz))
         .route("/metrics", get(status::metrics))
         .merge(assets::routes(&assets::SHOP))
-        .merge(api::token::routes().layer(without_guard))
+        .merge(api::token::routes().layer(without_csrf_check))
         .merge(with_session)
         .layer(DefaultBodyLimit::max(MAX_FORM))
         .layer(from_fn(api::provoke::lose))
-        .layer(from_fn(guards::time_limit))
+        .layer(from_fn(guards::timeout))
         .layer(from_fn(guards::security_headers))
         .layer(from_fn(status::count))
         .with_state(app)

@@ -47,7 +47,7 @@ pub(crate) const CART: Key<Cart> = Key::new("cart");
 pub(crate) type Cart = BTreeMap<String, u32>;
 
 /// The maximum quantity of one tea in a cart.
-const MOST: u32 = 99;
+const MAX_QUANTITY: u32 = 99;
 
 /// Returns the tea with this id.
 pub(crate) fn find(id: &str) -> Option<&'static Tea> {
@@ -57,7 +57,7 @@ pub(crate) fn find(id: &str) -> Option<&'static Tea> {
 /// Adds one pack of a tea to the cart.
 pub(crate) fn add(cart: &mut Cart, tea: &Tea) {
     let count = cart.entry(tea.id.to_owned()).or_default();
-    *count = count.saturating_add(1).min(MOST);
+    *count = count.saturating_add(1).min(MAX_QUANTITY);
 }
 
 /// Removes one pack of a tea from the cart.

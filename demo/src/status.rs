@@ -10,8 +10,8 @@ use crate::app::App;
 use crate::problem::{Kind, Problem};
 use crate::recorder;
 
-/// Answers 200 if the program can handle requests that use a session, and otherwise 503 with the
-/// reason.
+/// Responds with 200 if the program can handle requests that use a session, and otherwise 503 with
+/// the reason.
 pub(crate) async fn healthz(State(app): State<App>) -> Response {
     if *app.stopping().borrow() {
         return Problem::new(Kind::NotReady, "the server is stopping").into_response();

@@ -22,13 +22,13 @@ pub(crate) struct Opened {
     pub(crate) store: SharedStore,
     /// The move, if the store consists of two stores of which one is being drained.
     pub(crate) draining: Option<Move>,
-    /// The usage figures of the cache in front of the store, if there is one.
+    /// The usage metrics of the cache in front of the store, if there is one.
     pub(crate) cache: Option<CacheUsage>,
     /// The cluster node, if the store is one.
     pub(crate) node: Option<Node>,
 }
 
-/// A function that returns the usage figures of a cache.
+/// A function that returns the usage metrics of a cache.
 pub(crate) type CacheUsage = Arc<dyn Fn() -> CachedUsage + Send + Sync>;
 
 impl Opened {

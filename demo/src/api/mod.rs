@@ -1,4 +1,4 @@
-//! The JSON API, for programs.
+//! The JSON API, for API clients.
 
 mod devices;
 mod entries;

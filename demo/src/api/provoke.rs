@@ -43,11 +43,11 @@ pub(crate) fn routes() -> Router<App> {
         .route("/sign-in", post(sign_in_anyone))
         .route("/kept", get(kept))
         .route("/token", get(token))
-        .route_layer(from_fn(by_address))
+        .route_layer(from_fn(refuse_host_names))
 }
 
-/// Refuses requests for a host with a name: another site can let its own name lead here.
-async fn by_address(request: Request, next: Next) -> Response {
+/// Accepts only `localhost` and IP addresses as the host, to prevent DNS rebinding.
+async fn refuse_host_names(request: Request, next: Next) -> Response {
     let host = request.headers().get(header::HOST);
     let host = host.and_then(|host| host.to_str().ok()?.parse::<Authority>().ok());
     let is_address = host.is_some_and(|host| {
@@ -79,7 +79,7 @@ async fn clear(State(app): State<App>, session: Session) -> View {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Who {
+struct UserBody {
     #[serde(default = "alice")]
     user: String,
 }
@@ -99,7 +99,7 @@ async fn sign_in(session: &Session, user: &str) -> Result<(), Problem> {
 async fn sign_in_anyone(
     State(app): State<App>,
     session: Session,
-    Json(Who { user }): Json<Who>,
+    Json(UserBody { user }): Json<UserBody>,
 ) -> View {
     let ticket = app.sessions().begin_sign_in(&user).await?;
     session.sign_in(SignIn::new(ticket)).await?;
@@ -127,7 +127,7 @@ async fn kept(State(app): State<App>) -> Result<axum::Json<Vec<Stored>>, Problem
     Ok(axum::Json(stored.collect()))
 }
 
-/// Answers whoever presents an access token, by its signature alone.
+/// Describes an access token, checking only its signature.
 async fn token(token: Stateless) -> axum::Json<TokenView> {
     axum::Json(TokenView {
         subject: token.subject().to_owned(),
@@ -145,7 +145,7 @@ struct TokenView {
 async fn wipe_and_sign_in(
     State(app): State<App>,
     session: Session,
-    Json(Who { user }): Json<Who>,
+    Json(UserBody { user }): Json<UserBody>,
 ) -> View {
     session.clear().await?;
     sign_in(&session, &user).await?;
@@ -193,11 +193,11 @@ async fn store_fault(
     State(app): State<App>,
     Json(StoreFault { kind, ms }): Json<StoreFault>,
 ) -> Result<StatusCode, Problem> {
-    let lasts = Duration::from_millis(ms);
-    if lasts > MAX_FAULT {
+    let duration = Duration::from_millis(ms);
+    if duration > MAX_FAULT {
         return Err(Problem::new(Kind::OutOfBounds, "ms must be at most 60000"));
     }
-    app.faults().inject(kind, lasts);
+    app.faults().inject(kind, duration);
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -258,7 +258,7 @@ pub(crate) async fn lose(request: Request, next: Next) -> Response {
     let response = next.run(request).await;
     if let (Some(Lost), Some(connection)) = (response.extensions().get::<Lost>(), connection) {
         connection.abort();
-        // The client is gone, so this request never needs an answer.
+        // The client is gone, so this request never needs a response.
         std::future::pending::<()>().await;
     }
     response

@@ -38,7 +38,8 @@ pub(crate) async fn sign_in(
     Ok(axum::Json(SessionView::of(&app, &session).await?))
 }
 
-/// Signs out. Answers 204, or 202 if a server that does not answer may still have the session.
+/// Signs out. Responds with 204, or 202 if a server that does not answer may still have the
+/// session.
 pub(crate) async fn sign_out(session: Session) -> Result<StatusCode, Problem> {
     let is_certain = match session.destroy().await {
         Ok(()) => session.verdict().await? != Verdict::Uncertain,

@@ -1,4 +1,4 @@
-//! Tokens for phones and other programs that keep no cookies.
+//! Tokens for phones and other API clients that keep no cookies.
 
 use axum::body::Bytes;
 use axum::extract::{Form, State};
@@ -18,7 +18,7 @@ use crate::credentials::{self, Credentials, Device};
 use crate::problem::{Kind, Problem};
 
 /// Returns the endpoints that issue and accept tokens. They need no same-origin check and accept
-/// forms from programs, because they set no cookie and other sites cannot read their responses.
+/// forms from API clients, because they set no cookie and other sites cannot read their responses.
 pub(crate) fn routes() -> Router<App> {
     Router::new()
         .route("/api/token", post(issue))

@@ -60,7 +60,7 @@ impl Certificates {
         fs::create_dir_all(parent).map_err(cannot)?;
         // The directory gets its final name only when it is complete, so that other processes see
         // all files or none.
-        let new = closed_dir(parent).map_err(cannot)?;
+        let new = private_dir(parent).map_err(cannot)?;
         let texts = issue(&self.cluster).map_err(|error| {
             format!(
                 "cannot create a certificate for {:?}: {error}",
@@ -173,7 +173,7 @@ fn issue(cluster: &str) -> Result<[String; 3], rcgen::Error> {
 }
 
 /// Creates a directory with an unused name that only its owner can access.
-fn closed_dir(parent: &Path) -> io::Result<tempfile::TempDir> {
+fn private_dir(parent: &Path) -> io::Result<tempfile::TempDir> {
     let mut builder = tempfile::Builder::new();
     builder.prefix(".certs-");
     #[cfg(unix)]
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn they_are_made_once_and_never_overwritten() {
+    fn certificates_are_created_once_and_never_overwritten() {
         let place = tempfile::tempdir().unwrap();
         let dir = place.path().join("new/certs");
         assert!(certificates(&dir).check().is_err());
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_that_make_them_at_once_all_have_the_same() {
+    fn concurrent_processes_get_the_same_certificates() {
         let place = tempfile::tempdir().unwrap();
         let dir = place.path().join("certs");
         let made = thread::scope(|scope| {
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_half_there_is_left_alone_and_named() {
+    fn an_incomplete_directory_is_reported_and_left_alone() {
         let place = tempfile::tempdir().unwrap();
         fs::write(place.path().join(AUTHORITY), "mine").unwrap();
         let told = certificates(place.path()).make().unwrap_err();

@@ -32,7 +32,7 @@ impl Node {
     /// Leaves the cluster, so that the other nodes do not wait for this one.
     pub(crate) async fn leave(self) {
         match self.store.leave().await {
-            Ok(()) => tracing::info!("left the cluster: the others have all that was done here"),
+            Ok(()) => tracing::info!("left the cluster: all changes made here are replicated"),
             Err(error) => {
                 tracing::warn!(%error, "left the cluster, but some nodes may lack the latest changes made here");
             }

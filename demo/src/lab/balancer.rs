@@ -10,19 +10,19 @@ use axum::body::Bytes;
 use axum::http::{Method, Request, Response, StatusCode};
 use parking_lot::Mutex;
 
-use super::http::{Http, Jar, NoAnswer, timed};
+use super::http::{Http, Jar, SendError, timed};
 use super::status::Statuses;
 use super::strategy::{ByStrategy, Strategy};
 
-/// The number of answers of which the median is shown.
+/// The number of responses of which the median is shown.
 const RECENT: usize = 100;
 /// The cookie that names the server of a client's session.
 pub(super) const NODE: &str = "node";
 
-/// The turns of the servers, counted for each way. The page and the visitors count apart: if they
+/// A round-robin counter for each way. The page and the visitors have their own: if they
 /// shared one count, the visitors could take all turns in between, and one server would answer the
 /// page each time.
-pub(super) type Turns = ByStrategy<AtomicUsize>;
+pub(super) type RoundRobin = ByStrategy<AtomicUsize>;
 
 /// A balancer that sends each client to the server that its cookie `node` names, and clients
 /// without one to the servers in turn.
@@ -30,18 +30,18 @@ pub(super) type Turns = ByStrategy<AtomicUsize>;
 pub(super) struct Balancer {
     http: Http,
     statuses: Arc<Statuses>,
-    figures: ByStrategy<Mutex<Figures>>,
+    metrics: ByStrategy<Mutex<Metrics>>,
 }
 
-/// The requests of one way, and their answers.
+/// The requests of one way, and their responses.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Figures {
+pub(super) struct Metrics {
     pub(super) asked: u64,
     pub(super) failed: u64,
     recent: VecDeque<Duration>,
 }
 
-impl Figures {
+impl Metrics {
     fn count(&mut self, took: Duration, has_failed: bool) {
         self.asked += 1;
         self.failed += u64::from(has_failed);
@@ -49,7 +49,7 @@ impl Figures {
         self.recent.push_front(took);
     }
 
-    /// Returns the median duration of the latest answers.
+    /// Returns the median duration of the latest responses.
     pub(super) fn median(&self) -> Duration {
         let mut recent: Vec<_> = self.recent.iter().copied().collect();
         recent.sort_unstable();
@@ -62,48 +62,48 @@ impl Balancer {
         Self {
             http,
             statuses,
-            figures: ByStrategy::default(),
+            metrics: ByStrategy::default(),
         }
     }
 
-    pub(super) fn figures(&self, strategy: Strategy) -> Figures {
-        self.figures.get(strategy).lock().clone()
+    pub(super) fn metrics(&self, strategy: Strategy) -> Metrics {
+        self.metrics.get(strategy).lock().clone()
     }
 
-    /// Passes a request on, and returns the name of the server with its answer.
+    /// Passes a request on, and returns the name of the server with its response.
     ///
     /// If a server refuses the connection, the next one gets the request. If it breaks off later,
     /// only a `GET` is sent again: any other request may have been executed.
     pub(super) async fn send(
         &self,
         strategy: Strategy,
-        turns: &Turns,
+        round_robin: &RoundRobin,
         request: &Request<Bytes>,
     ) -> (Option<&'static str>, Response<Bytes>) {
-        let servers = self.order(strategy, turns, request);
-        let ((server, answer), took) = timed(async {
+        let servers = self.order(strategy, round_robin, request);
+        let ((server, response), took) = timed(async {
             for (name, address) in servers {
                 match self.http.send(address, request).await {
-                    Ok(answer) => return (Some(name), answer),
-                    Err(NoAnswer::Broken) if request.method() != Method::GET => {
+                    Ok(response) => return (Some(name), response),
+                    Err(SendError::Broken) if request.method() != Method::GET => {
                         return (Some(name), failure(StatusCode::BAD_GATEWAY));
                     }
-                    Err(NoAnswer::Refused | NoAnswer::Broken) => {}
+                    Err(SendError::Refused | SendError::Broken) => {}
                 }
             }
             (None, failure(StatusCode::SERVICE_UNAVAILABLE))
         })
         .await;
-        let has_failed = answer.status().is_server_error();
-        self.figures.get(strategy).lock().count(took, has_failed);
-        (server, answer)
+        let has_failed = response.status().is_server_error();
+        self.metrics.get(strategy).lock().count(took, has_failed);
+        (server, response)
     }
 
     /// Returns the servers that are up, in the order in which they are tried.
     fn order(
         &self,
         strategy: Strategy,
-        turns: &Turns,
+        round_robin: &RoundRobin,
         request: &Request<Bytes>,
     ) -> Vec<(&'static str, SocketAddr)> {
         let mut servers = self.statuses.up(strategy);
@@ -111,7 +111,7 @@ impl Balancer {
         let node = jar.0.get(NODE);
         let named = node.and_then(|node| servers.iter().position(|(name, _)| name == node));
         let first = named.unwrap_or_else(|| {
-            let turn = turns.get(strategy).fetch_add(1, Ordering::Relaxed);
+            let turn = round_robin.get(strategy).fetch_add(1, Ordering::Relaxed);
             turn.checked_rem(servers.len()).unwrap_or_default()
         });
         servers.rotate_left(first);
@@ -121,9 +121,9 @@ impl Balancer {
 
 fn failure(status: StatusCode) -> Response<Bytes> {
     let text = Bytes::from_static(b"No server could answer this request.\n");
-    let mut answer = Response::new(text);
-    *answer.status_mut() = status;
-    answer
+    let mut response = Response::new(text);
+    *response.status_mut() = status;
+    response
 }
 
 #[cfg(test)]
@@ -131,13 +131,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_median_is_of_the_latest_answers() {
-        let mut figures = Figures::default();
-        assert_eq!(figures.median(), Duration::ZERO);
+    fn the_median_covers_the_latest_responses() {
+        let mut metrics = Metrics::default();
+        assert_eq!(metrics.median(), Duration::ZERO);
         for ms in 0..=200 {
-            figures.count(Duration::from_millis(ms), ms == 7);
+            metrics.count(Duration::from_millis(ms), ms == 7);
         }
-        assert_eq!((figures.asked, figures.failed), (201, 1));
-        assert_eq!(figures.median(), Duration::from_millis(151));
+        assert_eq!((metrics.asked, metrics.failed), (201, 1));
+        assert_eq!(metrics.median(), Duration::from_millis(151));
     }
 }

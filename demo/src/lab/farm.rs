@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, watch};
 use tokio::time::timeout;
 
-use super::balancer::{Balancer, Turns};
+use super::balancer::{Balancer, RoundRobin};
 use super::http::Http;
 use super::machines::Machines;
 use super::page_user::PageUser;
@@ -16,9 +16,9 @@ use super::strategy::Strategy;
 use super::visitors::{COUNT, Visitors};
 
 /// The time that an action waits for the one before it.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// The time limit for all visitors to sign in.
-const SIGN_IN: Duration = Duration::from_secs(20);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for all visitors to sign in.
+const SIGN_IN_TIMEOUT: Duration = Duration::from_secs(20);
 /// The interval at which each visitor asks for the session.
 const ROUND: Duration = Duration::from_secs(1);
 
@@ -30,7 +30,7 @@ pub(super) struct Farm {
     pub(super) balancer: Arc<Balancer>,
     pub(super) visitors: Visitors,
     pub(super) you: PageUser,
-    pub(super) your_turns: Turns,
+    pub(super) your_round_robin: RoundRobin,
     /// The name of the storage, and the reason why it cannot be killed.
     pub(super) storage: (String, Option<&'static str>),
     /// The latest state, for all open pages.
@@ -45,7 +45,7 @@ impl Farm {
         Self {
             visitors: Visitors::new(Arc::clone(&balancer)),
             you: PageUser::default(),
-            your_turns: Turns::default(),
+            your_round_robin: RoundRobin::default(),
             storage: (storage.name.clone(), storage.note),
             machines: Mutex::new(Machines::new(storage, Arc::clone(&statuses), http.clone())),
             snapshots: watch::Sender::new("".into()),
@@ -61,7 +61,7 @@ impl Farm {
     ///
     /// A message that somebody else has been doing that for too long.
     pub(super) async fn machines(&self) -> Result<MutexGuard<'_, Machines>, String> {
-        let machines = timeout(PATIENCE, self.machines.lock()).await;
+        let machines = timeout(LOCK_TIMEOUT, self.machines.lock()).await;
         machines.map_err(|_| "Another action is still under way. Try again in a moment.".to_owned())
     }
 
@@ -74,7 +74,7 @@ impl Farm {
         machines.start_all().await?;
         let all_sign_in = async {
             loop {
-                self.visitors.ask(Duration::ZERO).await;
+                self.visitors.visit(Duration::ZERO).await;
                 self.visitors.sign_in().await;
                 let mut ways = Strategy::ALL.into_iter();
                 if ways.all(|strategy| self.visitors.signed_in(strategy) == COUNT) {
@@ -82,16 +82,16 @@ impl Farm {
                 }
             }
         };
-        let signed_in = timeout(SIGN_IN, all_sign_in).await;
+        let signed_in = timeout(SIGN_IN_TIMEOUT, all_sign_in).await;
         signed_in.map_err(|_| "Some visitors cannot sign in.".to_owned())
     }
 
-    /// Lets the visitors use the site for ever. While everything is up, those who were signed out
+    /// Lets the visitors use the site forever. While everything is up, those who were signed out
     /// sign in again.
-    pub(super) async fn be_visited(&self) {
+    pub(super) async fn run_visitors(&self) {
         loop {
-            self.visitors.ask(ROUND).await;
-            if self.statuses.is_whole()
+            self.visitors.visit(ROUND).await;
+            if self.statuses.is_all_up()
                 && let Ok(_nobody_kills) = self.machines.try_lock()
             {
                 self.visitors.sign_in().await;

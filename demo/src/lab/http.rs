@@ -17,9 +17,9 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use tokio::time::timeout;
 
-/// The time limit for an answer.
-const LIMIT: Duration = Duration::from_secs(2);
-/// The maximum size of an answer.
+/// The timeout for a response.
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// The maximum size of a response.
 pub(super) const MAX_BODY: usize = 2 << 20;
 /// The headers that concern one connection only.
 const HOP_BY_HOP: [HeaderName; 5] = [
@@ -30,9 +30,9 @@ const HOP_BY_HOP: [HeaderName; 5] = [
     UPGRADE,
 ];
 
-/// The reason why a server gave no answer.
+/// The reason why a server gave no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NoAnswer {
+pub(super) enum SendError {
     /// It refused the connection, so it has not seen the request.
     Refused,
     /// It broke off or took too long, and may have done what the request asks for.
@@ -50,46 +50,46 @@ impl Http {
         Self(Client::builder(TokioExecutor::new()).build(connector))
     }
 
-    /// Sends a request to a server, and returns the whole answer.
+    /// Sends a request to a server, and returns the whole response.
     pub(super) async fn send(
         &self,
         server: SocketAddr,
         request: &Request<Bytes>,
-    ) -> Result<Response<Bytes>, NoAnswer> {
+    ) -> Result<Response<Bytes>, SendError> {
         let path = request.uri().path_and_query();
         let path = path.map_or("/", PathAndQuery::as_str);
         let mut sent = Request::builder()
             .method(request.method())
             .uri(format!("http://{server}{path}"))
             .body(Full::new(request.body().clone()))
-            .map_err(|_| NoAnswer::Refused)?;
+            .map_err(|_| SendError::Refused)?;
         *sent.headers_mut() = end_to_end(request.headers());
-        let answer = async {
-            let answer = self.0.request(sent).await.map_err(|error| {
+        let response = async {
+            let response = self.0.request(sent).await.map_err(|error| {
                 if error.is_connect() {
-                    NoAnswer::Refused
+                    SendError::Refused
                 } else {
-                    NoAnswer::Broken
+                    SendError::Broken
                 }
             })?;
-            let (mut parts, body) = answer.into_parts();
+            let (mut parts, body) = response.into_parts();
             let body = Limited::new(body, MAX_BODY).collect().await;
             parts.headers = end_to_end(&parts.headers);
             match body {
                 Ok(body) => Ok(Response::from_parts(parts, body.to_bytes())),
-                Err(_) => Err(NoAnswer::Broken),
+                Err(_) => Err(SendError::Broken),
             }
         };
-        timeout(LIMIT, answer)
+        timeout(TIMEOUT, response)
             .await
-            .unwrap_or(Err(NoAnswer::Broken))
+            .unwrap_or(Err(SendError::Broken))
     }
 
-    /// Returns the body of a successful answer to `GET path`.
+    /// Returns the body of a successful response to `GET path`.
     pub(super) async fn get(&self, server: SocketAddr, path: &'static str) -> Option<Bytes> {
         let request = Request::get(path).body(Bytes::new()).ok()?;
-        let answer = self.send(server, &request).await.ok()?;
-        answer.status().is_success().then(|| answer.into_body())
+        let response = self.send(server, &request).await.ok()?;
+        response.status().is_success().then(|| response.into_body())
     }
 }
 
@@ -123,13 +123,13 @@ impl Jar {
         Self(cookies.flatten().map(|cookie| pair(&cookie)).collect())
     }
 
-    /// Reads the cookies that an answer sets. Those that it removes are empty.
+    /// Reads the cookies that a response sets. Those that it removes are empty.
     pub(super) fn set(headers: &HeaderMap) -> Self {
         let cookies = texts(headers, SET_COOKIE).map(Cookie::parse);
         Self(cookies.flatten().map(|cookie| pair(&cookie)).collect())
     }
 
-    /// Keeps, replaces and removes cookies as an answer says.
+    /// Keeps, replaces and removes cookies as a response says.
     pub(super) fn receive(&mut self, headers: &HeaderMap) {
         self.0.extend(Self::set(headers).0);
         self.0.retain(|_, value| !value.is_empty());
@@ -159,21 +159,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_jar_keeps_and_removes_cookies_as_answers_say() {
+    fn a_jar_follows_set_cookie() {
         let mut jar = Jar::default();
         assert_eq!(jar.header(), None);
-        let mut answer = HeaderMap::new();
+        let mut response = HeaderMap::new();
         for cookie in ["id=x; Path=/sticky; HttpOnly", "node=b; Path=/sticky"] {
-            answer.append(SET_COOKIE, HeaderValue::from_static(cookie));
+            response.append(SET_COOKIE, HeaderValue::from_static(cookie));
         }
-        jar.receive(&answer);
+        jar.receive(&response);
         assert_eq!(jar.header().unwrap(), "id=x; node=b");
         let mut request = HeaderMap::new();
         request.insert(COOKIE, jar.header().unwrap());
         assert_eq!(Jar::sent(&request), jar);
-        answer.clear();
-        answer.insert(SET_COOKIE, HeaderValue::from_static("id=; Max-Age=0"));
-        jar.receive(&answer);
+        response.clear();
+        response.insert(SET_COOKIE, HeaderValue::from_static("id=; Max-Age=0"));
+        jar.receive(&response);
         assert_eq!(jar.header().unwrap(), "node=b");
     }
 }

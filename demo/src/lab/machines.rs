@@ -21,14 +21,14 @@ use super::storage::Storage;
 use super::strategy::Strategy;
 use crate::tokens::random_secret;
 
-/// The time limit for a process to be ready.
-const READY: Duration = Duration::from_secs(20);
-/// The time limit for a process to end.
-const END: Duration = Duration::from_secs(5);
-/// The interval between questions whether a process is ready.
-const ASK_EVERY: Duration = Duration::from_millis(20);
+/// The timeout for a process to be ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(20);
+/// The timeout for a process to end.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The interval between readiness checks.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The servers and the storage. Whoever holds them is the only one who starts and kills any.
+/// The servers and the storage. Only the holder of their lock starts or kills a process.
 #[derive(Debug)]
 pub(super) struct Machines {
     pub(super) storage: Storage,
@@ -89,10 +89,10 @@ impl Machines {
         };
         let process = Process::start(name, &settings, Arc::clone(&self.statuses)).await?;
         self.servers.insert(name, process);
-        if timeout(READY, self.is_ready(name)).await.is_err() {
+        if timeout(READY_TIMEOUT, self.is_ready(name)).await.is_err() {
             self.kill(name).await;
             return Err(format!(
-                "Server {name} does not get ready. Its errors are in the terminal."
+                "Server {name} did not become ready. Its errors are in the terminal."
             ));
         }
         self.statuses
@@ -112,14 +112,14 @@ impl Machines {
         for strategy in Strategy::ALL {
             if strategy != Strategy::Storage || self.statuses.storage() == Status::Up {
                 while !self.is_healthy(name, strategy).await {
-                    sleep(ASK_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }
         }
         // Until then, a node may have to refuse requests, because it cannot ask the others.
         for (other, _) in self.statuses.up(Strategy::Cluster) {
             while !(self.is_linked(name, other).await && self.is_linked(other, name).await) {
-                sleep(ASK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
     }
@@ -150,7 +150,7 @@ impl Machines {
         if let Some(mut process) = self.servers.remove(name) {
             // It fails only if the process has ended already.
             let _ = process.child.kill().await;
-            let _ = timeout(END, process.reader).await;
+            let _ = timeout(EXIT_TIMEOUT, process.reader).await;
         }
     }
 
@@ -161,7 +161,7 @@ impl Machines {
         if let Some(process) = self.servers.get_mut(name) {
             drop(process.child.stdin.take());
             // A server that does not end is killed below.
-            let _ = timeout(END, process.child.wait()).await;
+            let _ = timeout(EXIT_TIMEOUT, process.child.wait()).await;
         }
         self.kill(name).await;
     }
@@ -181,14 +181,14 @@ impl Machines {
             let up = self.statuses.up(Strategy::Cluster);
             join_all(up.iter().map(async |&(name, _)| {
                 while !self.is_healthy(name, Strategy::Storage).await {
-                    sleep(ASK_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }))
             .await
         };
-        if timeout(READY, reached).await.is_err() {
+        if timeout(READY_TIMEOUT, reached).await.is_err() {
             self.kill_storage().await;
-            return Err("The servers do not reach the storage.".to_owned());
+            return Err("The servers cannot reach the storage.".to_owned());
         }
         self.statuses.set_storage(Status::Up);
         Ok(())
@@ -243,7 +243,7 @@ impl Process {
     }
 }
 
-/// Reads what a server says, until it ends.
+/// Reads a server's output until it exits.
 async fn read(name: &'static str, output: ChildStdout, statuses: &Statuses) {
     let mut lines = BufReader::new(output).lines();
     while let Ok(Some(line)) = lines.next_line().await {

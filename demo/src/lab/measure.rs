@@ -73,7 +73,7 @@ pub(super) async fn measure(farm: &Farm, machines: &mut Machines) -> Result<Repo
 
 impl Report {
     async fn count(&mut self, name: &'static str, farm: &Farm) {
-        let signed_in = farm.visitors.ask(ROUND).await;
+        let signed_in = farm.visitors.visit(ROUND).await;
         self.rows.push(Row { name, signed_in });
     }
 

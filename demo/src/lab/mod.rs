@@ -8,8 +8,8 @@ mod machines;
 mod measure;
 mod page;
 mod page_user;
-mod pass_on;
 mod process;
+mod proxy;
 mod server;
 mod state;
 mod status;
@@ -96,8 +96,8 @@ async fn run(
     let routes = page::routes(farm, address);
     tokio::select! {
         () = connections::serve(listener, routes, std::future::pending()) => {}
-        () = farm.be_visited() => {}
-        () = farm.be_watched() => {}
+        () = farm.run_visitors() => {}
+        () = farm.publish_snapshots() => {}
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use session_http::{OriginVerdict, RequestHead, SameOrigin};
 
 use super::farm::Farm;
 use super::measure::{Report, measure};
-use super::pass_on;
+use super::proxy;
 use super::status::NAMES;
 use crate::assets::{self, Asset, ICON, STYLE, asset};
 use crate::guards;
@@ -28,7 +28,7 @@ const ASSETS: [Asset; 5] = [
     ICON,
 ];
 
-/// The answer to an action that was not possible: a sentence for the person who tried.
+/// The response to an action that was not possible: a sentence for the person who tried.
 struct Refused(StatusCode, String);
 
 impl IntoResponse for Refused {
@@ -61,7 +61,7 @@ pub(super) fn routes(farm: &Arc<Farm>, address: SocketAddr) -> Router {
     assets::routes(&ASSETS)
         .route("/", get(|| PAGE.serve()))
         .nest("/lab", actions)
-        .merge(pass_on::routes(farm))
+        .merge(proxy::routes(farm))
         .layer(from_fn_with_state(address, own_requests_only))
         .layer(from_fn(guards::security_headers))
 }
@@ -87,8 +87,8 @@ async fn own_requests_only(
     Refused(StatusCode::FORBIDDEN, reason).into_response()
 }
 
-/// Accepts `localhost` and the IP addresses on which the lab listens. Any other name could belong to
-/// another site (DNS rebinding).
+/// Accepts `localhost` and the IP addresses on which the lab listens. Any other name could belong
+/// to another site (DNS rebinding).
 fn is_own_host(headers: &HeaderMap, address: SocketAddr) -> bool {
     let host = headers.get(header::HOST);
     let host = host.and_then(|host| host.to_str().ok()?.parse::<Authority>().ok());
@@ -121,7 +121,7 @@ async fn kill_server(State(farm): State<Arc<Farm>>, Path(name): Path<String>) ->
     let name = known(&name)?;
     let mut machines = farm.machines().await?;
     // To know what will be lost.
-    farm.look().await;
+    farm.poll_servers().await;
     machines.kill(name).await;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 
 use super::http::Jar;
 use super::strategy::{ByStrategy, Strategy};
-use super::visitors::Told;
+use super::visitors::Identity;
 
 /// The places to which the page sends requests: a way to keep sessions, or the cookie that is
-/// simply believed.
+/// simply trusted.
 pub(super) type Place = Option<Strategy>;
 
 /// The person who uses the page, as far as the page's requests tell.
@@ -28,7 +28,7 @@ struct Known {
 /// The person's state in one way.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Presence {
-    /// The user that the last answer named.
+    /// The user that the last response named.
     pub(super) user: Option<String>,
     /// `true` from a sign-in until the person signs out.
     pub(super) has_signed_in: bool,
@@ -56,16 +56,16 @@ impl PageUser {
             .unwrap_or_default()
     }
 
-    /// Remembers the cookies that the browser now has, and what the answer told.
+    /// Remembers the cookies that the browser now has, and the user that the response names.
     pub(super) fn remember(
         &self,
         place: Place,
         path: &str,
         mut jar: Jar,
         server: Option<&'static str>,
-        answer: &Response<Bytes>,
+        response: &Response<Bytes>,
     ) {
-        jar.receive(answer.headers());
+        jar.receive(response.headers());
         let mut known = self.0.lock();
         known.jars.insert(place, jar);
         let Some(strategy) = place else { return };
@@ -73,13 +73,13 @@ impl PageUser {
         presence.server = server;
         match path {
             "/api/session" | "/api/sign-in" => {
-                presence.user = match Told::by(answer) {
-                    Told::User(user) => Some(user),
-                    Told::Stranger | Told::Nothing => None,
+                presence.user = match Identity::of(response) {
+                    Identity::User(user) => Some(user),
+                    Identity::Anonymous | Identity::Unknown => None,
                 };
                 presence.has_signed_in |= presence.user.is_some();
             }
-            "/api/sign-out" if answer.status().is_success() => {
+            "/api/sign-out" if response.status().is_success() => {
                 presence.user = None;
                 presence.has_signed_in = false;
             }

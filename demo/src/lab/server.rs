@@ -17,10 +17,10 @@ use crate::config::Config;
 
 /// The lifetime of an access token, short enough to watch a stolen one expire.
 const TOKEN_LIFE: Duration = Duration::from_secs(60);
-/// The interval between attempts to reach a storage that does not answer.
+/// The interval between attempts to reach a storage that is unreachable.
 const RETRY: Duration = Duration::from_millis(100);
-/// The time that a node has to take leave of its cluster.
-const LEAVE: Duration = Duration::from_millis(1_500);
+/// The time that a node has to leave its cluster.
+const LEAVE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The settings of a server: the first line of its standard input.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -96,7 +96,7 @@ pub async fn run_lab_server() -> Result<(), Box<dyn Error + Send + Sync>> {
         try_join_all(Strategy::ALL.map(|strategy| serve(strategy, &settings, stopping.clone())));
     let late = async {
         let _ = stopped.wait_for(|stopped| *stopped).await;
-        sleep(LEAVE).await;
+        sleep(LEAVE_TIMEOUT).await;
     };
     tokio::select! {
         served = served => served.map(drop),
@@ -114,7 +114,7 @@ async fn serve(
             Ok(app) => break app,
             // The storage may be down when this server starts.
             Err(error) if strategy == Strategy::Storage => {
-                tracing::info!(%error, "the storage does not answer yet");
+                tracing::info!(%error, "the storage is still unreachable");
                 if timeout(RETRY, stopping.wait_for(|stop| *stop))
                     .await
                     .is_ok()

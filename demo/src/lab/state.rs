@@ -89,14 +89,14 @@ impl Stored {
 
 impl Farm {
     /// Asks every server which sessions it keeps, and forgets lost ones that no longer matter.
-    pub(super) async fn look(&self) {
+    pub(super) async fn poll_servers(&self) {
         let asked = Strategy::ALL.into_iter().flat_map(|strategy| {
             let up = self.statuses.up(strategy).into_iter();
             up.map(move |(name, address)| (strategy, name, address))
         });
         join_all(asked.map(async |(strategy, name, address)| {
-            let answer = self.http.get(address, "/api/lab/kept").await;
-            let kept = answer.and_then(|body| serde_json::from_slice(&body).ok());
+            let response = self.http.get(address, "/api/lab/kept").await;
+            let kept = response.and_then(|body| serde_json::from_slice(&body).ok());
             self.statuses.with(name, |server| {
                 // It may have been killed in the meantime.
                 if let Some(kept) = kept
@@ -112,7 +112,7 @@ impl Farm {
 
     /// Returns the state of the lab as JSON.
     pub(super) async fn snapshot(&self) -> Arc<str> {
-        self.look().await;
+        self.poll_servers().await;
         let servers = self.statuses.servers().clone();
         let storage = self.statuses.storage();
         let cluster = servers.values().flat_map(|server| &server.kept.cluster);
@@ -164,7 +164,7 @@ impl Farm {
             .iter()
             .map(|(name, server)| (*name, server.lost.get(strategy)));
         let lost = lost.filter(|(_, sessions)| !sessions.is_empty());
-        let (figures, you) = (self.balancer.figures(strategy), self.you.presence(strategy));
+        let (metrics, you) = (self.balancer.metrics(strategy), self.you.presence(strategy));
         StrategyState {
             signed_in: self.visitors.signed_in(strategy) + u32::from(you.user.is_some()),
             of: COUNT + u32::from(you.has_signed_in),
@@ -175,15 +175,15 @@ impl Farm {
             lost: lost
                 .map(|(name, sessions)| (name, sessions.len()))
                 .collect(),
-            median_us: figures.median().as_micros(),
-            asked: figures.asked,
-            failed: figures.failed,
+            median_us: metrics.median().as_micros(),
+            asked: metrics.asked,
+            failed: metrics.failed,
             last: you.server,
         }
     }
 
     /// Takes snapshots for as long as somebody watches them.
-    pub(super) async fn be_watched(&self) {
+    pub(super) async fn publish_snapshots(&self) {
         loop {
             sleep(INTERVAL).await;
             if self.snapshots.receiver_count() > 0 {

@@ -107,7 +107,7 @@ impl Statuses {
     }
 
     /// Returns `true` if nothing is killed or starting.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn is_all_up(&self) -> bool {
         let servers = self.servers.lock();
         self.storage() == Status::Up
             && servers.len() == NAMES.len()

@@ -19,8 +19,8 @@ const PROGRAMS: [&str; 2] = ["valkey-server", "redis-server"];
 const PORTS: std::ops::Range<u16> = 20_000..30_000;
 /// The name of the program's configuration in its folder.
 const CONFIG: &str = "storage.conf";
-/// The time limit for a program to end.
-const END: Duration = Duration::from_secs(5);
+/// The timeout for a program to end.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs a program until the standard input ends, which also happens when the lab is killed.
 const UNTIL_INPUT_ENDS: &str = r#""$@" & read -r line; kill -9 $!; wait"#;
 
@@ -122,8 +122,8 @@ impl Storage {
     pub(super) async fn kill(&mut self) {
         if let Some(mut shell) = self.shell.take() {
             drop(shell.stdin.take());
-            if timeout(END, shell.wait()).await.is_err() {
-                tracing::error!("{} does not end", self.name);
+            if timeout(EXIT_TIMEOUT, shell.wait()).await.is_err() {
+                tracing::error!("{} did not exit in time", self.name);
             }
         }
     }

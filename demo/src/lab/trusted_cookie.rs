@@ -1,4 +1,4 @@
-//! A cookie that the server simply believes, to compare sessions with: no real application should
+//! A cookie that the server simply trusts, to compare sessions with: no real application should
 //! do this.
 
 use axum::body::Bytes;
@@ -17,7 +17,7 @@ struct SignIn {
 }
 
 /// Answers like the API of the demo, but everything that it knows is in the client's cookies.
-pub(super) fn answer(request: &Request<Bytes>) -> Response<Bytes> {
+pub(super) fn respond(request: &Request<Bytes>) -> Response<Bytes> {
     let (mut jar, body) = (Jar::sent(request.headers()), request.body());
     let cookies = match (request.method(), request.uri().path()) {
         (&Method::GET, "/api/session") => vec![],
@@ -32,27 +32,27 @@ pub(super) fn answer(request: &Request<Bytes>) -> Response<Bytes> {
         (&Method::POST, "/api/sign-out") => vec![("user", String::new()), ("note", String::new())],
         _ => return status(StatusCode::NOT_FOUND),
     };
-    let mut answer = status(StatusCode::OK);
+    let mut response = status(StatusCode::OK);
     for (name, value) in cookies {
         let is_removed = if value.is_empty() { "; Max-Age=0" } else { "" };
         match HeaderValue::try_from(format!("{name}={value}; {ATTRIBUTES}{is_removed}")) {
-            Ok(cookie) => answer.headers_mut().append(SET_COOKIE, cookie),
+            Ok(cookie) => response.headers_mut().append(SET_COOKIE, cookie),
             Err(_) => return status(StatusCode::BAD_REQUEST),
         };
     }
-    jar.receive(answer.headers());
+    jar.receive(response.headers());
     let (user, note) = (jar.0.get("user"), jar.0.get("note"));
     let entries = note.map(|note| json!({ "note": note }));
     let session = json!({ "subject": user, "entries": entries.unwrap_or_else(|| json!({})) });
-    *answer.body_mut() = session.to_string().into();
-    answer
+    *response.body_mut() = session.to_string().into();
+    response
 }
 
 fn status(status: StatusCode) -> Response<Bytes> {
-    let mut answer = Response::new(Bytes::new());
-    *answer.status_mut() = status;
-    let headers = answer.headers_mut();
+    let mut response = Response::new(Bytes::new());
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    answer
+    response
 }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 use tokio::time::sleep;
 
-use super::balancer::{Balancer, Turns};
+use super::balancer::{Balancer, RoundRobin};
 use super::http::Jar;
 use super::strategy::{ByStrategy, Strategy};
 
@@ -20,34 +20,34 @@ pub(super) const COUNT: u32 = 30;
 /// The beginning of their names.
 const NAME: &str = "visitor-";
 
-/// The answer to a client that asks who it is.
+/// The identity of a client, according to a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) enum Told {
-    /// It got no answer, or an error.
+pub(super) enum Identity {
+    /// It got no response, or an error.
     #[default]
-    Nothing,
+    Unknown,
     /// It is not signed in.
-    Stranger,
+    Anonymous,
     /// It is signed in as this user.
     User(String),
 }
 
-impl Told {
-    /// Reads an answer that shows the session.
-    pub(super) fn by(answer: &Response<Bytes>) -> Self {
+impl Identity {
+    /// Reads a response that shows the session.
+    pub(super) fn of(response: &Response<Bytes>) -> Self {
         #[derive(Deserialize)]
         struct Session {
             subject: Option<String>,
         }
-        if answer.status() != StatusCode::OK {
-            return Self::Nothing;
+        if response.status() != StatusCode::OK {
+            return Self::Unknown;
         }
-        match serde_json::from_slice(answer.body()) {
-            Ok(Session { subject: None }) => Self::Stranger,
+        match serde_json::from_slice(response.body()) {
+            Ok(Session { subject: None }) => Self::Anonymous,
             Ok(Session {
                 subject: Some(user),
             }) => Self::User(user),
-            Err(_) => Self::Nothing,
+            Err(_) => Self::Unknown,
         }
     }
 }
@@ -56,9 +56,9 @@ impl Told {
 #[derive(Debug)]
 pub(super) struct Visitors {
     balancer: Arc<Balancer>,
-    turns: Turns,
+    round_robin: RoundRobin,
     visitors: Vec<Visitor>,
-    /// Held while they all send a request, so that an older answer never replaces a newer one.
+    /// Held while they all send a request, so that an older response never replaces a newer one.
     round: tokio::sync::Mutex<()>,
 }
 
@@ -68,11 +68,11 @@ struct Visitor {
     accounts: ByStrategy<Mutex<Account>>,
 }
 
-/// The cookies of a visitor in one way, and the last answer.
+/// The cookies of a visitor in one way, and the last response.
 #[derive(Clone, Debug, Default)]
 struct Account {
     jar: Jar,
-    told: Told,
+    identity: Identity,
 }
 
 impl Visitors {
@@ -83,7 +83,7 @@ impl Visitors {
         };
         Self {
             balancer,
-            turns: Turns::default(),
+            round_robin: RoundRobin::default(),
             visitors: (1..=COUNT).map(visitor).collect(),
             round: tokio::sync::Mutex::default(),
         }
@@ -91,7 +91,7 @@ impl Visitors {
 
     /// Lets all visitors ask for their sessions, spread over a time, and returns the number of
     /// those who are signed in.
-    pub(super) async fn ask(&self, over: Duration) -> ByStrategy<u32> {
+    pub(super) async fn visit(&self, over: Duration) -> ByStrategy<u32> {
         let _round = self.round.lock().await;
         let waits = (0..).map(|index| over * index / COUNT);
         let asked = self
@@ -100,19 +100,19 @@ impl Visitors {
             .zip(waits)
             .map(async |(visitor, wait)| {
                 sleep(wait).await;
-                join_all(Strategy::ALL.map(|strategy| visitor.ask(self, strategy))).await;
+                join_all(Strategy::ALL.map(|strategy| visitor.visit(self, strategy))).await;
             });
         join_all(asked).await;
         ByStrategy::of(|strategy| self.signed_in(strategy))
     }
 
-    /// Signs in the visitors who were told that they are strangers.
+    /// Signs in the visitors whom the last response showed as anonymous.
     pub(super) async fn sign_in(&self) {
         let _round = self.round.lock().await;
         join_all(Strategy::ALL.map(async |strategy| {
             // One after the other, so that the balancer spreads them evenly.
             for visitor in &self.visitors {
-                if visitor.accounts.get(strategy).lock().told == Told::Stranger {
+                if visitor.accounts.get(strategy).lock().identity == Identity::Anonymous {
                     visitor.sign_in(self, strategy).await;
                 }
             }
@@ -120,7 +120,7 @@ impl Visitors {
         .await;
     }
 
-    /// Returns the number of visitors who are signed in, by their last answers.
+    /// Returns the number of visitors who are signed in, by their last responses.
     pub(super) fn signed_in(&self, strategy: Strategy) -> u32 {
         let visitors = self.visitors.iter();
         visitors
@@ -136,10 +136,10 @@ impl Visitors {
 
 impl Visitor {
     fn is_signed_in(&self, strategy: Strategy) -> bool {
-        matches!(&self.accounts.get(strategy).lock().told, Told::User(name) if *name == self.name)
+        matches!(&self.accounts.get(strategy).lock().identity, Identity::User(name) if *name == self.name)
     }
 
-    async fn ask(&self, all: &Visitors, strategy: Strategy) {
+    async fn visit(&self, all: &Visitors, strategy: Strategy) {
         self.send(all, strategy, Method::GET, "/api/session", "")
             .await;
     }
@@ -166,9 +166,12 @@ impl Visitor {
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         let cookies = account.lock().jar.header();
         headers.extend(cookies.map(|cookies| (COOKIE, cookies)));
-        let (_, answer) = all.balancer.send(strategy, &all.turns, &request).await;
+        let (_, response) = all
+            .balancer
+            .send(strategy, &all.round_robin, &request)
+            .await;
         let mut account = account.lock();
-        account.jar.receive(answer.headers());
-        account.told = Told::by(&answer);
+        account.jar.receive(response.headers());
+        account.identity = Identity::of(&response);
     }
 }

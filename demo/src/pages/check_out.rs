@@ -5,7 +5,7 @@ use axum::response::Redirect;
 use serde::de::IgnoredAny;
 use session_core::SessionHandle;
 
-use super::member::{Member, refusal};
+use super::authenticated::{Authenticated, refusal};
 use super::notice::{Next, Notice};
 use super::redirect::to;
 use crate::app::App;
@@ -14,7 +14,7 @@ use crate::shop::CART;
 
 pub(crate) async fn check_out(
     State(app): State<App>,
-    Member(user): Member,
+    Authenticated(user): Authenticated,
 ) -> Result<Redirect, Problem> {
     if let Some(refusal) = refusal(&app, &user, Next::CheckOut) {
         return Ok(refusal);

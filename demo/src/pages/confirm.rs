@@ -8,9 +8,9 @@ use serde::Deserialize;
 use session_core::SessionHandle;
 use session_tower::Current;
 
+use super::authenticated::Authenticated;
 use super::check_out::place_order;
 use super::layout::Page;
-use super::member::Member;
 use super::notice::{Next, Notice};
 use super::redirect::{to, to_sign_in};
 use super::visitor::Visitor;
@@ -30,7 +30,7 @@ pub(crate) struct Confirmation {
 /// Confirms the password. The session keeps its id, its labels and "remember me".
 pub(crate) async fn confirm(
     State(app): State<App>,
-    Member(session): Member,
+    Authenticated(session): Authenticated,
     Current(user): Current<User>,
     Form(form): Form<Confirmation>,
 ) -> Result<Response, Problem> {

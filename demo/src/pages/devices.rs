@@ -6,8 +6,8 @@ use axum::response::Redirect;
 use maud::{Markup, html};
 use session_core::{Device, Timestamp};
 
+use super::authenticated::{Authenticated, refusal};
 use super::layout::Page;
-use super::member::{Member, refusal};
 use super::notice::{self, Next, Notice};
 use super::redirect::to;
 use super::sign_out::sign_out_here;
@@ -18,7 +18,7 @@ use crate::problem::{Kind, Problem};
 
 pub(crate) async fn list(
     State(app): State<App>,
-    Member(user): Member,
+    Authenticated(user): Authenticated,
     query: Result<Query<notice::Query>, QueryRejection>,
 ) -> Result<Markup, Problem> {
     let devices = user.devices().await?;
@@ -64,7 +64,7 @@ fn item(device: &Device, now: Timestamp) -> Markup {
                     strong { (browser) }
                     @if let Some(kind) = label("kind") { span.badge { (kind) } }
                     @if device.current { span.badge { "this device" } }
-                    @if let Some(user) = &device.acting_as { span.badge { "acts as " (user) } }
+                    @if let Some(user) = &device.acting_as { span.badge { "impersonating " (user) } }
                 }
                 p.hint {
                     @if let Some(address) = label("address") { "from " (address) ", " }
@@ -84,7 +84,7 @@ fn item(device: &Device, now: Timestamp) -> Markup {
 
 pub(crate) async fn sign_out_one(
     State(app): State<App>,
-    Member(user): Member,
+    Authenticated(user): Authenticated,
     id: Result<Path<String>, PathRejection>,
 ) -> Result<Redirect, Problem> {
     let id = id
@@ -107,7 +107,7 @@ pub(crate) async fn sign_out_one(
 
 pub(crate) async fn sign_out_others(
     State(app): State<App>,
-    Member(user): Member,
+    Authenticated(user): Authenticated,
 ) -> Result<Redirect, Problem> {
     if let Some(refusal) = refusal(&app, &user, Next::Devices) {
         return Ok(refusal);
@@ -118,7 +118,7 @@ pub(crate) async fn sign_out_others(
 
 pub(crate) async fn sign_out_everywhere(
     State(app): State<App>,
-    Member(user): Member,
+    Authenticated(user): Authenticated,
 ) -> Result<Redirect, Problem> {
     if let Some(refusal) = refusal(&app, &user, Next::Devices) {
         return Ok(refusal);

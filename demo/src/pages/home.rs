@@ -25,7 +25,7 @@ pub(crate) async fn home(
     // stored.
     let verdict = session.verdict().await?;
     if verdict == Verdict::Accepted {
-        match session.update(VISITS, count_one).await {
+        match session.update(VISITS, increment).await {
             // The session ended a moment ago. The page also works without one.
             Ok(_) | Err(SessionError::Ended) => {}
             Err(error) => return Err(error.into()),
@@ -90,7 +90,7 @@ fn shelf() -> Markup {
                     p.dim { (tea.note) }
                     div.buy {
                         span.price { (shop::price(tea.cents)) }
-                        (one("add", tea, &html! {
+                        (cart_form("add", tea, &html! {
                             button type="submit" aria-label={ "Add " (tea.name) " to the cart" } { "Add" }
                         }))
                     }
@@ -115,11 +115,11 @@ fn cart_table(cart: &Cart) -> Markup {
                             th scope="row" { (tea.name) }
                             td {
                                 span.count {
-                                    (one("remove", tea, &html! {
+                                    (cart_form("remove", tea, &html! {
                                         button.quiet.small type="submit" aria-label={ "One " (tea.name) " less" } { "−" }
                                     }))
                                     span { (count) }
-                                    (one("add", tea, &html! {
+                                    (cart_form("add", tea, &html! {
                                         button.quiet.small type="submit" aria-label={ "One " (tea.name) " more" } { "+" }
                                     }))
                                 }
@@ -142,7 +142,7 @@ fn cart_table(cart: &Cart) -> Markup {
     }
 }
 
-fn one(action: &str, tea: &shop::Tea, button: &Markup) -> Markup {
+fn cart_form(action: &str, tea: &shop::Tea, button: &Markup) -> Markup {
     html! {
         form method="post" action="/cart" {
             input type="hidden" name="action" value=(action);
@@ -152,12 +152,12 @@ fn one(action: &str, tea: &shop::Tea, button: &Markup) -> Markup {
     }
 }
 
-fn count_one(visits: Option<u64>) -> u64 {
+fn increment(visits: Option<u64>) -> u64 {
     visits.unwrap_or(0).saturating_add(1)
 }
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct OfCart {
+pub(crate) struct CartForm {
     action: Action,
     tea: String,
 }
@@ -171,7 +171,7 @@ enum Action {
 
 pub(crate) async fn change_cart(
     session: Session,
-    Form(form): Form<OfCart>,
+    Form(form): Form<CartForm>,
 ) -> Result<Redirect, Problem> {
     let tea = shop::find(&form.tea)
         .ok_or_else(|| Problem::new(Kind::BadRequest, "the shop does not sell this tea"))?;

@@ -19,7 +19,7 @@ impl Page<'_> {
     pub(crate) fn render(self, app: &App, visitor: &Visitor) -> Markup {
         let body = html! {
             (header(Some(visitor)))
-            (support::mark(visitor))
+            (support::banner(visitor))
             div.columns {
                 main #content tabindex="-1" {
                     @if let Some(notice) = self.notice {

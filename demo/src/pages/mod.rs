@@ -1,11 +1,11 @@
 //! The HTML pages. All of them work without scripts.
 
+mod authenticated;
 mod check_out;
 mod confirm;
 mod devices;
 mod home;
 mod layout;
-mod member;
 mod notice;
 mod panel;
 mod provider;
@@ -37,11 +37,11 @@ pub(crate) fn routes() -> Router<App> {
         .route("/sign-out", post(sign_out::sign_out))
         .route("/devices", get(devices::list))
         .route("/devices/{id}/sign-out", post(devices::sign_out_one))
-        .route("/tokens", get(tokens::show).post(tokens::play))
-        .route("/provider", get(provider::show).post(provider::play))
+        .route("/tokens", get(tokens::show).post(tokens::submit))
+        .route("/provider", get(provider::show).post(provider::submit))
         .route("/open", get(web_view_page).post(web_view::open))
-        .route("/support/act", post(support::act))
-        .route("/support/back", post(support::back))
+        .route("/support/act", post(support::impersonate))
+        .route("/support/back", post(support::stop_impersonating))
         .route("/sign-out-others", post(devices::sign_out_others))
         .route("/sign-out-everywhere", post(devices::sign_out_everywhere))
 }

@@ -42,7 +42,8 @@ impl Query {
     }
 }
 
-/// The page to open after a sign-in or a confirmation. A fixed set of pages prevents redirects to other sites.
+/// The page to open after a sign-in or a confirmation. A fixed set of pages prevents redirects to
+/// other sites.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Next {
@@ -77,7 +78,7 @@ impl Notice {
             Self::SignedIn => "You are signed in, with a new session, a new id and a new cookie.",
             Self::SignedOut => "You are signed out.",
             Self::SignedOutHere => {
-                "This browser is signed out. The server could not end the session just now: it ends by itself."
+                "This browser is signed out. The server could not end the session just now: it will expire by itself."
             }
             Self::SignedOutOthers => "All your other devices are signed out.",
             Self::SignedOutEverywhere => "You are signed out everywhere.",
@@ -92,7 +93,7 @@ impl Notice {
             Self::SignInAgain => "You signed in a while ago: please enter your password again.",
             Self::Confirmed => "Your password is confirmed. You can go ahead.",
             Self::InPersonOnly => "Refused: only the customer can do this, not support staff.",
-            Self::Back => "You are yourself again.",
+            Self::Back => "The impersonation has ended.",
             Self::WebView => "This web view is signed in, for as long as the phone is.",
             Self::Nothing => "",
         }

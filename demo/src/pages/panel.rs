@@ -5,14 +5,14 @@ use session_core::Identity;
 use session_core::store::record::{RESERVED_PREFIX, SecretState};
 use session_core::store::{Record, SessionId, Timestamp};
 
-use super::time::{ago, ahead, length, time};
+use super::time::{ago, ahead, format_duration, time};
 use super::visitor::Visitor;
 use crate::app::App;
 
 /// The maximum number of characters shown of a value.
-const MOST_OF_A_VALUE: usize = 120;
+const MAX_VALUE_CHARS: usize = 120;
 /// The maximum number of entries shown. Further entries are only counted.
-const MOST_ENTRIES: usize = 20;
+const MAX_ENTRIES: usize = 20;
 
 pub(crate) fn panel(app: &App, visitor: &Visitor) -> Markup {
     let live = visitor.live();
@@ -37,7 +37,7 @@ pub(crate) fn panel(app: &App, visitor: &Visitor) -> Markup {
 pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
     html! {
         @match live {
-            Some((id, record)) => { (of_record(id, record, app.sessions().now())) }
+            Some((id, record)) => { (record_details(id, record, app.sessions().now())) }
             None => {
                 dl { dt { "Session" } dd { "none: nothing is stored, and there is no cookie" } }
             }
@@ -73,7 +73,7 @@ pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
 }
 
 /// Renders whose session it is, what it keeps, and when it ends.
-fn of_record(id: SessionId, record: &Record, now: Timestamp) -> Markup {
+fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Markup {
     let header = record.header();
     html! {
         dl {
@@ -98,7 +98,7 @@ fn of_record(id: SessionId, record: &Record, now: Timestamp) -> Markup {
                 dd { (time(record.deadline(), &ahead(record.deadline(), now))) }
             }
             dt { "Idle timeout" }
-            dd { (header.idle.map_or_else(|| "none: it is remembered".to_owned(), length)) }
+            dd { (header.idle.map_or_else(|| "none: it is remembered".to_owned(), format_duration)) }
             dt { "Last seen" }
             dd { (time(record.last_seen_at(), &ago(record.last_seen_at(), now))) }
             dt { "Created" }
@@ -112,7 +112,7 @@ fn of_record(id: SessionId, record: &Record, now: Timestamp) -> Markup {
             dd { (secrets(record)) }
             @if let Some(renewal) = header.renewal.filter(|_| record.subject().is_some()) {
                 dt { "Renewed" }
-                dd { "every " (length(renewal)) }
+                dd { "every " (format_duration(renewal)) }
             }
         }
     }
@@ -140,20 +140,20 @@ fn entries(record: &Record) -> Markup {
         h3 { "Entries" }
         @if count == 0 { p.hint { "Nothing yet." } }
         dl.entries {
-            @for (name, value) in own().take(MOST_ENTRIES) {
+            @for (name, value) in own().take(MAX_ENTRIES) {
                 dt { (name) }
-                dd { code { (cut(value)) } }
+                dd { code { (truncated(value)) } }
             }
         }
-        @if count > MOST_ENTRIES { p.hint { "And " (count - MOST_ENTRIES) " more." } }
+        @if count > MAX_ENTRIES { p.hint { "And " (count - MAX_ENTRIES) " more." } }
     }
 }
 
-fn cut(value: &str) -> String {
-    if value.chars().count() <= MOST_OF_A_VALUE {
+fn truncated(value: &str) -> String {
+    if value.chars().count() <= MAX_VALUE_CHARS {
         return value.to_owned();
     }
-    let start: String = value.chars().take(MOST_OF_A_VALUE).collect();
+    let start: String = value.chars().take(MAX_VALUE_CHARS).collect();
     format!("{start}… ({} bytes)", value.len())
 }
 
@@ -162,9 +162,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_value_is_cut_between_characters() {
+    fn a_long_value_is_truncated_between_characters() {
         let long = "ä".repeat(200);
-        assert!(cut(&long).ends_with("… (400 bytes)"));
-        assert_eq!(cut("1"), "1");
+        assert!(truncated(&long).ends_with("… (400 bytes)"));
+        assert_eq!(truncated("1"), "1");
     }
 }

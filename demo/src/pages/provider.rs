@@ -1,5 +1,5 @@
-//! The page "Provider", which acts as an identity provider: it signs Alice in to the shop, and
-//! tells the shop when she has signed out there. What the provider knows is kept in the forms of
+//! The page "Provider", which simulates an identity provider: it signs Alice in to the shop, and
+//! notifies the shop when she has signed out there. The provider's state is kept in the forms of
 //! the page.
 
 use axum::extract::State;
@@ -19,7 +19,7 @@ use crate::users::USERS;
 
 /// The provider's session, and the action to take.
 #[derive(Debug, Default, Deserialize)]
-pub(crate) struct Known {
+pub(crate) struct ProviderForm {
     #[serde(default, rename = "do")]
     action: Action,
     #[serde(default)]
@@ -41,21 +41,21 @@ enum Action {
 }
 
 pub(crate) async fn show(State(app): State<App>, session: Session) -> Result<Markup, Problem> {
-    page(&app, &session, &Known::default(), None).await
+    page(&app, &session, &ProviderForm::default(), None).await
 }
 
-pub(crate) async fn play(
+pub(crate) async fn submit(
     State(app): State<App>,
     session: Session,
-    Form(mut known): Form<Known>,
+    Form(mut known): Form<ProviderForm>,
 ) -> Result<Markup, Problem> {
     let [alice, ..] = &USERS;
     let mut answer = None;
     match known.action {
         Action::SignIn => {
-            known = Known {
+            known = ProviderForm {
                 sid: SessionId::generate(Shard::random()).to_string(),
-                ..Known::default()
+                ..ProviderForm::default()
             };
             let names = Provider::names(&alice.name, &known.sid);
             credentials::labelled(session.sign_in_as(alice).provider(names), &session).await?;
@@ -63,24 +63,24 @@ pub(crate) async fn play(
         Action::SignOut => {
             let claims = Provider::logout_claims(&alice.name, &known.sid, app.sessions().now());
             known.token = app.provider().signed(&claims);
-            answer = Some(told(&app, &known.token).await);
+            answer = Some(send_logout_token(&app, &known.token).await);
         }
-        Action::Repeat => answer = Some(told(&app, &known.token).await),
+        Action::Repeat => answer = Some(send_logout_token(&app, &known.token).await),
         Action::Nothing => {}
     }
     page(&app, &session, &known, answer).await
 }
 
-/// Tells the shop as the provider would, and renders the answer.
-async fn told(app: &App, token: &str) -> Markup {
+/// Sends the logout token to the shop as the provider would, and renders the response.
+async fn send_logout_token(app: &App, token: &str) -> Markup {
     // Tokens contain only characters that need no escaping in a form.
     let form = format!("logout_token={token}");
-    let known = &app.provider().known;
-    let answer = known.answer_logout(app.sessions(), form.as_bytes()).await;
+    let client = &app.provider().known;
+    let answer = client.answer_logout(app.sessions(), form.as_bytes()).await;
     html! {
         section.card aria-labelledby="answer-title" {
-            h2 #answer-title { "The provider told the shop" }
-            p { "Answered with " strong #status { (answer.status) } "." }
+            h2 #answer-title { "Back-channel logout" }
+            p { "The shop responded with " strong #status { (answer.status) } "." }
             p { code { (token) } }
         }
     }
@@ -89,7 +89,7 @@ async fn told(app: &App, token: &str) -> Markup {
 async fn page(
     app: &App,
     session: &Session,
-    known: &Known,
+    known: &ProviderForm,
     answer: Option<Markup>,
 ) -> Result<Markup, Problem> {
     let visitor = Visitor::of(session).await?;
@@ -97,7 +97,7 @@ async fn page(
         section.card {
             h1 { "Identity provider" }
             p.lead {
-                "This page acts as one. Whoever signs out there is signed out of the shop, too, in every browser that signed "
+                "This page simulates an identity provider. A user who signs out there is signed out of the shop, too, in every browser that signed "
                 "in with the same session of the provider."
             }
             div.row {
@@ -120,7 +120,7 @@ async fn page(
     Ok(page.render(app, &visitor))
 }
 
-fn button(known: &Known, action: &str, text: &str, class: &str) -> Markup {
+fn button(known: &ProviderForm, action: &str, text: &str, class: &str) -> Markup {
     html! {
         form method="post" action="/provider" {
             input type="hidden" name="do" value=(action);

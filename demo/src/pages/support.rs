@@ -1,4 +1,4 @@
-//! The support acts as a customer: sees what the customer sees, and goes back with one click.
+//! Impersonation: support staff see the shop as a customer does, and go back with one click.
 
 use axum::extract::State;
 use axum::response::Redirect;
@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use session_tower::{Current, Session};
 
-use super::member::{Member, refusal};
+use super::authenticated::{Authenticated, refusal};
 use super::notice::{Next, Notice};
 use super::redirect::to;
 use super::visitor::Visitor;
@@ -15,12 +15,12 @@ use crate::body::Form;
 use crate::problem::{Kind, Problem};
 use crate::users::{self, User};
 
-/// Renders the mark that stands on every page while somebody acts as the user.
-pub(crate) fn mark(visitor: &Visitor) -> Markup {
+/// Renders the banner that every page shows during an impersonation.
+pub(crate) fn banner(visitor: &Visitor) -> Markup {
     html! {
         @if let (Some(actor), Some(user)) = (visitor.actor(), visitor.subject()) {
             aside.acting aria-label="Support" {
-                p { strong #actor { (actor) } ", you see the shop as " strong { (user) } "." }
+                p { strong #actor { (actor) } ", you are impersonating " strong { (user) } "." }
                 form method="post" action="/support/back" {
                     button.small #go-back type="submit" { "Go back" }
                 }
@@ -29,18 +29,18 @@ pub(crate) fn mark(visitor: &Visitor) -> Markup {
     }
 }
 
-/// Renders the customers to choose from, for somebody who works for the support.
+/// Renders the customers to choose from, for support staff.
 pub(crate) fn customers(visitor: &Visitor) -> Markup {
     html! {
         @if visitor.is_staff() {
             section.card aria-labelledby="support-title" {
                 h2 #support-title { "Support" }
-                p.hint { "You work here: see the shop as a customer does. Only the customer can pay." }
+                p.hint { "As support staff, you can see the shop as a customer does. Only the customer can pay." }
                 div.row {
                     @for customer in users::customers() {
                         form method="post" action="/support/act" {
                             input type="hidden" name="user" value=(customer.name);
-                            button.quiet type="submit" { "Act as " (customer.name) }
+                            button.quiet type="submit" { "Impersonate " (customer.name) }
                         }
                     }
                 }
@@ -54,9 +54,9 @@ pub(crate) struct Customer {
     user: String,
 }
 
-pub(crate) async fn act(
+pub(crate) async fn impersonate(
     State(app): State<App>,
-    Member(staff): Member,
+    Authenticated(staff): Authenticated,
     Current(user): Current<User>,
     Form(form): Form<Customer>,
 ) -> Result<Redirect, Problem> {
@@ -64,7 +64,7 @@ pub(crate) async fn act(
         return Ok(refusal);
     }
     if !user.is_staff {
-        return Err(Problem::new(Kind::StaffOnly, "you do not work here"));
+        return Err(Problem::new(Kind::StaffOnly, "you are not support staff"));
     }
     let customer = users::customers().find(|customer| customer.name == form.user);
     let customer =
@@ -73,7 +73,7 @@ pub(crate) async fn act(
     Ok(Redirect::to("/"))
 }
 
-pub(crate) async fn back(session: Session) -> Result<Redirect, Problem> {
+pub(crate) async fn stop_impersonating(session: Session) -> Result<Redirect, Problem> {
     Ok(if session.stop_acting().await? {
         to("/", Notice::Back)
     } else {

@@ -16,7 +16,7 @@ pub(crate) fn time(at: Timestamp, words: &str) -> Markup {
 pub(crate) fn ago(at: Timestamp, now: Timestamp) -> String {
     match now.since(at) {
         age if age < Duration::from_secs(2) => "just now".to_owned(),
-        age => format!("{} ago", length(age)),
+        age => format!("{} ago", format_duration(age)),
     }
 }
 
@@ -24,12 +24,12 @@ pub(crate) fn ago(at: Timestamp, now: Timestamp) -> String {
 pub(crate) fn ahead(at: Timestamp, now: Timestamp) -> String {
     match at.since(now) {
         Duration::ZERO => "now".to_owned(),
-        left => format!("in {}", length(left)),
+        left => format!("in {}", format_duration(left)),
     }
 }
 
 /// Formats a duration in its two largest units.
-pub(crate) fn length(duration: Duration) -> String {
+pub(crate) fn format_duration(duration: Duration) -> String {
     let seconds = duration.as_secs();
     let units = [
         (seconds / 86_400, "d"),
@@ -55,15 +55,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_length_has_its_two_largest_units() {
-        assert_eq!(length(Duration::from_secs(30 * 60)), "30 min");
-        assert_eq!(length(Duration::from_secs(43_199)), "11 h 59 min");
-        assert_eq!(length(Duration::from_secs(90_061)), "1 d 1 h");
-        assert_eq!(length(Duration::from_millis(250)), "250 ms");
+    fn a_duration_has_its_two_largest_units() {
+        assert_eq!(format_duration(Duration::from_secs(30 * 60)), "30 min");
+        assert_eq!(format_duration(Duration::from_secs(43_199)), "11 h 59 min");
+        assert_eq!(format_duration(Duration::from_secs(90_061)), "1 d 1 h");
+        assert_eq!(format_duration(Duration::from_millis(250)), "250 ms");
     }
 
     #[test]
-    fn instants_are_told_from_now() {
+    fn instants_are_relative_to_now() {
         let now = Timestamp::from_millis(100_000);
         assert_eq!(ago(now, now), "just now");
         assert_eq!(ago(Timestamp::from_millis(40_000), now), "1 min ago");

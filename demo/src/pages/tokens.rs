@@ -1,4 +1,4 @@
-//! The page "Tokens", which acts as a phone, without scripts. The phone's tokens are kept in the
+//! The page "Tokens", which simulates a phone, without scripts. The phone's tokens are kept in the
 //! forms of the page, as an app would keep them in memory.
 
 use axum::Router;
@@ -29,7 +29,7 @@ use crate::problem::{Kind, Problem};
 use crate::users::USERS;
 
 /// The maximum size of a response that the page shows.
-const LONGEST: usize = 64 << 10;
+const MAX_RESPONSE: usize = 64 << 10;
 
 /// The state of the phone, and the action to take.
 #[derive(Debug, Default, Deserialize)]
@@ -60,7 +60,7 @@ enum Action {
 }
 
 /// The response to the phone's last request.
-struct Answer {
+struct Exchange {
     request: &'static str,
     status: StatusCode,
     body: String,
@@ -70,7 +70,7 @@ pub(crate) async fn show(State(app): State<App>, session: Session) -> Result<Mar
     page(&app, &session, &Phone::default(), None).await
 }
 
-pub(crate) async fn play(
+pub(crate) async fn submit(
     State(app): State<App>,
     session: Session,
     Form(mut phone): Form<Phone>,
@@ -80,17 +80,17 @@ pub(crate) async fn play(
             phone = sign_in(&app, &session).await?;
             None
         }
-        Action::Ask => Some(told(&ask(&app, &phone.access_token).await?)),
+        Action::Ask => Some(exchange_card(&call_me(&app, &phone.access_token).await?)),
         Action::Refresh => {
             let token = phone.refresh_token.clone();
-            Some(told(&refresh(&app, &mut phone, &token).await))
+            Some(exchange_card(&refresh(&app, &mut phone, &token).await))
         }
         Action::Reuse => {
             let token = phone.used_token.clone();
-            Some(told(&refresh(&app, &mut phone, &token).await))
+            Some(exchange_card(&refresh(&app, &mut phone, &token).await))
         }
         Action::WebView => Some(web_view::link(&app, &phone.refresh_token).await?),
-        Action::SignOut => Some(told(&revoke(&app, &mut phone).await)),
+        Action::SignOut => Some(exchange_card(&revoke(&app, &mut phone).await)),
         Action::Nothing => None,
     };
     page(&app, &session, &phone, answer).await
@@ -114,31 +114,31 @@ async fn sign_in(app: &App, page: &Session) -> Result<Phone, Problem> {
     })
 }
 
-/// Sends `GET /api/me` through the same layer and handler that other programs use.
-async fn ask(app: &App, access_token: &str) -> Result<Answer, Problem> {
+/// Sends `GET /api/me` through the same layer and handler that other API clients use.
+async fn call_me(app: &App, access_token: &str) -> Result<Exchange, Problem> {
     let layer = SessionLayer::new(app.sessions().clone()).with_tokens(app.tokens().clone());
     let api = Router::new().route("/api/me", get(token::me)).layer(layer);
-    let unasked = |_| Problem::new(Kind::BadRequest, "this is not a valid token");
+    let invalid = |_| Problem::new(Kind::BadRequest, "this is not a valid token");
     let request = Request::get("/api/me")
         .header(header::AUTHORIZATION, format!("Bearer {access_token}"))
         .body(Body::empty())
-        .map_err(unasked)?;
-    let response: Response = match api.oneshot(request).await {
-        Ok(response) => response,
+        .map_err(invalid)?;
+    let reply: Response = match api.oneshot(request).await {
+        Ok(reply) => reply,
         Err(never) => match never {},
     };
-    let status = response.status();
-    let bytes = to_bytes(response.into_body(), LONGEST).await;
+    let status = reply.status();
+    let bytes = to_bytes(reply.into_body(), MAX_RESPONSE).await;
     let bytes = bytes
         .map_err(|_| Problem::new(Kind::Internal, "the response is incomplete or too long"))?;
-    Ok(Answer {
+    Ok(Exchange {
         request: "GET /api/me",
         status,
         body: String::from_utf8_lossy(&bytes).into_owned(),
     })
 }
 
-async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Answer {
+async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Exchange {
     // Tokens contain only characters that need no escaping in a form.
     let form = format!("grant_type=refresh_token&refresh_token={refresh_token}");
     let answer = app.tokens().answer_refresh(form.as_bytes()).await;
@@ -147,7 +147,7 @@ async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Answer {
         phone.access_token = granted.access_token;
         phone.refresh_token = granted.refresh_token;
     }
-    Answer {
+    Exchange {
         request: "POST /api/token/refresh",
         status: StatusCode::from_u16(answer.status).unwrap_or_default(),
         body: answer.body,
@@ -160,10 +160,10 @@ struct Granted {
     refresh_token: String,
 }
 
-async fn revoke(app: &App, phone: &mut Phone) -> Answer {
+async fn revoke(app: &App, phone: &mut Phone) -> Exchange {
     let form = format!("token={}", phone.refresh_token);
     let answer = app.tokens().answer_revoke(form.as_bytes()).await;
-    Answer {
+    Exchange {
         request: "POST /api/token/revoke",
         status: StatusCode::from_u16(answer.status).unwrap_or_default(),
         body: answer.body,
@@ -181,13 +181,13 @@ async fn page(
         section.card {
             h1 { "Tokens" }
             p.lead {
-                "This page acts as a phone: a client without cookies. Its session appears in the list of devices, and "
+                "This page simulates a phone: a client without cookies. Its session appears in the list of devices, and "
                 "its tokens end with that session."
             }
             div.row {
                 (button(phone, "sign-in", "Sign the phone in as Alice", ""))
                 @if !phone.refresh_token.is_empty() {
-                    (button(phone, "ask", "Ask /api/me", ""))
+                    (button(phone, "ask", "Call /api/me", ""))
                     (button(phone, "refresh", "Refresh", ""))
                     @if !phone.used_token.is_empty() {
                         (button(phone, "reuse", "Use the old refresh token again", "quiet"))
@@ -223,12 +223,12 @@ fn button(phone: &Phone, action: &str, text: &str, class: &str) -> Markup {
     }
 }
 
-fn told(answer: &Answer) -> Markup {
+fn exchange_card(answer: &Exchange) -> Markup {
     html! {
         section.card aria-labelledby="answer-title" {
             h2 #answer-title { (answer.request) }
-            p { "Answered with " strong #status { (answer.status.as_u16()) } "." }
-            @if !answer.body.is_empty() { p { code #answer { (answer.body) } } }
+            p { "Status: " strong #status { (answer.status.as_u16()) } }
+            @if !answer.body.is_empty() { pre { code #answer { (indented(&answer.body)) } } }
         }
     }
 }

@@ -40,7 +40,7 @@ impl Visitor {
         Some(self.identity.as_ref()?.subject.as_str())
     }
 
-    /// Returns the member of staff who acts as that user.
+    /// Returns the staff member who is impersonating that user.
     pub(crate) fn actor(&self) -> Option<&str> {
         Some(self.identity.as_ref()?.actor.as_ref()?.as_str())
     }

@@ -1,4 +1,4 @@
-//! A web view of the phone that the page "Tokens" plays: a link for one use signs it in.
+//! A web view of the phone that the page "Tokens" simulates: a single-use link signs it in.
 
 use axum::response::Redirect;
 use maud::{Markup, html};
@@ -18,10 +18,10 @@ pub(crate) async fn link(app: &App, refresh_token: &str) -> Result<Markup, Probl
     let code = code.map_err(token::problem)?;
     Ok(html! {
         section.card aria-labelledby="link-title" {
-            h2 #link-title { "A link for one use" }
+            h2 #link-title { "A single-use link" }
             p {
-                "The phone opens it in a web view, within a minute. Open it here, or copy it into another browser. Whatever "
-                "only fetches it, such as a preview, signs nobody in."
+                "The phone opens it in a web view, within a minute. Open it here, or copy it into another browser. Merely "
+                "fetching it, as a preview does, signs nobody in."
             }
             p { a.button #web-view href={ "/open#" (code) } target="_blank" { "Open the web view" } }
         }

@@ -64,7 +64,7 @@ async fn a_server_that_is_killed_under_load_takes_nothing_but_its_own_sessions()
         site.servers[1] = site.server(1);
         is_healthy(&site.servers[1]).await;
         for (front, people) in fronts.iter().zip(&people) {
-            front.serves_strangers_at("b", true).await;
+            front.serves_new_visitors_at("b", true).await;
             all_are_at_home(people).await;
             assert_eq!(living_at(people, "b").len(), 0, "they stay where they are");
         }
@@ -77,7 +77,7 @@ mod timing {
 
     #[tokio::test]
     #[ignore = "measures time: cargo xtask test --only timing"]
-    async fn a_server_that_hangs_and_recovers_has_all_its_people_back() {
+    async fn a_server_that_hangs_and_recovers_gets_all_its_users_back() {
         let over = async |store| {
             let site = Site::with(store, Timeouts::Documented).await;
             // For comparison, HAProxy with a cookie of its own.

@@ -70,7 +70,7 @@ impl Front {
         people
     }
 
-    /// Gives an order to HAProxy.
+    /// Sends a command to HAProxy.
     pub(crate) fn order(&self, order: &str) {
         assert_eq!(self.balancer.order(order), "", "{order}");
     }
@@ -96,10 +96,10 @@ impl Front {
     }
 
     /// Waits until new clients are sent to this server, or are not.
-    pub(crate) async fn serves_strangers_at(&self, server: &str, is_served: bool) {
+    pub(crate) async fn serves_new_visitors_at(&self, server: &str, is_served: bool) {
         eventually("the balancer knows", async || {
-            let strangers: Vec<_> = (0..12).map(|_| self.client()).collect();
-            let seen = round(&strangers).await;
+            let visitors: Vec<_> = (0..12).map(|_| self.client()).collect();
+            let seen = round(&visitors).await;
             seen.iter().any(|seen| seen.server == server) == is_served
         })
         .await;

@@ -25,8 +25,8 @@ impl Load {
             tokio::spawn(async move {
                 let mut failed = 0;
                 while !is_over.load(Ordering::Relaxed) {
-                    let answer = client.get("/api/session").send().await;
-                    let is_answered = answer.is_ok_and(|it| it.status() == StatusCode::OK);
+                    let response = client.get("/api/session").send().await;
+                    let is_answered = response.is_ok_and(|it| it.status() == StatusCode::OK);
                     failed += usize::from(!is_answered);
                     answered.fetch_add(1, Ordering::Relaxed);
                 }

@@ -8,13 +8,13 @@ use crate::support::{Client, json_of, pair, set_cookies};
 /// The number of people who use the application through one balancer.
 pub(crate) const PEOPLE: usize = 30;
 
-/// An answer to a request for the session.
+/// A response to a request for the session.
 #[derive(Debug)]
 pub(crate) struct Seen {
     /// The server that answered.
     pub(crate) server: String,
     pub(crate) is_signed_in: bool,
-    /// The cookies that the answer sets, without their attributes.
+    /// The cookies that the response sets, without their attributes.
     pub(crate) cookies: Vec<String>,
 }
 
@@ -29,11 +29,11 @@ pub(crate) async fn look_with(client: &Client, cookies: Option<&str>) -> Seen {
     if let Some(cookies) = cookies {
         request = request.header("cookie", cookies);
     }
-    let answer = request.send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::OK, "{answer:?}");
-    let cookies = set_cookies(&answer);
+    let response = request.send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::OK, "{response:?}");
+    let cookies = set_cookies(&response);
     let cookies = cookies.iter().map(|it| pair(it).to_owned()).collect();
-    let session = json_of(answer).await;
+    let session = json_of(response).await;
     Seen {
         server: session["node"].as_str().unwrap().to_owned(),
         is_signed_in: session["subject"] == "alice",
@@ -42,7 +42,7 @@ pub(crate) async fn look_with(client: &Client, cookies: Option<&str>) -> Seen {
 }
 
 /// Lets everybody look at their session once, in a random order: people in turn over three servers
-/// would look sticky without being so. The answers are in the order of the people.
+/// would look sticky without being so. The responses are in the order of the people.
 pub(crate) async fn round(people: &[Client]) -> Vec<Seen> {
     let mut order: Vec<_> = people.iter().enumerate().collect();
     fastrand::shuffle(&mut order);

@@ -8,11 +8,11 @@ use crate::site::{NAMES, Store};
 use crate::support::set_cookies;
 
 #[tokio::test]
-async fn strangers_get_no_cookie_and_people_return_to_the_server_that_has_their_session() {
+async fn anonymous_visitors_get_no_cookie_and_users_return_to_their_server() {
     everywhere(async |_, front| {
-        let strangers: Vec<_> = (0..PEOPLE).map(|_| front.client()).collect();
-        for stranger in &strangers {
-            let page = stranger.get("/").header("sec-fetch-mode", "navigate");
+        let visitors: Vec<_> = (0..PEOPLE).map(|_| front.client()).collect();
+        for anonymous in &visitors {
+            let page = anonymous.get("/").header("sec-fetch-mode", "navigate");
             let page = page.send().await.unwrap();
             assert_eq!(page.status(), StatusCode::OK);
             assert_eq!(set_cookies(&page), [""; 0]);

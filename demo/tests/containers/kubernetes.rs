@@ -11,8 +11,8 @@ use crate::manifest::{Manifest, items};
 use crate::place::{Place, docker, own_user};
 use crate::visits::Servers;
 
-/// The time after which a balancer has heard that a pod ends.
-const NEWS: Duration = Duration::from_secs(1);
+/// The time after which a balancer has learned that a pod is terminating.
+const ENDPOINT_DELAY: Duration = Duration::from_secs(1);
 
 pub(crate) async fn replaces_pods() {
     let pods = Pods::start("kubernetes", None).await;
@@ -22,7 +22,7 @@ pub(crate) async fn replaces_pods() {
 
     // A rolling update begins with the last pod.
     for pod in [2, 1, 0] {
-        let requests = timeout(NEWS, async {
+        let requests = timeout(ENDPOINT_DELAY, async {
             loop {
                 servers.know(&[pod], &alice, "alice").await;
             }

@@ -106,7 +106,7 @@ pub(crate) fn own_user() -> String {
     own.uid().to_string()
 }
 
-/// Runs a program, and tells whether it succeeds.
+/// Runs a program, and returns whether it succeeds.
 pub(crate) fn is_there(program: &str, arguments: &[&str]) -> bool {
     let output = Command::new(program).args(arguments).output();
     output.is_ok_and(|output| output.status.success())

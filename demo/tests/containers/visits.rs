@@ -23,8 +23,8 @@ impl Servers {
         let visitor = self.visitor(server);
         let what = format!("{path} of server {server} is 200");
         eventually(&what, async || {
-            let answer = visitor.get(path).send().await;
-            answer.is_ok_and(|answer| answer.status() == StatusCode::OK)
+            let response = visitor.get(path).send().await;
+            response.is_ok_and(|response| response.status() == StatusCode::OK)
         })
         .await;
     }

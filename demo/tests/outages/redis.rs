@@ -6,12 +6,12 @@ use test_servers::RedisServer;
 use crate::shop::Shop;
 
 fn order(redis: &RedisServer, words: &str) {
-    let answer = redis.ask(&words.split(' ').collect::<Vec<_>>());
-    assert!(!answer.starts_with('-'), "{words}: {answer}");
+    let response = redis.ask(&words.split(' ').collect::<Vec<_>>());
+    assert!(!response.starts_with('-'), "{words}: {response}");
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_redis_is_told_once_and_in_words() {
+async fn a_redis_failure_is_logged_once_with_its_cause() {
     let mut redis = RedisServer::start(&[]);
     let shop = Shop::on(&redis.url()).await;
 
@@ -32,8 +32,8 @@ async fn what_is_wrong_with_redis_is_told_once_and_in_words() {
 
     order(&redis, "CONFIG SET maxmemory 1000000");
     let sign_in = async || {
-        let answer = shop.server.client().try_sign_in("bob", false).await;
-        assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
+        let response = shop.server.client().try_sign_in("bob", false).await;
+        assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
     };
     shop.breaks(
         "it is full",
@@ -41,7 +41,7 @@ async fn what_is_wrong_with_redis_is_told_once_and_in_words() {
         sign_in,
     )
     .await;
-    // Whoever is signed in notices nothing.
+    // Signed-in users notice nothing.
     assert_eq!(shop.alice.subject().await.as_deref(), Some("alice"));
     let (status, reason) = shop.health().await;
     assert_eq!(status, StatusCode::OK);

@@ -76,13 +76,13 @@ impl Shop {
     }
 
     pub(crate) async fn page(&self) {
-        let answer = self.alice.get("/api/session").send().await.unwrap();
-        assert!(answer.status().is_server_error());
+        let response = self.alice.get("/api/session").send().await.unwrap();
+        assert!(response.status().is_server_error());
     }
 
     pub(crate) async fn health(&self) -> (StatusCode, String) {
-        let answer = self.alice.get("/healthz").send().await.unwrap();
-        (answer.status(), answer.text().await.unwrap())
+        let response = self.alice.get("/healthz").send().await.unwrap();
+        (response.status(), response.text().await.unwrap())
     }
 
     pub(crate) async fn errors(&self, call: &str, kind: &str) -> u64 {

@@ -13,9 +13,9 @@ async fn starts_before_its_store(redis: &mut RedisServer, flags: &[&str]) -> (Se
     let waiting = ["--insecure-cookies", "--wait-for-store", "--store", &url];
     let server = Server::start(&[&waiting, flags].concat());
     let client = server.client();
-    let answer = async |path: &str| client.get(path).send().await.unwrap().status();
-    assert_eq!(answer("/livez").await, StatusCode::OK);
-    assert_eq!(answer("/metrics").await, StatusCode::OK);
+    let response = async |path: &str| client.get(path).send().await.unwrap().status();
+    assert_eq!(response("/livez").await, StatusCode::OK);
+    assert_eq!(response("/metrics").await, StatusCode::OK);
     eventually("it says why it is not ready", async || {
         let told = client.get("/healthz").send().await.unwrap();
         assert_eq!(told.status(), StatusCode::SERVICE_UNAVAILABLE);
@@ -27,7 +27,7 @@ async fn starts_before_its_store(redis: &mut RedisServer, flags: &[&str]) -> (Se
     .await;
     redis.restart();
     eventually("it is ready", async || {
-        answer("/healthz").await == StatusCode::OK
+        response("/healthz").await == StatusCode::OK
     })
     .await;
     client.sign_in("alice").await;
@@ -35,7 +35,7 @@ async fn starts_before_its_store(redis: &mut RedisServer, flags: &[&str]) -> (Se
 }
 
 #[tokio::test]
-async fn it_starts_while_its_store_is_down_if_it_is_told_to() {
+async fn it_starts_during_an_outage_with_wait_for_store() {
     starts_before_its_store(&mut RedisServer::start(&[]), &[]).await;
 }
 

@@ -14,8 +14,8 @@ async fn increments_at_the_same_time_are_all_counted() {
     assert_eq!(json_of(client.call(path).await).await["value"], 41);
     let body = json!({"by": 2, "hold_ms": 5});
     let increments = (0..10).map(|_| client.post(path, &body).send());
-    for answer in futures_util::future::join_all(increments).await {
-        assert_eq!(answer.unwrap().status(), StatusCode::OK);
+    for response in futures_util::future::join_all(increments).await {
+        assert_eq!(response.unwrap().status(), StatusCode::OK);
     }
     assert_eq!(client.copy().entry("n").await, 61);
 }
@@ -25,8 +25,8 @@ async fn a_slow_request_writes_its_entry() {
     let server = Server::lab();
     let client = server.client();
     let body = json!({"ms": 5, "name": "late", "value": [1]});
-    let answer = client.post("/api/slow", &body).send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::NO_CONTENT);
+    let response = client.post("/api/slow", &body).send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::NO_CONTENT);
     assert_eq!(client.entry("late").await, json!([1]));
 }
 
@@ -43,10 +43,10 @@ async fn sessions_live_as_long_as_the_flags_say_unless_they_are_remembered() {
     ]);
     for (remember, idle, absolute) in [(false, 2 * HOUR, 5 * HOUR), (true, 720 * HOUR, 720 * HOUR)]
     {
-        let answer = server.client().try_sign_in("alice", remember).await;
-        let cookie = set_cookies(&answer).concat();
+        let response = server.client().try_sign_in("alice", remember).await;
+        let cookie = set_cookies(&response).concat();
         assert_eq!(cookie.contains("Max-Age="), remember, "{cookie}");
-        let session = json_of(answer).await;
+        let session = json_of(response).await;
         let after = |field: &str| {
             session[field].as_u64().unwrap() - session["created_at"].as_u64().unwrap()
         };
@@ -70,16 +70,16 @@ async fn reading_stores_nothing_and_sets_no_cookie() {
         client.post("/api/lab/renew", &json!({})),
         client.post("/api/sign-out", &json!({})),
     ] {
-        let answer = request.send().await.unwrap();
-        assert!(answer.status().is_success());
-        assert_eq!(set_cookies(&answer), [""; 0], "{}", answer.url());
+        let response = request.send().await.unwrap();
+        assert!(response.status().is_success());
+        assert_eq!(set_cookies(&response), [""; 0], "{}", response.url());
     }
     assert_eq!(server.metric("session_store_sessions").await, 0);
     // Reading a session neither renews it nor sets the cookie again.
     client.write("n", &json!(1)).await;
     for _ in 0..3 {
-        let answer = client.get("/api/session").send().await.unwrap();
-        assert_eq!(set_cookies(&answer), [""; 0]);
+        let response = client.get("/api/session").send().await.unwrap();
+        assert_eq!(set_cookies(&response), [""; 0]);
     }
 }
 
@@ -139,7 +139,7 @@ async fn devices_are_listed_and_signed_out_by_handles_that_grant_nothing() {
         .unwrap();
     assert_eq!(
         other["labels"],
-        json!({"browser": "Firefox on Linux", "address": "127.0.0.1"})
+        json!({"browser": "Firefox on Linux", "device": "Firefox on Linux", "address": "127.0.0.1"})
     );
     for field in ["created_at", "last_seen_at", "expires_at"] {
         assert!(
@@ -192,8 +192,8 @@ async fn a_sign_in_does_the_same_for_a_user_that_does_not_exist() {
             .unwrap();
         for user in ["alice", "nobody"] {
             let body = json!({"user": user, "password": "wrong"});
-            let answer = client.post("/api/sign-in", &body).send().await.unwrap();
-            assert_eq!(problem(answer, 401).await, "wrong-credentials", "{user}");
+            let response = client.post("/api/sign-in", &body).send().await.unwrap();
+            assert_eq!(problem(response, 401).await, "wrong-credentials", "{user}");
         }
     }
     assert_eq!(client.session().await["id"], json!(null));

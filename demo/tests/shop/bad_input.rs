@@ -33,7 +33,7 @@ fn put(client: &Client, name: &str, body: impl Into<reqwest::Body>) -> reqwest::
 }
 
 #[tokio::test]
-async fn what_is_no_json_is_refused() {
+async fn invalid_json_is_refused() {
     let server = Server::lab();
     let (client, before) = a_session(&server).await;
     let deep = "[".repeat(50_000);
@@ -63,9 +63,9 @@ async fn what_is_no_json_is_refused() {
     ];
     for body in bad {
         let shown = String::from_utf8_lossy(&body[..body.len().min(20)]).into_owned();
-        let answer = put(&client, "n", body.to_vec()).send().await.unwrap();
-        assert_eq!(set_cookies(&answer), [""; 0]);
-        assert_eq!(problem(answer, 400).await, "bad-json", "{shown:?}");
+        let response = put(&client, "n", body.to_vec()).send().await.unwrap();
+        assert_eq!(set_cookies(&response), [""; 0]);
+        assert_eq!(problem(response, 400).await, "bad-json", "{shown:?}");
         if body.iter().all(u8::is_ascii_whitespace) {
             continue;
         }
@@ -75,14 +75,14 @@ async fn what_is_no_json_is_refused() {
             "/api/session/entries/n/increment",
             "/api/lab/store-fault",
         ] {
-            let answer = client
+            let response = client
                 .request(Method::POST, path)
                 .header("content-type", "application/json")
                 .body(body.to_vec())
                 .send()
                 .await
                 .unwrap();
-            assert_eq!(problem(answer, 400).await, "bad-json", "{path} {shown:?}");
+            assert_eq!(problem(response, 400).await, "bad-json", "{path} {shown:?}");
         }
     }
     is_unchanged(server, &client, &before).await;
@@ -116,8 +116,8 @@ async fn json_of_another_shape_is_refused() {
         ("/api/lab/lose-response", json!({"after": "lunch"})),
     ];
     for (path, body) in bad {
-        let answer = client.post(path, &body).send().await.unwrap();
-        assert_eq!(problem(answer, 400).await, "bad-json", "{path} {body}");
+        let response = client.post(path, &body).send().await.unwrap();
+        assert_eq!(problem(response, 400).await, "bad-json", "{path} {body}");
     }
     let out_of_bounds = [
         ("/api/slow", json!({"ms": 10_001, "name": "a", "value": 1})),
@@ -135,12 +135,16 @@ async fn json_of_another_shape_is_refused() {
         ),
     ];
     for (path, body) in out_of_bounds {
-        let answer = client.post(path, &body).send().await.unwrap();
-        assert_eq!(problem(answer, 400).await, "out-of-bounds", "{path} {body}");
+        let response = client.post(path, &body).send().await.unwrap();
+        assert_eq!(
+            problem(response, 400).await,
+            "out-of-bounds",
+            "{path} {body}"
+        );
     }
     let path = "/api/session/entries/kept/increment";
-    let answer = client.call(path).await;
-    assert_eq!(problem(answer, 422).await, "not-a-number");
+    let response = client.call(path).await;
+    assert_eq!(problem(response, 422).await, "not-a-number");
     is_unchanged(server, &client, &before).await;
 }
 
@@ -151,14 +155,14 @@ async fn numbers_that_would_overflow_stay_at_the_end_of_their_range() {
     client.write("n", &json!(i64::MAX)).await;
     let path = "/api/session/entries/n/increment";
     for by in [1, i64::MAX] {
-        let answer = client.post(path, &json!({"by": by})).send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::OK);
+        let response = client.post(path, &json!({"by": by})).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::OK);
     }
     assert_eq!(client.entry("n").await, i64::MAX);
 }
 
 #[tokio::test]
-async fn a_body_that_is_not_said_to_be_json_is_refused() {
+async fn a_body_without_the_json_content_type_is_refused() {
     let server = Server::lab();
     let (client, before) = a_session(&server).await;
     for kind in [
@@ -171,8 +175,8 @@ async fn a_body_that_is_not_said_to_be_json_is_refused() {
             .request(Method::PUT, "/api/session/entries/n")
             .header("content-type", kind)
             .body("1");
-        // From the application's own pages, the request has the wrong content type. From a program,
-        // nothing shows that the sender is a program.
+        // From the application's own pages, the request has the wrong content type. From an API
+        // client, nothing shows that the sender is an API client.
         let own = request
             .try_clone()
             .unwrap()
@@ -196,10 +200,10 @@ async fn a_value_of_one_mebibyte_is_kept_and_a_longer_one_is_refused() {
     let (client, before) = a_session(&server).await;
     let text = |len: usize| format!("\"{}\"", "x".repeat(len - 2));
     for len in [(1 << 20) + 1, (1 << 20) + (4 << 10), 2 << 20, 6 << 20] {
-        let answer = put(&client, "big", text(len)).send().await.unwrap();
-        assert_eq!(problem(answer, 413).await, "too-large", "{len}");
+        let response = put(&client, "big", text(len)).send().await.unwrap();
+        assert_eq!(problem(response, 413).await, "too-large", "{len}");
     }
-    let answer = client
+    let response = client
         .post(
             "/api/sign-in",
             &json!({"user": "alice", "password": text(1 << 20)}),
@@ -207,9 +211,9 @@ async fn a_value_of_one_mebibyte_is_kept_and_a_longer_one_is_refused() {
         .send()
         .await
         .unwrap();
-    assert_eq!(problem(answer, 413).await, "too-large");
-    let answer = put(&client, "big", text(1 << 20)).send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::NO_CONTENT);
+    assert_eq!(problem(response, 413).await, "too-large");
+    let response = put(&client, "big", text(1 << 20)).send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::NO_CONTENT);
     assert_eq!(
         client.entry("big").await.as_str().unwrap().len(),
         (1 << 20) - 2
@@ -217,8 +221,8 @@ async fn a_value_of_one_mebibyte_is_kept_and_a_longer_one_is_refused() {
     // Three more values do not fit: names and values together may take up to 4 MiB.
     let mut statuses = Vec::new();
     for name in ["big-2", "big-3", "big-4"] {
-        let answer = put(&client, name, text(1 << 20)).send().await.unwrap();
-        statuses.push(answer.status().as_u16());
+        let response = put(&client, name, text(1 << 20)).send().await.unwrap();
+        statuses.push(response.status().as_u16());
     }
     assert_eq!(statuses, [204, 204, 413]);
     for name in ["big", "big-2", "big-3"] {
@@ -240,11 +244,11 @@ async fn of_many_entries_written_at_once_those_beyond_the_bound_are_refused() {
             let (mut kept, mut refused) = (0, 0);
             for number in 0..60 {
                 let name = format!("entry-{worker}-{number}");
-                let answer = put(&client, &name, "1").send().await.unwrap();
-                match answer.status() {
+                let response = put(&client, &name, "1").send().await.unwrap();
+                match response.status() {
                     StatusCode::NO_CONTENT => kept += 1,
                     _ => {
-                        assert_eq!(problem(answer, 413).await, "too-large");
+                        assert_eq!(problem(response, 413).await, "too-large");
                         refused += 1;
                     }
                 }
@@ -270,26 +274,26 @@ async fn names_of_every_byte_are_kept_or_refused() {
     let server = Server::lab();
     let (client, before) = a_session(&server).await;
     for byte in 0..=255_u8 {
-        let answer = put(&client, &format!("a%{byte:02X}b"), "1")
+        let response = put(&client, &format!("a%{byte:02X}b"), "1")
             .send()
             .await
             .unwrap();
         match byte {
-            0 => assert_eq!(problem(answer, 400).await, "name"),
+            0 => assert_eq!(problem(response, 400).await, "name"),
             1..=0x7f => {
-                assert_eq!(answer.status(), StatusCode::NO_CONTENT, "{byte:#x}");
+                assert_eq!(response.status(), StatusCode::NO_CONTENT, "{byte:#x}");
                 let name = format!("a{}b", char::from(byte));
                 assert_eq!(client.entry(&name).await, 1, "{byte:#x}");
                 let path = format!("/api/session/entries/a%{byte:02X}b");
                 let gone = client.delete(&path).send().await.unwrap();
                 assert_eq!(gone.status(), StatusCode::NO_CONTENT);
             }
-            0x80.. => assert_eq!(problem(answer, 400).await, "bad-request"),
+            0x80.. => assert_eq!(problem(response, 400).await, "bad-request"),
         }
     }
     let long = "ä".repeat(127);
-    let answer = put(&client, &format!("{long}x"), "1").send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::NO_CONTENT, "255 bytes");
+    let response = put(&client, &format!("{long}x"), "1").send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::NO_CONTENT, "255 bytes");
     let path = format!("/api/session/entries/{long}x");
     client.delete(&path).send().await.unwrap();
     for (name, kind) in [
@@ -309,19 +313,19 @@ async fn names_of_every_byte_are_kept_or_refused() {
                 &json!({}),
             ),
         ] {
-            let answer = request.send().await.unwrap();
-            assert_eq!(problem(answer, 400).await, kind, "{name}");
+            let response = request.send().await.unwrap();
+            assert_eq!(problem(response, 400).await, kind, "{name}");
         }
     }
     for name in ["", "a/b"] {
-        let answer = put(&client, name, "1").send().await.unwrap();
-        assert_eq!(problem(answer, 404).await, "not-found", "{name:?}");
+        let response = put(&client, name, "1").send().await.unwrap();
+        assert_eq!(problem(response, 404).await, "not-found", "{name:?}");
     }
     is_unchanged(server, &client, &before).await;
 }
 
 #[tokio::test]
-async fn addresses_and_methods_that_are_not_there_say_so() {
+async fn unknown_paths_and_methods_are_reported() {
     let server = Server::lab();
     let (client, before) = a_session(&server).await;
     for path in [
@@ -331,8 +335,8 @@ async fn addresses_and_methods_that_are_not_there_say_so() {
         "/api/lab/nothing",
         "/api/session/entries",
     ] {
-        let answer = client.get(path).send().await.unwrap();
-        assert_eq!(problem(answer, 404).await, "not-found", "{path}");
+        let response = client.get(path).send().await.unwrap();
+        assert_eq!(problem(response, 404).await, "not-found", "{path}");
     }
     for (method, path) in [
         (Method::PATCH, "/api/session"),
@@ -348,33 +352,36 @@ async fn addresses_and_methods_that_are_not_there_say_so() {
         );
     }
     for id in ["x", "%FF", "00000000000000000000000000000000", "", "a/b"] {
-        let answer = client
+        let response = client
             .delete(&format!("/api/devices/{id}"))
             .send()
             .await
             .unwrap();
-        assert_eq!(problem(answer, 404).await, "not-found", "{id}");
+        assert_eq!(problem(response, 404).await, "not-found", "{id}");
     }
-    let answer = client.get("/nothing").send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::NOT_FOUND);
-    assert_eq!(answer.headers()["content-type"], "text/html; charset=utf-8");
+    let response = client.get("/nothing").send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::NOT_FOUND);
+    assert_eq!(
+        response.headers()["content-type"],
+        "text/html; charset=utf-8"
+    );
     is_unchanged(server, &client, &before).await;
 }
 
 #[tokio::test]
 async fn without_the_lab_its_endpoints_are_not_there() {
     let server = Server::start(&["--insecure-cookies"]);
-    let answer = server
+    let response = server
         .client()
         .post("/api/lab/panic", &json!({}))
         .send()
         .await
         .unwrap();
-    assert_eq!(problem(answer, 404).await, "not-found");
+    assert_eq!(problem(response, 404).await, "not-found");
 }
 
 #[tokio::test]
-async fn forms_that_make_no_sense_are_refused_with_a_page() {
+async fn invalid_forms_are_refused_with_a_page() {
     let server = Server::lab();
     let (client, before) = a_session(&server).await;
     for (path, body) in [
@@ -386,17 +393,20 @@ async fn forms_that_make_no_sense_are_refused_with_a_page() {
         ("/sign-in", ""),
         ("/sign-in", "user=alice"),
     ] {
-        let answer = client.form(path, body).send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::BAD_REQUEST, "{path} {body}");
-        assert_eq!(answer.headers()["content-type"], "text/html; charset=utf-8");
+        let response = client.form(path, body).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::BAD_REQUEST, "{path} {body}");
+        assert_eq!(
+            response.headers()["content-type"],
+            "text/html; charset=utf-8"
+        );
         // People are not told about fields and parsers.
-        let text = answer.text().await.unwrap();
+        let text = response.text().await.unwrap();
         assert!(!text.contains("eserialize"), "{text}");
     }
     for len in [100_000, 3_000_000] {
         let huge = format!("action=add&tea={}", "x".repeat(len));
-        let answer = client.form("/cart", &huge).send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::PAYLOAD_TOO_LARGE);
+        let response = client.form("/cart", &huge).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::PAYLOAD_TOO_LARGE);
     }
     is_unchanged(server, &client, &before).await;
 }
@@ -414,8 +424,8 @@ async fn what_is_not_http_does_no_harm() {
         b"PUT /api/session/entries/n HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: -1\r\n\r\n1",
         b"PUT /api/session/entries/n HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n1\r\n0\r\n\r\n",
     ] {
-        let answer = server.raw(request);
-        assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 4"), "{answer}");
+        let response = server.raw(request);
+        assert!(response.is_empty() || response.starts_with("HTTP/1.1 4"), "{response}");
     }
     let huge = format!(
         "GET / HTTP/1.1\r\nHost: a\r\nCookie: id={}\r\n\r\n",
@@ -424,8 +434,8 @@ async fn what_is_not_http_does_no_harm() {
     let mut stream = server.connect();
     // The server may close the connection before it has read everything.
     let _ = stream.write_all(huge.as_bytes());
-    let mut answer = Vec::new();
-    let _ = stream.read_to_end(&mut answer);
-    assert!(answer.is_empty() || answer.starts_with(b"HTTP/1.1 4"));
+    let mut response = Vec::new();
+    let _ = stream.read_to_end(&mut response);
+    assert!(response.is_empty() || response.starts_with(b"HTTP/1.1 4"));
     is_unchanged(server, &client, &before).await;
 }

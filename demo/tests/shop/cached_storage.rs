@@ -156,12 +156,12 @@ async fn served_until(client: &Client, ended: Instant, time: Duration) -> Option
 }
 
 async fn is_served(client: &Client) -> bool {
-    let answer = client.get("/api/session").send().await.unwrap();
-    if answer.status() == StatusCode::SERVICE_UNAVAILABLE {
+    let response = client.get("/api/session").send().await.unwrap();
+    if response.status() == StatusCode::SERVICE_UNAVAILABLE {
         return false;
     }
-    assert_eq!(answer.status(), StatusCode::OK);
-    !json_of(answer).await["id"].is_null()
+    assert_eq!(response.status(), StatusCode::OK);
+    !json_of(response).await["id"].is_null()
 }
 
 /// Checks that a browser reads its own writes, whichever server handles its requests.

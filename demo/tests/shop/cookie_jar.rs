@@ -62,7 +62,7 @@ impl Curl {
     }
 }
 
-async fn plays_along(server: &Server, curl: &Curl, name: &str, secure: &str) {
+async fn keeps_returns_and_deletes(server: &Server, curl: &Curl, name: &str, secure: &str) {
     assert!(curl.run(&[], "/api/session").await.contains("\"id\":null"));
     assert_eq!(curl.kept(), [""; 0]);
 
@@ -96,7 +96,7 @@ async fn plays_along(server: &Server, curl: &Curl, name: &str, secure: &str) {
 async fn curl_keeps_returns_and_deletes_the_plain_cookie() {
     let server = Server::start(&["--insecure-cookies"]);
     let curl = Curl::new(&server, "curl-plain");
-    plays_along(&server, &curl, "id", "FALSE").await;
+    keeps_returns_and_deletes(&server, &curl, "id", "FALSE").await;
 }
 
 /// On a loopback address, curl accepts a Secure cookie over plain http, as browsers do.
@@ -104,5 +104,5 @@ async fn curl_keeps_returns_and_deletes_the_plain_cookie() {
 async fn curl_keeps_returns_and_deletes_the_host_cookie() {
     let server = Server::start(&[]);
     let curl = Curl::new(&server, "curl-host");
-    plays_along(&server, &curl, "__Host-id", "TRUE").await;
+    keeps_returns_and_deletes(&server, &curl, "__Host-id", "TRUE").await;
 }

@@ -48,7 +48,7 @@ async fn a_running_server_moves_from_memory_to_redis_at_one_switch() {
     })
     .await;
     eventually("that is said", async || {
-        server.log().contains("can be taken out")
+        server.log().contains("can be removed")
     })
     .await;
     assert_eq!(after.subject().await.as_deref(), Some("alice"));
@@ -92,22 +92,22 @@ async fn counts(site: Arc<Site>, client: Client, mut turn: usize) {
     while !site.is_over.load(Ordering::Relaxed) {
         tokio::time::sleep(Duration::from_millis(200)).await;
         (turn, sent) = (turn + 1, sent + 1);
-        if let Ok(answer) = site
+        if let Ok(response) = site
             .route(&client, turn)
             .put("count", &json!(sent))
             .send()
             .await
         {
-            assert_eq!(answer.status(), StatusCode::NO_CONTENT);
+            assert_eq!(response.status(), StatusCode::NO_CONTENT);
             confirmed = sent;
         }
-        if let Ok(answer) = site
+        if let Ok(response) = site
             .route(&client, turn + 1)
             .get("/api/session")
             .send()
             .await
         {
-            let session = json_of(answer).await;
+            let session = json_of(response).await;
             assert!(session["subject"].is_string(), "signed out: {session}");
             let count = session["entries"]["count"].as_u64().unwrap_or(0);
             assert!(
@@ -205,7 +205,7 @@ impl Load {
                 .read()
                 .unwrap()
                 .log()
-                .contains("can be taken out")
+                .contains("can be removed")
         })
         .await;
     }

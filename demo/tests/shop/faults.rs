@@ -91,9 +91,9 @@ async fn a_handler_fails_after_a_renewal_or_panics() {
     let id = client.id().await;
     // The old cookie is refused from now on, so the error response carries the new one.
     for (path, new) in [("/api/lab/renew-then-500", 1), ("/api/lab/panic", 0)] {
-        let answer = client.call(path).await;
-        assert_eq!(set_cookies(&answer).len(), new);
-        assert_eq!(problem(answer, 500).await, "internal");
+        let response = client.call(path).await;
+        assert_eq!(set_cookies(&response).len(), new);
+        assert_eq!(problem(response, 500).await, "internal");
         let session = client.session().await;
         assert_eq!(session["id"].as_str(), id.as_deref());
         assert_eq!(session["subject"], "alice");

@@ -39,15 +39,15 @@ impl Lab {
     }
 
     async fn state(&self) -> Value {
-        let answer = Client::of(&self.base).get("/lab/state").send().await;
-        json_of(answer.unwrap()).await
+        let response = Client::of(&self.base).get("/lab/state").send().await;
+        json_of(response.unwrap()).await
     }
 
     /// Presses a button of the page.
     async fn press(&self, action: &str) -> (StatusCode, String) {
-        let answer = Client::of(&self.base).post(&format!("/lab/{action}"), &json!({}));
-        let answer = answer.send().await.unwrap();
-        (answer.status(), answer.text().await.unwrap())
+        let response = Client::of(&self.base).post(&format!("/lab/{action}"), &json!({}));
+        let response = response.send().await.unwrap();
+        (response.status(), response.text().await.unwrap())
     }
 
     async fn does(&self, action: &str) {
@@ -158,13 +158,18 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
     storage.insert("storage".to_owned(), Some(30));
     assert_eq!(kept(&state, "storage"), storage);
 
-    // Strangers get no cookie, and are sent to one server after the other.
+    // Anonymous visitors get no cookie, and are sent to one server after the other.
     let mut servers = Vec::new();
     for _ in 0..3 {
-        let answer = you.get("/sticky/api/session").send().await.unwrap();
-        assert!(!answer.headers().contains_key("lab-sent"));
-        assert!(!answer.headers().contains_key("set-cookie"));
-        servers.push(answer.headers()["lab-server"].to_str().unwrap().to_owned());
+        let response = you.get("/sticky/api/session").send().await.unwrap();
+        assert!(!response.headers().contains_key("lab-sent"));
+        assert!(!response.headers().contains_key("set-cookie"));
+        servers.push(
+            response.headers()["lab-server"]
+                .to_str()
+                .unwrap()
+                .to_owned(),
+        );
     }
     servers.sort();
     assert_eq!(servers, ["a", "b", "c"]);
@@ -172,12 +177,15 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
     let credentials = json!({"user": "alice", "password": "wonderland"});
     for way in WAYS {
         let path = format!("/{way}/api/sign-in");
-        let answer = you.post(&path, &credentials).send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::OK);
+        let response = you.post(&path, &credentials).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::OK);
     }
-    let answer = you.get("/sticky/api/session").send().await.unwrap();
-    let server = answer.headers()["lab-server"].to_str().unwrap().to_owned();
-    let sent = answer.headers()["lab-sent"].to_str().unwrap();
+    let response = you.get("/sticky/api/session").send().await.unwrap();
+    let server = response.headers()["lab-server"]
+        .to_str()
+        .unwrap()
+        .to_owned();
+    let sent = response.headers()["lab-sent"].to_str().unwrap();
     assert!(
         sent.ends_with(&format!("... (54 characters); node={server}")),
         "{sent}"
@@ -197,13 +205,13 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
         .into_iter()
         .zip([Value::Null, json!("alice"), json!("alice")])
     {
-        let answer = you
+        let response = you
             .get(&format!("/{way}/api/session"))
             .send()
             .await
             .unwrap();
-        assert_ne!(answer.headers()["lab-server"], server);
-        assert_eq!(json_of(answer).await["subject"], user, "{way}");
+        assert_ne!(response.headers()["lab-server"], server);
+        assert_eq!(json_of(response).await["subject"], user, "{way}");
     }
     let state = lab.has_signed_in([20, 31, 31]).await;
     assert_eq!(state["servers"][&server], "killed");
@@ -225,8 +233,8 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
     for name in ["a", "b", "c"] {
         lab.does(&format!("servers/{name}/kill")).await;
     }
-    let answer = you.get("/cluster/api/session").send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
+    let response = you.get("/cluster/api/session").send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
     lab.does("start-all").await;
     lab.has_signed_in([30, 30, 31]).await;
 }
@@ -236,16 +244,16 @@ async fn a_thief_stays_until_the_server_can_refuse_the_copy() {
     let lab = Lab::start(&[]);
     let you = Client::of(&lab.base);
     let subject = async |request: reqwest::RequestBuilder| {
-        let answer = request.send().await.unwrap();
-        match answer.status() {
-            StatusCode::OK => json_of(answer).await["subject"].clone(),
+        let response = request.send().await.unwrap();
+        match response.status() {
+            StatusCode::OK => json_of(response).await["subject"].clone(),
             status => json!(status.as_u16()),
         }
     };
     let credentials = json!({"user": "alice", "password": "wonderland"});
     for place in ["cookie", "cluster"] {
-        let answer = you.post(&format!("/{place}/api/sign-in"), &credentials);
-        assert_eq!(subject(answer).await, "alice");
+        let response = you.post(&format!("/{place}/api/sign-in"), &credentials);
+        assert_eq!(subject(response).await, "alice");
     }
     let granted = you
         .post("/cluster/api/token", &json!(null))
@@ -276,8 +284,8 @@ async fn a_thief_stays_until_the_server_can_refuse_the_copy() {
     lab.does("steal").await;
     for place in ["cookie", "cluster"] {
         assert_eq!(subject(session(place, "thief")).await, "alice");
-        let answer = you.post(&format!("/{place}/api/sign-out"), &json!({}));
-        assert!(answer.send().await.unwrap().status().is_success());
+        let response = you.post(&format!("/{place}/api/sign-out"), &json!({}));
+        assert!(response.send().await.unwrap().status().is_success());
         assert_eq!(subject(session(place, "stranger")).await, Value::Null);
     }
     assert_eq!(subject(session("cookie", "thief")).await, "alice");
@@ -349,9 +357,9 @@ async fn only_its_own_page_may_use_it_and_all_its_processes_end_with_it() {
         for (name, value) in headers {
             request = request.header(name, value);
         }
-        let answer = request.send().await.unwrap();
+        let response = request.send().await.unwrap();
         assert_eq!(
-            answer.status(),
+            response.status(),
             StatusCode::FORBIDDEN,
             "{method} {path} {headers:?}"
         );

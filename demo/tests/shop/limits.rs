@@ -9,25 +9,25 @@ use test_servers::RedisServer;
 use crate::support::{Server, problem, set_cookies};
 
 #[tokio::test]
-async fn one_account_takes_bounded_room_and_its_list_reads_none_of_what_it_stores() {
+async fn one_account_uses_bounded_space_and_its_device_list_reads_no_entries() {
     const SIGN_INS: usize = 30;
     let redis = RedisServer::start(&[]);
     let server = Server::start(&["--insecure-cookies", "--store", &redis.url()]);
-    let member = server.client();
-    member.sign_in("alice").await;
+    let user = server.client();
+    user.sign_in("alice").await;
     let big = "x".repeat((1 << 20) - 100);
     for name in ["a", "b"] {
-        member.write(name, &json!(big)).await;
+        user.write(name, &json!(big)).await;
     }
     for _ in 0..SIGN_INS {
         let body = "user=alice&password=wonderland";
-        let answer = member.copy().form("/sign-in", body).send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::SEE_OTHER);
+        let response = user.copy().form("/sign-in", body).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::SEE_OTHER);
     }
 
     let sent = || {
-        let told = redis.ask(&["INFO", "stats"]);
-        let bytes = told
+        let stats = redis.ask(&["INFO", "stats"]);
+        let bytes = stats
             .lines()
             .find_map(|line| line.strip_prefix("total_net_output_bytes:"));
         bytes.unwrap().trim().parse::<usize>().unwrap()
@@ -43,13 +43,13 @@ async fn one_account_takes_bounded_room_and_its_list_reads_none_of_what_it_store
 }
 
 #[tokio::test]
-async fn strangers_who_fill_the_store_keep_nobody_from_signing_in() {
+async fn anonymous_visitors_who_fill_the_store_block_no_sign_in() {
     let server = Server::start(&["--insecure-cookies", "--store", "memory:?max=50"]);
     let mut refused = None;
     for _ in 0..60 {
-        let answer = server.client().put("n", &json!(1)).send().await.unwrap();
-        if answer.status() != StatusCode::NO_CONTENT {
-            refused = Some(answer);
+        let response = server.client().put("n", &json!(1)).send().await.unwrap();
+        if response.status() != StatusCode::NO_CONTENT {
+            refused = Some(response);
             break;
         }
     }
@@ -59,7 +59,7 @@ async fn strangers_who_fill_the_store_keep_nobody_from_signing_in() {
 }
 
 #[tokio::test]
-async fn a_member_who_signs_in_again_and_again_keeps_nobody_from_signing_in() {
+async fn repeated_sign_ins_of_one_user_block_no_other() {
     let server = Server::start(&["--insecure-cookies", "--store", "memory:?max=50"]);
     for _ in 0..60 {
         server.client().sign_in("alice").await;
@@ -69,7 +69,7 @@ async fn a_member_who_signs_in_again_and_again_keeps_nobody_from_signing_in() {
 }
 
 #[tokio::test]
-async fn strangers_cannot_have_the_server_hold_all_that_they_send() {
+async fn anonymous_sessions_have_a_size_limit() {
     const KIB: usize = 1 << 10;
     let server = Server::start(&["--insecure-cookies"]);
     let too_large = server.client().put("n", &json!("x".repeat(100 * KIB)));
@@ -118,8 +118,8 @@ async fn a_full_store_evicts_no_session_of_another_user() {
     for (client, user) in clients.iter().zip(&users) {
         assert_eq!(client.subject().await.as_deref(), Some(*user));
     }
-    // A user who holds two thirds of a full store makes room for a new sign-in with their own
-    // sessions.
+    // A user who holds two thirds of a full store gets space for a new sign-in by evicting their
+    // own sessions.
     server.client().sign_in("alice").await;
     assert_eq!(clients[0].subject().await, None);
     for (client, user) in clients.iter().zip(&users).skip(1) {

@@ -9,37 +9,37 @@ use crate::support::{Client, Server, eventually};
 
 /// An open panel, with the text it has received so far.
 struct Panel {
-    answer: Response,
+    response: Response,
     text: String,
 }
 
 impl Panel {
     async fn open(client: &Client) -> Self {
-        let answer = client.get("/live").send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::OK);
-        assert_eq!(answer.headers()["content-type"], "text/event-stream");
+        let response = client.get("/live").send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::OK);
+        assert_eq!(response.headers()["content-type"], "text/event-stream");
         let text = String::new();
-        Self { answer, text }
+        Self { response, text }
     }
 
-    /// Reads the stream until the panel has received `what`. The client's time limit ends the wait.
+    /// Reads the stream until the panel has received `what`. The client's timeout ends the wait.
     async fn is_told(&mut self, what: &str) {
         while !self.text.contains(what) {
-            let chunk = self.answer.chunk().await.unwrap();
+            let chunk = self.response.chunk().await.unwrap();
             let chunk = chunk.unwrap_or_else(|| panic!("never told {what:?}: {}", self.text));
             self.text.push_str(&String::from_utf8_lossy(&chunk));
         }
     }
 
     async fn ends(&mut self) {
-        while let Some(chunk) = self.answer.chunk().await.unwrap() {
+        while let Some(chunk) = self.response.chunk().await.unwrap() {
             self.text.push_str(&String::from_utf8_lossy(&chunk));
         }
     }
 }
 
 #[tokio::test]
-async fn a_panel_is_told_what_happens_until_the_session_ends() {
+async fn a_panel_receives_events_until_the_session_ends() {
     let flags = ["--insecure-cookies", "--lab", "--renew-every", "1s"];
     let server = Server::start(&flags);
     let client = server.client();
@@ -73,7 +73,7 @@ async fn a_panel_is_told_what_happens_until_the_session_ends() {
 }
 
 #[tokio::test]
-async fn other_peoples_sessions_are_nobodys_business() {
+async fn a_panel_receives_no_events_of_other_users() {
     let server = Server::lab();
     let (alice, bob) = (server.client(), server.client());
     alice.sign_in("alice").await;
@@ -97,10 +97,10 @@ async fn other_peoples_sessions_are_nobodys_business() {
 }
 
 #[tokio::test]
-async fn without_a_session_there_is_nothing_to_tell() {
+async fn without_a_session_there_is_no_stream() {
     let server = Server::lab();
-    let answer = server.client().get("/live").send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::NO_CONTENT);
+    let response = server.client().get("/live").send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::NO_CONTENT);
 }
 
 #[tokio::test]
@@ -133,11 +133,11 @@ async fn one_visitor_cannot_take_the_panels_of_all() {
     let mut open = Vec::new();
     let refused = loop {
         assert!(open.len() < 10);
-        let answer = greedy.get("/live").send().await.unwrap();
-        if answer.status() != StatusCode::OK {
-            break answer;
+        let response = greedy.get("/live").send().await.unwrap();
+        if response.status() != StatusCode::OK {
+            break response;
         }
-        open.push(answer);
+        open.push(response);
     };
     assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
     let panel = other.get("/live").send().await.unwrap();

@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use crate::support::{Server, json_of, pair, set_cookies};
 
 /// A well-formed token that no server issued.
-const INVENTED: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8gISIjJCUmJw";
+const FORGED: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8gISIjJCUmJw";
 
 /// SECURITY 18: a token appears only in `Set-Cookie`.
 #[tokio::test]
-async fn a_token_stands_in_set_cookie_and_nowhere_else() {
+async fn a_token_appears_only_in_set_cookie() {
     let mut server = Server::lab();
     let client = server.client();
     let mut tokens = Vec::new();
@@ -35,11 +35,11 @@ async fn a_token_stands_in_set_cookie_and_nowhere_else() {
         client.get("/api/session"),
         client.get("/metrics"),
     ] {
-        let answer = request.send().await.unwrap();
-        for cookie in set_cookies(&answer) {
+        let response = request.send().await.unwrap();
+        for cookie in set_cookies(&response) {
             tokens.push(pair(&cookie).strip_prefix("id=").unwrap().to_owned());
         }
-        for (name, value) in answer.headers() {
+        for (name, value) in response.headers() {
             if name != "set-cookie" {
                 seen.push_str(&format!(
                     "{name}: {}\n",
@@ -47,7 +47,7 @@ async fn a_token_stands_in_set_cookie_and_nowhere_else() {
                 ));
             }
         }
-        seen.push_str(&answer.text().await.unwrap());
+        seen.push_str(&response.text().await.unwrap());
     }
     tokens.retain(|token| !token.is_empty());
     assert_eq!(tokens.len(), 4);
@@ -65,10 +65,10 @@ async fn a_token_stands_in_set_cookie_and_nowhere_else() {
 /// SECURITY 40: unknown tokens are counted, and the log names the client that presents them.
 /// SECURITY 4: unknown tokens are never adopted.
 #[tokio::test]
-async fn guessing_tokens_is_counted_and_told() {
+async fn guessed_tokens_are_counted_and_logged() {
     let mut server = Server::lab();
     for number in 0..20 {
-        let guess = format!("id={number:02}{}", &INVENTED[2..]);
+        let guess = format!("id={number:02}{}", &FORGED[2..]);
         let read = server.client().get("/api/session").header("cookie", guess);
         assert_eq!(json_of(read.send().await.unwrap()).await["id"], Value::Null);
     }
@@ -77,14 +77,17 @@ async fn guessing_tokens_is_counted_and_told() {
     server.terminate();
     server.wait();
     let log = server.log();
-    let told = log.lines().filter(|line| line.contains("unknown token"));
-    assert!(told.clone().all(|line| line.contains("127.0.0.1")), "{log}");
-    assert_eq!(told.count(), 20);
+    let message = log.lines().filter(|line| line.contains("unknown token"));
+    assert!(
+        message.clone().all(|line| line.contains("127.0.0.1")),
+        "{log}"
+    );
+    assert_eq!(message.count(), 20);
 }
 
 /// SECURITY 41: each session event is reported exactly once.
 #[tokio::test]
-async fn events_are_told_once() {
+async fn events_are_reported_once() {
     let server = Server::lab();
     let client = server.client();
     client.write("n", &json!(1)).await;

@@ -6,21 +6,24 @@ use serde_json::{Value, json};
 use crate::support::{Client, Server, eventually, now_ms, set_cookies};
 
 async fn page(client: &Client, path: &str) -> String {
-    let answer = client.get(path).send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::OK, "{path}");
-    assert_eq!(answer.headers()["content-type"], "text/html; charset=utf-8");
-    answer.text().await.unwrap()
+    let response = client.get(path).send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::OK, "{path}");
+    assert_eq!(
+        response.headers()["content-type"],
+        "text/html; charset=utf-8"
+    );
+    response.text().await.unwrap()
 }
 
 /// Sends a form and follows the redirect.
 async fn send(client: &Client, path: &str, body: &str) -> String {
-    let answer = client.form(path, body).send().await.unwrap();
-    page(client, &location(&answer)).await
+    let response = client.form(path, body).send().await.unwrap();
+    page(client, &location(&response)).await
 }
 
-fn location(answer: &Response) -> String {
-    assert_eq!(answer.status(), StatusCode::SEE_OTHER);
-    let location = answer.headers()["location"].to_str().unwrap();
+fn location(response: &Response) -> String {
+    assert_eq!(response.status(), StatusCode::SEE_OTHER);
+    let location = response.headers()["location"].to_str().unwrap();
     assert!(
         location.starts_with('/') && !location.starts_with("//"),
         "{location}"
@@ -29,7 +32,7 @@ fn location(answer: &Response) -> String {
 }
 
 #[tokio::test]
-async fn a_visit_from_the_first_look_to_the_last() {
+async fn a_visitor_shops_signs_in_orders_and_signs_out() {
     let server = Server::lab();
     let client = server.client();
     let shop = page(&client, "/").await;
@@ -80,7 +83,7 @@ async fn a_visit_from_the_first_look_to_the_last() {
 }
 
 #[tokio::test]
-async fn remember_me_is_thirty_days_without_an_idle_limit() {
+async fn remember_me_is_thirty_days_without_an_idle_timeout() {
     let server = Server::lab();
     let client = server.client();
     let body = "user=alice&password=wonderland&remember=yes";
@@ -91,13 +94,13 @@ async fn remember_me_is_thirty_days_without_an_idle_limit() {
 }
 
 #[tokio::test]
-async fn private_pages_are_for_those_signed_in_and_kept_by_nobody() {
+async fn private_pages_require_a_sign_in_and_are_not_cached() {
     let server = Server::lab();
     let client = server.client();
     for path in ["/devices"] {
-        let answer = client.get(path).send().await.unwrap();
+        let response = client.get(path).send().await.unwrap();
         assert_eq!(
-            location(&answer),
+            location(&response),
             "/sign-in?notice=sign-in-first&next=devices"
         );
     }
@@ -107,16 +110,16 @@ async fn private_pages_are_for_those_signed_in_and_kept_by_nobody() {
         "/devices/x/sign-out",
         "/check-out",
     ] {
-        let answer = client.form(path, "").send().await.unwrap();
+        let response = client.form(path, "").send().await.unwrap();
         assert!(
-            location(&answer).starts_with("/sign-in?notice=sign-in-first"),
+            location(&response).starts_with("/sign-in?notice=sign-in-first"),
             "{path}"
         );
     }
     client.sign_in("alice").await;
     for path in ["/", "/devices", "/sign-in"] {
-        let answer = client.get(path).send().await.unwrap();
-        assert_eq!(answer.headers()["cache-control"], "no-store", "{path}");
+        let response = client.get(path).send().await.unwrap();
+        assert_eq!(response.headers()["cache-control"], "no-store", "{path}");
     }
 }
 
@@ -171,17 +174,17 @@ async fn each_device_is_recognised_in_the_list() {
 }
 
 #[tokio::test]
-async fn whoever_was_signed_out_elsewhere_is_told_so() {
+async fn a_user_who_was_signed_out_elsewhere_sees_a_notice() {
     let server = Server::lab();
     let [laptop, phone] = [(); 2].map(|()| server.client());
     laptop.sign_in("alice").await;
     phone.sign_in("alice").await;
     send(&phone, "/sign-out-others", "").await;
-    for answer in [
+    for response in [
         laptop.get("/devices").send().await.unwrap(),
         laptop.form("/check-out", "").send().await.unwrap(),
     ] {
-        let form = page(&laptop, &location(&answer)).await;
+        let form = page(&laptop, &location(&response)).await;
         assert!(form.contains("was ended on another device"), "{form}");
     }
     let shop = page(&laptop, "/").await;
@@ -189,7 +192,7 @@ async fn whoever_was_signed_out_elsewhere_is_told_so() {
 }
 
 #[tokio::test]
-async fn what_others_wrote_is_text_and_never_markup() {
+async fn user_input_is_escaped() {
     let server = Server::lab();
     let client = server.client();
     let evil = "<script>alert(1)</script>\"'&";
@@ -223,8 +226,8 @@ async fn what_others_wrote_is_text_and_never_markup() {
         assert!(!page.contains("<script>") && !page.contains("evil"));
     }
     let body = "user=alice&password=wonderland&next=//evil.example";
-    let answer = client.form("/sign-in", body).send().await.unwrap();
-    assert_eq!(location(&answer), "/?notice=signed-in");
+    let response = client.form("/sign-in", body).send().await.unwrap();
+    assert_eq!(location(&response), "/?notice=signed-in");
 }
 
 #[tokio::test]
@@ -240,7 +243,7 @@ async fn entries_that_no_longer_decode_break_no_page() {
 }
 
 #[tokio::test]
-async fn browsers_are_told_to_be_strict() {
+async fn responses_have_security_headers() {
     let server = Server::lab();
     let client = server.client();
     for path in [
@@ -251,14 +254,14 @@ async fn browsers_are_told_to_be_strict() {
         "/assets/live.js",
         "/healthz",
     ] {
-        let answer = client.get(path).send().await.unwrap();
-        let headers = answer.headers();
+        let response = client.get(path).send().await.unwrap();
+        let headers = response.headers();
         let policy = headers["content-security-policy"].to_str().unwrap();
         assert!(policy.starts_with("default-src 'none'; script-src 'self'"));
         assert!(!policy.contains("unsafe"));
         assert!(policy.contains("frame-ancestors 'none'"));
         assert_eq!(headers["x-content-type-options"], "nosniff");
-        let text = answer.text().await.unwrap();
+        let text = response.text().await.unwrap();
         // The pages use no resources of other hosts and no inline code, which the content security
         // policy would block.
         assert!(
@@ -273,7 +276,7 @@ async fn browsers_are_told_to_be_strict() {
 }
 
 #[tokio::test]
-async fn a_page_is_shown_where_the_store_fails_and_says_so() {
+async fn a_store_failure_shows_an_error_page() {
     let server = Server::lab();
     let client = server.client();
     client.sign_in("alice").await;
@@ -283,7 +286,7 @@ async fn a_page_is_shown_where_the_store_fails_and_says_so() {
         .send()
         .await
         .unwrap();
-    for answer in [
+    for response in [
         client.get("/").send().await.unwrap(),
         client.get("/devices").send().await.unwrap(),
         client
@@ -292,10 +295,13 @@ async fn a_page_is_shown_where_the_store_fails_and_says_so() {
             .await
             .unwrap(),
     ] {
-        assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
-        assert_eq!(set_cookies(&answer), [""; 0]);
-        assert_eq!(answer.headers()["content-type"], "text/html; charset=utf-8");
-        let text = answer.text().await.unwrap();
+        assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
+        assert_eq!(set_cookies(&response), [""; 0]);
+        assert_eq!(
+            response.headers()["content-type"],
+            "text/html; charset=utf-8"
+        );
+        let text = response.text().await.unwrap();
         assert!(
             text.contains("<h1>Sessions are out of reach</h1>"),
             "{text}"
@@ -308,7 +314,7 @@ async fn a_page_is_shown_where_the_store_fails_and_says_so() {
 }
 
 #[tokio::test]
-async fn a_visitor_whose_session_has_just_ended_sees_the_shop_as_a_stranger() {
+async fn a_user_whose_session_has_just_ended_sees_the_shop_anonymously() {
     let server = Server::lab();
     let client = server.client();
     client.sign_in("alice").await;
@@ -434,13 +440,17 @@ async fn requests_of_other_sites_are_refused() {
             for (name, value) in headers {
                 request = request.header(*name, *value);
             }
-            let answer = request.send().await.unwrap();
-            assert_eq!(answer.status(), StatusCode::FORBIDDEN, "{path} {headers:?}");
-            assert_eq!(set_cookies(&answer), [""; 0]);
+            let response = request.send().await.unwrap();
+            assert_eq!(
+                response.status(),
+                StatusCode::FORBIDDEN,
+                "{path} {headers:?}"
+            );
+            assert_eq!(set_cookies(&response), [""; 0]);
         }
         if headers.is_empty() {
-            // Programs that send JSON are accepted, because no browser sends JSON to another site
-            // without asking first.
+            // API clients that send JSON are accepted, because no browser sends JSON to another
+            // site without asking first.
             continue;
         }
         let mut request = client.post("/api/sign-out", &json!({}));
@@ -453,11 +463,11 @@ async fn requests_of_other_sites_are_refused() {
         );
     }
     assert_eq!(client.subject().await.as_deref(), Some("alice"));
-    let answer = client
+    let response = client
         .request(Method::POST, "/sign-out")
         .header("origin", &own)
         .send()
         .await
         .unwrap();
-    assert_eq!(answer.status(), StatusCode::SEE_OTHER);
+    assert_eq!(response.status(), StatusCode::SEE_OTHER);
 }

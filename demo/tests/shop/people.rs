@@ -1,4 +1,4 @@
-//! Support that acts as a customer, the link for a web view, and a store that cannot read what it
+//! Impersonation, the link for a web view, and a store that cannot read what it
 //! keeps.
 
 use reqwest::{Response, StatusCode};
@@ -12,16 +12,16 @@ async fn send(client: &Client, path: &str, form: &str) -> Response {
     client.form(path, form).send().await.unwrap()
 }
 
-fn location(answer: &Response) -> &str {
-    answer.headers()["location"].to_str().unwrap()
+fn location(response: &Response) -> &str {
+    response.headers()["location"].to_str().unwrap()
 }
 
 #[tokio::test]
-async fn support_alone_acts_as_a_customer_who_alone_pays() {
+async fn only_staff_impersonate_and_only_the_customer_pays() {
     let server = Server::lab();
     let (alice, bob) = (server.client(), server.client());
-    let stranger = send(&bob, "/support/act", "user=alice").await;
-    assert!(location(&stranger).starts_with("/sign-in"));
+    let anonymous = send(&bob, "/support/act", "user=alice").await;
+    assert!(location(&anonymous).starts_with("/sign-in"));
     alice.sign_in("alice").await;
     bob.sign_in("bob").await;
     for (client, user, status) in [
@@ -29,8 +29,8 @@ async fn support_alone_acts_as_a_customer_who_alone_pays() {
         (&bob, "bob", StatusCode::BAD_REQUEST),
         (&bob, "%00", StatusCode::BAD_REQUEST),
     ] {
-        let answer = send(client, "/support/act", &format!("user={user}")).await;
-        assert_eq!(answer.status(), status, "{user}");
+        let response = send(client, "/support/act", &format!("user={user}")).await;
+        assert_eq!(response.status(), status, "{user}");
     }
 
     let own = bob.copy();
@@ -47,7 +47,7 @@ async fn support_alone_acts_as_a_customer_who_alone_pays() {
     assert_eq!(alice.devices().await.len(), 1);
     assert_eq!(own.devices().await[0]["acting_as"], "alice");
 
-    // It ends with the session of the support, which another browser ends here.
+    // It ends with the staff member's session, which another browser ends here.
     own.call("/api/sign-out").await;
     assert_eq!(bob.subject().await, None);
     let back = send(&bob, "/support/back", "").await;
@@ -63,8 +63,8 @@ async fn a_wrong_code_opens_no_web_view() {
     assert!(policy.contains("script-src 'sha256-"), "{policy}");
     let huge = "x".repeat(60_000);
     for code in ["", "x", "%00", "%F0%9F%8D%B5", &huge] {
-        let answer = send(&client, "/open", &format!("code={code}")).await;
-        assert_eq!(answer.status(), StatusCode::FORBIDDEN);
+        let response = send(&client, "/open", &format!("code={code}")).await;
+        assert_eq!(response.status(), StatusCode::FORBIDDEN);
     }
     assert_eq!(client.cookie(), None);
 }
@@ -99,7 +99,7 @@ async fn an_encrypted_store_shows_nothing_and_signs_nobody_out() {
 
     // Without the key, the session cannot be read, and what it holds is not shown.
     let server = Server::start_in(place.path(), &flags);
-    let answer = client.at(&server).get("/api/session").send().await.unwrap();
-    let seen = json_of(answer).await;
+    let response = client.at(&server).get("/api/session").send().await.unwrap();
+    let seen = json_of(response).await;
     assert_ne!(seen["entries"]["drink"], "lapsang");
 }

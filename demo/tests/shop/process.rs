@@ -9,7 +9,7 @@ use crate::in_flight::InFlight;
 use crate::support::{Server, eventually};
 
 #[tokio::test]
-async fn told_to_stop_it_finishes_what_is_in_flight() {
+async fn a_shutdown_finishes_requests_in_flight() {
     let mut server = Server::lab();
     let client = server.client();
     client.write("n", &json!(1)).await;
@@ -25,7 +25,7 @@ async fn told_to_stop_it_finishes_what_is_in_flight() {
 }
 
 #[tokio::test]
-async fn it_is_ready_and_counts_what_it_answers() {
+async fn it_is_ready_and_counts_its_responses() {
     let server = Server::start(&["--node", "north"]);
     let client = server.client();
     let health = client.get("/healthz").send().await.unwrap();
@@ -43,7 +43,7 @@ async fn it_is_ready_and_counts_what_it_answers() {
 }
 
 #[tokio::test]
-async fn told_no_store_it_keeps_its_sessions_in_a_file_that_two_of_it_share() {
+async fn the_default_store_is_a_file_that_two_processes_share() {
     let place = tempfile::tempdir().unwrap();
     let start = || {
         let flags = ["--listen", "127.0.0.1:0", "--insecure-cookies"];
@@ -80,11 +80,11 @@ async fn a_cache_in_front_of_the_store_is_counted_and_shown() {
 }
 
 #[tokio::test]
-async fn a_store_that_has_room_again_is_healthy_before_anybody_asks_for_a_session() {
+async fn a_full_store_becomes_healthy_again_without_a_request() {
     let server = Server::start(&["--insecure-cookies", "--store", "memory:?max=10"]);
     let health = async || {
-        let answer = server.client().get("/healthz").send().await.unwrap();
-        answer.text().await.unwrap()
+        let response = server.client().get("/healthz").send().await.unwrap();
+        response.text().await.unwrap()
     };
     let visitors: Vec<_> = (0..10).map(|_| server.client()).collect();
     for visitor in &visitors {
@@ -99,7 +99,7 @@ async fn a_store_that_has_room_again_is_healthy_before_anybody_asks_for_a_sessio
 }
 
 #[tokio::test]
-async fn expired_sessions_leave_the_store_without_being_asked_for() {
+async fn expired_sessions_are_removed_without_a_request() {
     let server = Server::start(&["--insecure-cookies", "--absolute-timeout", "200ms"]);
     for _ in 0..3 {
         server.client().write("n", &json!(1)).await;
@@ -115,28 +115,28 @@ async fn expired_sessions_leave_the_store_without_being_asked_for() {
 }
 
 #[test]
-fn certificates_are_made_once_and_what_is_missing_is_told_with_the_remedy() {
+fn certificates_are_created_once_and_missing_ones_are_reported_with_the_fix() {
     let place = tempfile::tempdir().unwrap();
     let demo = |arguments: &[&str]| {
         let mut demo = Command::new(env!("CARGO_BIN_EXE_demo"));
         let output = demo.current_dir(&place).args(arguments).output().unwrap();
-        let told = [output.stdout, output.stderr].concat();
+        let message = [output.stdout, output.stderr].concat();
         (
             output.status.success(),
-            String::from_utf8_lossy(&told).into_owned(),
+            String::from_utf8_lossy(&message).into_owned(),
         )
     };
     let missing = "cluster://shop@127.0.0.1:0?certs=mine";
-    let (is_done, told) = demo(&["--listen", "127.0.0.1:0", "--store", missing]);
+    let (is_done, message) = demo(&["--listen", "127.0.0.1:0", "--store", missing]);
     assert!(!is_done);
-    assert!(told.contains("certs shop --dir mine"), "{told}");
-    let (is_done, told) = demo(&["certs", "shop", "--dir", "mine"]);
-    assert!(is_done, "{told}");
-    assert!(told.starts_with("made mine/ca.pem"), "{told}");
+    assert!(message.contains("certs shop --dir mine"), "{message}");
+    let (is_done, message) = demo(&["certs", "shop", "--dir", "mine"]);
+    assert!(is_done, "{message}");
+    assert!(message.starts_with("made mine/ca.pem"), "{message}");
     let key = std::fs::read(place.path().join("mine/node.key")).unwrap();
-    let (is_done, told) = demo(&["certs", "shop", "--dir", "mine"]);
-    assert!(is_done, "{told}");
-    assert!(told.contains("nothing was changed"), "{told}");
+    let (is_done, message) = demo(&["certs", "shop", "--dir", "mine"]);
+    assert!(is_done, "{message}");
+    assert!(message.contains("nothing was changed"), "{message}");
     let now = std::fs::read(place.path().join("mine/node.key")).unwrap();
     assert!(now == key);
     let _server = Server::start_in(
@@ -146,7 +146,7 @@ fn certificates_are_made_once_and_what_is_missing_is_told_with_the_remedy() {
 }
 
 #[test]
-fn flags_that_make_no_sense_are_refused_with_a_reason() {
+fn invalid_flags_are_refused_with_a_reason() {
     let place = tempfile::tempdir().unwrap();
     // A port that is taken, and on which nothing listens.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
@@ -173,8 +173,8 @@ fn flags_that_make_no_sense_are_refused_with_a_reason() {
             .output()
             .unwrap();
         assert!(!output.status.success(), "{flags:?}");
-        let told = String::from_utf8_lossy(&output.stderr);
-        assert!(told.contains(reason), "{told}");
+        let message = String::from_utf8_lossy(&output.stderr);
+        assert!(message.contains(reason), "{message}");
         assert_eq!(output.stdout, b"", "it says that it serves, and does not");
     }
 }

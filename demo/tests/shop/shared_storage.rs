@@ -131,12 +131,12 @@ async fn the_store_is_killed(site: &mut Site) {
         "where no session is used, nothing is wrong"
     );
     for client in [&one, &two] {
-        let answer = client.get("/api/session").send().await.unwrap();
-        assert_eq!(set_cookies(&answer), [""; 0]);
-        problem(answer, 503).await;
-        let answer = client.put("n", &json!(8)).send().await.unwrap();
-        assert_eq!(set_cookies(&answer), [""; 0]);
-        problem(answer, 503).await;
+        let response = client.get("/api/session").send().await.unwrap();
+        assert_eq!(set_cookies(&response), [""; 0]);
+        problem(response, 503).await;
+        let response = client.put("n", &json!(8)).send().await.unwrap();
+        assert_eq!(set_cookies(&response), [""; 0]);
+        problem(response, 503).await;
     }
     site.storage.restart();
     for client in [&one, &two] {
@@ -167,9 +167,9 @@ async fn a_new_secret_and_then_a_5xx(site: &Site) {
     let (one, two) = site.client();
     one.sign_in("alice").await;
     let id = one.id().await;
-    let answer = two.call("/api/lab/renew-then-500").await;
-    assert_eq!(set_cookies(&answer).len(), 1);
-    assert_eq!(problem(answer, 500).await, "internal");
+    let response = two.call("/api/lab/renew-then-500").await;
+    assert_eq!(set_cookies(&response).len(), 1);
+    assert_eq!(problem(response, 500).await, "internal");
     for client in [&one, &two] {
         assert_eq!(client.id().await, id);
         assert_eq!(client.subject().await.as_deref(), Some("alice"));
@@ -184,9 +184,9 @@ async fn the_store_hangs(site: &mut Site) {
     one.write("n", &json!(7)).await;
     site.storage.pause();
     let is_refused = async |client: &Client| {
-        let answer = client.get("/api/session").send().await.unwrap();
-        assert_eq!(set_cookies(&answer), [""; 0]);
-        problem(answer, 503).await;
+        let response = client.get("/api/session").send().await.unwrap();
+        assert_eq!(set_cookies(&response), [""; 0]);
+        problem(response, 503).await;
     };
     tokio::join!(is_refused(&one), is_refused(&two));
     site.storage.resume();
@@ -225,7 +225,7 @@ async fn limit_of_three_under_fifty_sign_ins(site: &Site) {
 }
 
 /// Expired rows are removed in bounded batches, each row once, whichever server does it. A server
-/// whose clean-up failed goes on with it later.
+/// whose cleanup failed goes on with it later.
 #[tokio::test]
 async fn expired_rows_are_removed_from_postgres() {
     const EXPIRED: i64 = 3_000;
@@ -243,7 +243,7 @@ async fn expired_rows_are_removed_from_postgres() {
         CREATE TRIGGER count_removed AFTER DELETE ON session_records
         REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION count_removed()";
     run(&site, watch).await;
-    // The storage stays down until the clean-up of each server has failed.
+    // The storage stays down until the cleanup of each server has failed.
     site.storage.kill();
     for server in [&site.one, &site.two] {
         eventually("its clean-up fails", async || {
@@ -320,7 +320,7 @@ mod timing {
         let (one, two) = site.client();
         one.sign_in("alice").await;
         let deadline = one.session().await["deadline"].as_u64().unwrap();
-        // These clients keep their cookie for ever.
+        // These clients keep their cookie forever.
         let (one, two) = (one.copy(), two.copy());
         while now_ms() < deadline {
             let (asked, session) = (now_ms(), two.session().await);

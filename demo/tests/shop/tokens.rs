@@ -1,5 +1,5 @@
-//! Tokens over HTTP, as phones and other programs use them, on one server and on two servers that
-//! share a store.
+//! Tokens over HTTP, as phones and other API clients use them, on one server and on two servers
+//! that share a store.
 
 #[allow(dead_code, reason = "its `main` is for people")]
 #[path = "../../../examples/phone.rs"]
@@ -18,7 +18,7 @@ use crate::support::{Client, Server, eventually, host, json_of, set_cookies};
 
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
-/// Builds a form request as a program sends it, without headers that show its origin.
+/// Builds a form request as an API client sends it, without headers that show its origin.
 async fn form(client: &Client, path: &str, body: &str) -> Response {
     let request = client.request(reqwest::Method::POST, path);
     let request = request.header("content-type", "application/x-www-form-urlencoded");
@@ -35,11 +35,11 @@ async fn refresh(client: &Client, token: &Value) -> Response {
 
 async fn sign_in(client: &Client) -> Value {
     let body = json!({ "user": "alice", "password": "wonderland" });
-    let answer = client.post("/api/token", &body).send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::OK);
-    assert!(set_cookies(&answer).is_empty());
-    assert_eq!(answer.headers()["cache-control"], "no-store");
-    json_of(answer).await
+    let response = client.post("/api/token", &body).send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::OK);
+    assert!(set_cookies(&response).is_empty());
+    assert_eq!(response.headers()["cache-control"], "no-store");
+    json_of(response).await
 }
 
 async fn me(client: &Client, tokens: &Value) -> Response {
@@ -51,7 +51,7 @@ async fn me(client: &Client, tokens: &Value) -> Response {
 
 /// SECURITY 68, 83.
 #[tokio::test]
-async fn a_phone_signs_in_asks_refreshes_and_signs_out() {
+async fn a_phone_signs_in_calls_the_api_refreshes_and_signs_out() {
     let server = Server::lab();
     let phone = server.client();
     let wrong = json!({ "user": "alice", "password": "builder" });
@@ -61,12 +61,12 @@ async fn a_phone_signs_in_asks_refreshes_and_signs_out() {
     let tokens = sign_in(&phone).await;
     assert_eq!(tokens["token_type"], "Bearer");
     assert!((480..=600).contains(&tokens["expires_in"].as_u64().unwrap()));
-    let answer = me(&phone, &tokens).await;
-    assert!(set_cookies(&answer).is_empty());
-    let answer = json_of(answer).await;
-    assert_eq!(answer["subject"], "alice");
-    assert_eq!(answer["session"], answer["claims"]["sid"]);
-    assert!(answer["expires_at"].is_u64());
+    let response = me(&phone, &tokens).await;
+    assert!(set_cookies(&response).is_empty());
+    let response = json_of(response).await;
+    assert_eq!(response["subject"], "alice");
+    assert_eq!(response["session"], response["claims"]["sid"]);
+    assert!(response["expires_at"].is_u64());
 
     let missing = phone.get("/api/me").send().await.unwrap();
     assert_eq!(missing.status(), StatusCode::UNAUTHORIZED);
@@ -110,12 +110,12 @@ async fn a_phone_signs_in_asks_refreshes_and_signs_out() {
 
 /// SECURITY 82.
 #[tokio::test]
-async fn people_are_told_about_their_own_tokens_alone() {
+async fn users_can_introspect_only_their_own_tokens() {
     let server = Server::lab();
     let tokens = sign_in(&server.client()).await;
     let body = format!("token={}", tokens["access_token"].as_str().unwrap());
-    let stranger = form(&server.client(), "/api/token/introspect", &body).await;
-    assert_eq!(stranger.status(), StatusCode::UNAUTHORIZED);
+    let anonymous = form(&server.client(), "/api/token/introspect", &body).await;
+    assert_eq!(anonymous.status(), StatusCode::UNAUTHORIZED);
     let (alice, bob) = (server.client(), server.client());
     alice.sign_in("alice").await;
     bob.sign_in("bob").await;
@@ -169,7 +169,7 @@ async fn phones_and_browsers_share_one_list_and_one_limit() {
         .filter(|it| it["current"] == true)
         .collect();
     assert_eq!(own.len(), 1);
-    // This is the third device. The browser was the first, so its session is ended to make room.
+    // This is the third device. The browser was the first, so its session is evicted.
     let tablet = sign_in(&server.client()).await;
     assert_eq!(browser.subject().await, None);
     // The phone signs the tablet out.
@@ -262,7 +262,7 @@ async fn reuse_ends_the_session_on_two_servers_over_postgres() {
     two_servers(url, &["--cache", "1s"]).await;
 }
 
-/// Starts a proxy that passes on one request per connection and loses every second answer to a
+/// Starts a proxy that passes on one request per connection and loses every second response to a
 /// refresh.
 async fn lossy(server: &str, refreshes: Arc<AtomicUsize>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -303,17 +303,17 @@ async fn pass_on(mut client: TcpStream, server: &str, refreshes: &AtomicUsize) -
     request.splice(line..line, *b"\r\nconnection: close");
     let mut upstream = TcpStream::connect(server).await.ok()?;
     upstream.write_all(&request).await.ok()?;
-    let mut answer = Vec::new();
-    upstream.read_to_end(&mut answer).await.ok()?;
+    let mut response = Vec::new();
+    upstream.read_to_end(&mut response).await.ok()?;
     let is_refresh = head.starts_with("post /api/token/refresh");
     if !is_refresh || refreshes.fetch_add(1, Ordering::Relaxed) % 2 == 1 {
-        client.write_all(&answer).await.ok()?;
+        client.write_all(&response).await.ok()?;
     }
     Some(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_phone_survives_a_killed_server_and_lost_answers_and_is_signed_out_from_a_browser() {
+async fn a_phone_survives_a_killed_server_and_lost_responses_and_is_signed_out_from_a_browser() {
     // A store of its own, because the browser signs out all of alice's devices.
     let redis = test_servers::RedisServer::start(&[]);
     let (url, listen) = (redis.url(), format!("{}:3000", host()));
@@ -347,7 +347,7 @@ async fn a_phone_survives_a_killed_server_and_lost_answers_and_is_signed_out_fro
         .await
     });
     let hears_more = async || {
-        // One refresh whose answer is lost and its repetition, and then an answer.
+        // One refresh whose response is lost and its repetition, and then a response.
         for (what, counter, more) in [
             ("it refreshes", &refreshes, 2),
             ("it is answered", &heard, 1),
@@ -380,7 +380,7 @@ async fn a_phone_survives_a_killed_server_and_lost_answers_and_is_signed_out_fro
                 .is_success()
         );
     }
-    // Only an answer that was under way still arrives.
+    // Only a response that was under way still arrives.
     let answered = heard.load(Ordering::Relaxed);
     let told = tokio::time::timeout(crate::support::LIMIT, phone).await;
     told.expect("the phone is signed out").unwrap().unwrap();

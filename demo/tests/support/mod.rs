@@ -139,11 +139,11 @@ impl Server {
     }
 
     fn signal(&self, signal: &str) {
-        let told = Command::new("kill")
+        let status = Command::new("kill")
             .args([signal, &self.child.id().to_string()])
             .status()
             .expect("kill runs");
-        assert!(told.success());
+        assert!(status.success());
     }
 
     /// Waits until the process has ended and its log is complete. Returns `true` if the exit status
@@ -184,10 +184,10 @@ impl Server {
         stream.write_all(request).expect("it is sent");
         // The server may have closed the connection already.
         let _ = stream.shutdown(Shutdown::Write);
-        let mut answer = Vec::new();
+        let mut response = Vec::new();
         // If the connection breaks, the bytes received so far still count.
-        let _ = stream.read_to_end(&mut answer);
-        String::from_utf8_lossy(&answer).into_owned()
+        let _ = stream.read_to_end(&mut response);
+        String::from_utf8_lossy(&response).into_owned()
     }
 
     pub(crate) fn connect(&self) -> TcpStream {
@@ -256,7 +256,7 @@ impl Client {
         self.request(Method::POST, path).json(body)
     }
 
-    /// Posts an empty JSON object, and returns the answer.
+    /// Posts an empty JSON object, and returns the response.
     pub(crate) async fn call(&self, path: &str) -> Response {
         self.post(path, &json!({})).send().await.unwrap()
     }
@@ -298,14 +298,14 @@ impl Client {
     }
 
     pub(crate) async fn write(&self, name: &str, value: &Value) {
-        let answer = self.put(name, value).send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::NO_CONTENT);
+        let response = self.put(name, value).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::NO_CONTENT);
     }
 
     pub(crate) async fn sign_in(&self, user: &str) -> Value {
-        let answer = self.try_sign_in(user, false).await;
-        assert_eq!(answer.status(), StatusCode::OK, "{user} signs in");
-        json_of(answer).await
+        let response = self.try_sign_in(user, false).await;
+        assert_eq!(response.status(), StatusCode::OK, "{user} signs in");
+        json_of(response).await
     }
 
     pub(crate) async fn try_sign_in(&self, user: &str, remember: bool) -> Response {
@@ -318,9 +318,9 @@ impl Client {
     }
 
     pub(crate) async fn devices(&self) -> Vec<Value> {
-        let answer = self.get("/api/devices").send().await.unwrap();
-        assert_eq!(answer.status(), StatusCode::OK);
-        match json_of(answer).await {
+        let response = self.get("/api/devices").send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::OK);
+        match json_of(response).await {
             Value::Array(devices) => devices,
             other => panic!("not a list: {other}"),
         }
@@ -357,14 +357,14 @@ impl Client {
     }
 }
 
-pub(crate) async fn json_of(answer: Response) -> Value {
-    let text = answer.text().await.expect("a body");
+pub(crate) async fn json_of(response: Response) -> Value {
+    let text = response.text().await.expect("a body");
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("{error}: {text}"))
 }
 
 /// Returns the `Set-Cookie` headers of a response.
-pub(crate) fn set_cookies(answer: &Response) -> Vec<String> {
-    answer
+pub(crate) fn set_cookies(response: &Response) -> Vec<String> {
+    response
         .headers()
         .get_all("set-cookie")
         .iter()
@@ -379,14 +379,14 @@ pub(crate) fn pair(set_cookie: &str) -> &str {
 
 /// Checks that a response is a problem document with this status, and returns the last part of its
 /// type.
-pub(crate) async fn problem(answer: Response, status: u16) -> String {
-    assert_eq!(answer.status().as_u16(), status);
+pub(crate) async fn problem(response: Response, status: u16) -> String {
+    assert_eq!(response.status().as_u16(), status);
     assert_eq!(
-        answer.headers()["content-type"],
+        response.headers()["content-type"],
         "application/problem+json",
         "of {status}"
     );
-    let document = json_of(answer).await;
+    let document = json_of(response).await;
     assert_eq!(document["status"], status);
     assert!(
         document["title"]

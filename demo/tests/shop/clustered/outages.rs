@@ -9,9 +9,7 @@ use std::time::Instant;
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 
-use super::site::{
-    NAMES, Nodes, Site, foreign_cookie, is_certain, is_served_as_a_stranger, status,
-};
+use super::site::{NAMES, Nodes, Site, foreign_cookie, is_certain, is_served_as_anonymous, status};
 use crate::support::{Client, Server, eventually, host, json_of, now_ms, problem, set_cookies};
 
 #[tokio::test]
@@ -21,9 +19,9 @@ async fn a_server_is_ready_once_it_has_found_the_others() {
     let client = one.client();
     client.plant(&foreign_cookie().await);
     for path in ["/healthz", "/api/session"] {
-        let answer = client.get(path).send().await.unwrap();
-        assert_eq!(set_cookies(&answer), [""; 0]);
-        problem(answer, 503).await;
+        let response = client.get(path).send().await.unwrap();
+        assert_eq!(set_cookies(&response), [""; 0]);
+        problem(response, 503).await;
     }
     assert_eq!(one.metric("session_cluster_ready").await, 0);
     let servers = [one, nodes.start(1), nodes.start(2)];
@@ -33,7 +31,7 @@ async fn a_server_is_ready_once_it_has_found_the_others() {
 }
 
 #[tokio::test]
-async fn a_server_that_waits_says_why_in_its_probe_its_log_and_its_metrics() {
+async fn a_waiting_server_reports_why_in_its_probe_log_and_metrics() {
     let nodes = Nodes::new(&[]);
     // It accepts connections, and never answers.
     let seed = format!("{}:7002", nodes.host);
@@ -49,7 +47,7 @@ async fn a_server_that_waits_says_why_in_its_probe_its_log_and_its_metrics() {
     assert!(told.contains(&reason), "{told}");
     assert_eq!(obstacle(&server, "silent seed").await, 1);
     assert_eq!(obstacle(&server, "replaced or forgotten").await, 0);
-    // Its upkeep has been due meanwhile, but no user was turned away.
+    // Its cleanup has been due meanwhile, but no user was turned away.
     assert!(!server.log().contains("ERROR"), "{}", server.log());
 }
 
@@ -79,8 +77,8 @@ async fn a_server_that_was_replaced_is_not_healthy_and_serves_nobody() {
 }
 
 async fn health(server: &Server) -> (StatusCode, String) {
-    let answer = server.client().get("/healthz").send().await.unwrap();
-    (answer.status(), answer.text().await.unwrap())
+    let response = server.client().get("/healthz").send().await.unwrap();
+    (response.status(), response.text().await.unwrap())
 }
 
 async fn obstacle(server: &Server, reason: &str) -> u64 {
@@ -90,7 +88,7 @@ async fn obstacle(server: &Server, reason: &str) -> u64 {
 
 /// A load balancer sends requests to a server as soon as it says that it is ready.
 #[tokio::test]
-async fn a_server_that_says_it_is_ready_exchanges_sessions_with_all_others() {
+async fn a_ready_server_replicates_with_all_others() {
     let mut site = Site::start(&[]).await;
     for _ in 0..3 {
         site.servers[2].kill();
@@ -109,7 +107,7 @@ async fn a_server_that_says_it_is_ready_exchanges_sessions_with_all_others() {
 }
 
 #[tokio::test]
-async fn a_sign_out_while_one_server_hangs_takes_effect_at_all_that_answer() {
+async fn a_sign_out_while_one_server_hangs_takes_effect_on_the_others() {
     sign_out_while_one_server_hangs(Site::start(&[]).await).await;
 }
 
@@ -142,7 +140,7 @@ async fn sign_out_while_one_server_hangs(site: Site) -> StatusCode {
 }
 
 #[tokio::test]
-async fn the_server_that_made_a_session_is_killed_and_comes_back_with_all() {
+async fn a_killed_server_comes_back_with_all_sessions() {
     let mut site = Site::start(&[]).await;
     let [one, two, three] = site.client();
     three.sign_in("alice").await;
@@ -162,9 +160,9 @@ async fn the_server_that_made_a_session_is_killed_and_comes_back_with_all() {
     assert_eq!(out.unwrap().status(), StatusCode::NO_CONTENT);
     assert_eq!(thief.subject().await, None);
     // The server that is down might know the session and come back.
-    let stranger = site.servers[0].client();
-    stranger.plant(&foreign_cookie().await);
-    is_served_as_a_stranger(&stranger).await;
+    let anonymous = site.servers[0].client();
+    anonymous.plant(&foreign_cookie().await);
+    is_served_as_anonymous(&anonymous).await;
     assert_eq!(site.servers[0].events("uncertain_token").await, 1);
     let gone = "session_cluster_member_linked{node=\"three\"}";
     assert_eq!(site.servers[0].metric(gone).await, 0);
@@ -178,7 +176,7 @@ async fn the_server_that_made_a_session_is_killed_and_comes_back_with_all() {
     assert_eq!(three.entry("n").await, 8);
     assert_eq!(thief.at(&site.servers[2]).subject().await, None);
     // No server is missing any more.
-    is_certain(&site.servers[0], &stranger).await;
+    is_certain(&site.servers[0], &anonymous).await;
 }
 
 /// Each server in turn is stopped and started again, while users go on using the application
@@ -207,10 +205,7 @@ async fn a_rolling_restart_signs_nobody_out() {
         site.servers[index].terminate();
         assert!(site.servers[index].wait(), "{}", site.servers[index].log());
         let log = site.servers[index].log();
-        assert!(
-            log.contains("left the cluster: the others have all"),
-            "{log}"
-        );
+        assert!(log.contains("left the cluster: all changes"), "{log}");
         eventually("the others serve", async || {
             served.load(Ordering::Relaxed) > before + 20
         })
@@ -230,22 +225,22 @@ async fn a_rolling_restart_signs_nobody_out() {
 }
 
 /// Sends requests to the servers in turn, as a load balancer does, and tries the next server if one
-/// is down or not ready. Each answer must show the session `id` with its latest write.
+/// is down or not ready. Each response must show the session `id` with its latest write.
 async fn uses(clients: [Client; 3], id: String, is_over: Arc<AtomicBool>, served: Arc<AtomicU64>) {
     for turn in 0_usize.. {
         if is_over.load(Ordering::Relaxed) {
             return;
         }
         let client = &clients[turn % 3];
-        let Ok(answer) = client.get("/api/session").send().await else {
+        let Ok(response) = client.get("/api/session").send().await else {
             continue;
         };
-        assert_eq!(set_cookies(&answer), [""; 0]);
-        if answer.status() == StatusCode::SERVICE_UNAVAILABLE {
+        assert_eq!(set_cookies(&response), [""; 0]);
+        if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             continue;
         }
-        assert_eq!(answer.status(), StatusCode::OK);
-        let session = json_of(answer).await;
+        assert_eq!(response.status(), StatusCode::OK);
+        let session = json_of(response).await;
         assert_eq!(session["id"], *id, "at {}: {session}", NAMES[turn % 3]);
         served.fetch_add(1, Ordering::Relaxed);
         // The server may be shutting down, and then the outcome of the write is unknown.
@@ -254,15 +249,15 @@ async fn uses(clients: [Client; 3], id: String, is_over: Arc<AtomicBool>, served
 }
 
 #[tokio::test]
-async fn a_server_that_cannot_ask_the_others_serves_what_it_holds_and_takes_no_cookie_away() {
+async fn a_partitioned_server_serves_its_sessions_and_deletes_no_cookie() {
     let site = Site::start(&[]).await;
     let [one, ..] = site.client();
     one.sign_in("alice").await;
     let id = one.id().await;
-    let stranger = site.servers[0].client();
-    stranger.plant(&foreign_cookie().await);
-    is_certain(&site.servers[0], &stranger).await;
-    stranger.plant(&foreign_cookie().await);
+    let anonymous = site.servers[0].client();
+    anonymous.plant(&foreign_cookie().await);
+    is_certain(&site.servers[0], &anonymous).await;
+    anonymous.plant(&foreign_cookie().await);
     let certain = site.servers[0].events("unknown_token").await;
 
     for server in &site.servers[1..] {
@@ -272,20 +267,20 @@ async fn a_server_that_cannot_ask_the_others_serves_what_it_holds_and_takes_no_c
     let up = ["two", "three"].map(|name| format!("session_cluster_member_up{{node=\"{name}\"}}"));
     let mut are_up = 2;
     while are_up > 0 {
-        is_served_as_a_stranger(&stranger).await;
+        is_served_as_anonymous(&anonymous).await;
         assert_eq!(one.id().await, id, "what it holds it serves");
         are_up = 0;
         for metric in &up {
             are_up += site.servers[0].metric(metric).await;
         }
     }
-    is_served_as_a_stranger(&stranger).await;
+    is_served_as_anonymous(&anonymous).await;
     assert_eq!(site.servers[0].events("unknown_token").await, certain);
 
     for server in &site.servers[1..] {
         server.resume();
     }
-    is_certain(&site.servers[0], &stranger).await;
+    is_certain(&site.servers[0], &anonymous).await;
     for client in site.client() {
         client.plant(&one.cookie().unwrap());
         eventually("it is served", async || client.id().await == id).await;
@@ -293,21 +288,21 @@ async fn a_server_that_cannot_ask_the_others_serves_what_it_holds_and_takes_no_c
 }
 
 #[tokio::test]
-async fn who_is_of_another_authority_is_refused_and_the_metrics_say_how_it_stands() {
+async fn a_node_of_another_authority_is_refused_and_the_metrics_show_it() {
     let site = Site::start(&[]).await;
     let [one, ..] = site.client();
     one.sign_in("alice").await;
 
     // A node with the same cluster name, but with certificates of its own.
-    let stranger = Nodes {
+    let anonymous = Nodes {
         host: site.nodes.host.clone(),
         ..Nodes::new(&[])
     };
-    let host = &stranger.host;
+    let host = &anonymous.host;
     let store = format!("cluster://shop@{host}:7004?seeds={host}:7001");
     let listen = format!("{host}:3004");
     let flags = ["--listen", &listen, "--store", &store, "--node", "mallory"];
-    let _mallory = Server::start_in(stranger.place.path(), &flags);
+    let _mallory = Server::start_in(anonymous.place.path(), &flags);
     let refused = "session_cluster_refused_total{reason=\"certificate\"}";
     eventually("it is refused", async || {
         site.servers[0].metric(refused).await > 0
@@ -338,7 +333,7 @@ async fn who_is_of_another_authority_is_refused_and_the_metrics_say_how_it_stand
 }
 
 #[tokio::test]
-async fn who_comes_back_with_an_expired_cookie_while_a_node_is_down_gets_in_and_out() {
+async fn a_user_with_an_expired_cookie_signs_in_and_out_while_a_node_is_down() {
     let mut site = Site::start(&["--idle-timeout", "1s"]).await;
     let [client, ..] = site.client();
     let expires_at = client.sign_in("alice").await["expires_at"]
@@ -363,16 +358,16 @@ async fn who_comes_back_with_an_expired_cookie_while_a_node_is_down_gets_in_and_
 }
 
 #[tokio::test]
-async fn strangers_write_at_most_a_line_a_second_into_a_nodes_log() {
+async fn refused_connections_are_logged_at_most_once_a_second() {
     let host = host();
     let began = Instant::now();
     let store = format!("cluster://shop@{host}:7001?wait=100ms&plaintext");
     let server = Server::start(&["--store", &store, "--node", "one"]);
     for _ in 0..300 {
-        let mut stranger = std::net::TcpStream::connect((host.as_str(), 7001)).unwrap();
-        stranger.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
+        let mut anonymous = std::net::TcpStream::connect((host.as_str(), 7001)).unwrap();
+        anonymous.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
         // The connection was refused, or it was one too many at once.
-        let _ = stranger.read(&mut [0]);
+        let _ = anonymous.read(&mut [0]);
     }
     let refused = "session_cluster_refused_total{reason=\"oversized\"}";
     assert!(server.metric(refused).await > 0);

@@ -19,7 +19,7 @@ pub(super) struct Nodes {
     pub(super) place: tempfile::TempDir,
     pub(super) host: String,
     pub(super) flags: Vec<String>,
-    /// The time limit of a call to the store.
+    /// The timeout of a call to the store.
     pub(super) limit: &'static str,
 }
 
@@ -96,8 +96,8 @@ impl Site {
             })
             .await;
             for other in NAMES.iter().filter(|name| **name != NAMES[index]) {
-                for figure in ["up", "linked", "ready"] {
-                    let metric = format!("session_cluster_member_{figure}{{node=\"{other}\"}}");
+                for suffix in ["up", "linked", "ready"] {
+                    let metric = format!("session_cluster_member_{suffix}{{node=\"{other}\"}}");
                     eventually(&metric, async || server.metric(&metric).await == 1).await;
                 }
             }
@@ -124,18 +124,18 @@ pub(super) async fn status(client: &Client) -> StatusCode {
 }
 
 /// Checks that the client is served as a visitor who is not signed in, and keeps its cookie.
-pub(super) async fn is_served_as_a_stranger(client: &Client) {
-    let answer = client.get("/api/session").send().await.unwrap();
-    assert_eq!(answer.status(), StatusCode::OK);
-    assert_eq!(set_cookies(&answer), [""; 0]);
-    assert_eq!(json_of(answer).await["id"], Value::Null);
+pub(super) async fn is_served_as_anonymous(client: &Client) {
+    let response = client.get("/api/session").send().await.unwrap();
+    assert_eq!(response.status(), StatusCode::OK);
+    assert_eq!(set_cookies(&response), [""; 0]);
+    assert_eq!(json_of(response).await["id"], Value::Null);
 }
 
 /// Waits until the server is certain that no session belongs to the client's cookie.
 pub(super) async fn is_certain(server: &Server, client: &Client) {
     eventually("it is certain that there is none", async || {
         let before = server.events("unknown_token").await;
-        is_served_as_a_stranger(client).await;
+        is_served_as_anonymous(client).await;
         server.events("unknown_token").await > before
     })
     .await;

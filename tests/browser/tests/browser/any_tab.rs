@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::LIMIT;
+use crate::TIMEOUT;
 use crate::chromium::Tab;
 
 /// A tab of some browser.
@@ -27,13 +27,13 @@ pub(crate) trait AnyTab {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        if tokio::time::timeout(LIMIT, holds).await.is_err() {
+        if tokio::time::timeout(TIMEOUT, holds).await.is_err() {
             let page = self.value("location.href + '\\n' + document.body.innerText");
             panic!("it never came to {expression}:\n{:?}", page.await);
         }
     }
 
-    /// Waits until this stands somewhere on the page.
+    /// Waits until this appears somewhere on the page.
     async fn says(&self, text: &str) {
         self.shows(&format!("document.body.innerText.includes({text:?})"))
             .await;

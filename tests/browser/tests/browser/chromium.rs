@@ -1,4 +1,4 @@
-//! A real browser: Chromium, steered through its DevTools protocol.
+//! A real browser: Chromium, driven through its DevTools protocol.
 
 #![allow(
     clippy::unwrap_used,
@@ -29,14 +29,14 @@ use chromiumoxide::page::{Page, ScreenshotParams};
 use futures_util::StreamExt;
 use tokio::task::JoinHandle;
 
-use crate::LIMIT;
+use crate::TIMEOUT;
 
 /// A name by which the browser reaches this machine as if it were another one on the local network.
 pub(crate) const LAN_NAME: &str = "shop.lan";
 
 /// Names the browser's program; without it, the one on this machine is used.
 const PATH: &str = "SESSION_TEST_CHROMIUM";
-/// A folder for pictures, if somebody wants to look at them.
+/// A folder for pictures, if screenshots are wanted.
 const PICTURES: &str = "SESSION_TEST_PICTURES";
 
 /// A browser. Ends with [`Chromium::close`].
@@ -62,8 +62,8 @@ impl Chromium {
             .window_size(1280, 900)
             .viewport(None)
             .user_data_dir(&profile)
-            .launch_timeout(LIMIT)
-            .request_timeout(LIMIT);
+            .launch_timeout(TIMEOUT)
+            .request_timeout(TIMEOUT);
         if let Some(path) = std::env::var_os(PATH) {
             config = config.chrome_executable(PathBuf::from(path));
         }
@@ -124,9 +124,12 @@ pub(crate) struct Tab {
     page: Page,
 }
 
-/// Waits for the browser, within the time limit of all tests.
-async fn in_time<T, E: std::fmt::Debug>(what: &str, work: impl Future<Output = Result<T, E>>) -> T {
-    match tokio::time::timeout(LIMIT, work).await {
+/// Waits for the browser, within the timeout of all tests.
+async fn with_timeout<T, E: std::fmt::Debug>(
+    what: &str,
+    work: impl Future<Output = Result<T, E>>,
+) -> T {
+    match tokio::time::timeout(TIMEOUT, work).await {
         Ok(Ok(done)) => done,
         Ok(Err(error)) => panic!("{what}: {error:?}"),
         Err(_) => panic!("{what}: it takes too long"),
@@ -135,11 +138,11 @@ async fn in_time<T, E: std::fmt::Debug>(what: &str, work: impl Future<Output = R
 
 impl Tab {
     pub(crate) async fn open(&self, url: &str) {
-        in_time(url, self.page.goto(url)).await;
+        with_timeout(url, self.page.goto(url)).await;
     }
 
     pub(crate) async fn reload(&self) {
-        in_time("reload", self.page.reload()).await;
+        with_timeout("reload", self.page.reload()).await;
     }
 
     /// The present value of an expression; `None` while a page is being left for another.
@@ -152,7 +155,7 @@ impl Tab {
 
     /// Returns the value of an expression, in a page that stays.
     async fn evaluate(&self, expression: &str) -> serde_json::Value {
-        let result = in_time(expression, self.page.evaluate_expression(expression)).await;
+        let result = with_timeout(expression, self.page.evaluate_expression(expression)).await;
         result.value().cloned().unwrap_or_default()
     }
 
@@ -169,7 +172,7 @@ impl Tab {
 
     /// Waits until this holds, in the page that is then there.
     pub(crate) async fn shows(&self, expression: &str) {
-        self.shows_within(LIMIT, expression).await;
+        self.shows_within(TIMEOUT, expression).await;
     }
 
     pub(crate) async fn shows_within(&self, limit: Duration, expression: &str) {
@@ -184,7 +187,7 @@ impl Tab {
         }
     }
 
-    /// Waits until this stands somewhere on the page.
+    /// Waits until this appears somewhere on the page.
     pub(crate) async fn says(&self, text: &str) {
         let text = serde_json::to_string(text).unwrap();
         self.shows(&format!("document.body.innerText.includes({text})"))
@@ -193,27 +196,27 @@ impl Tab {
 
     /// Clicks where a person would: at the middle of what the selector names.
     pub(crate) async fn click(&self, selector: &str) {
-        in_time(selector, self.page.bring_to_front()).await;
+        with_timeout(selector, self.page.bring_to_front()).await;
         self.shows(&format!("document.querySelector({selector:?}) !== null"))
             .await;
         // Neither of these runs a script of the page's: that works where scripts are off.
-        let element = in_time(selector, self.page.find_element(selector)).await;
+        let element = with_timeout(selector, self.page.find_element(selector)).await;
         let node = element.backend_node_id;
         let into_view = ScrollIntoViewIfNeededParams::builder()
             .backend_node_id(node)
             .build();
-        in_time(selector, self.page.execute(into_view)).await;
+        with_timeout(selector, self.page.execute(into_view)).await;
         let place = GetContentQuadsParams::builder()
             .backend_node_id(node)
             .build();
-        let place = in_time(selector, self.page.execute(place)).await;
+        let place = with_timeout(selector, self.page.execute(place)).await;
         let corners = place.quads[0].inner();
         let middle = |at: usize| corners.iter().skip(at).step_by(2).sum::<f64>() / 4.0;
         let point = Point {
             x: middle(0),
             y: middle(1),
         };
-        in_time(selector, self.page.click(point)).await;
+        with_timeout(selector, self.page.click(point)).await;
     }
 
     /// Clicks, and waits until the next page has replaced this one, which may look the same.
@@ -226,26 +229,26 @@ impl Tab {
 
     pub(crate) async fn fill(&self, selector: &str, text: &str) {
         self.click(selector).await;
-        let element = in_time(selector, self.page.find_element(selector)).await;
-        in_time(selector, element.type_str(text)).await;
+        let element = with_timeout(selector, self.page.find_element(selector)).await;
+        with_timeout(selector, element.type_str(text)).await;
     }
 
     /// Presses a key, such as `Tab` or `Enter`, wherever the focus is.
     pub(crate) async fn press_key(&self, key: &str) {
-        in_time(key, self.page.bring_to_front()).await;
-        let page = in_time(key, self.page.find_element("body")).await;
-        in_time(key, page.press_key(key)).await;
+        with_timeout(key, self.page.bring_to_front()).await;
+        let page = with_timeout(key, self.page.find_element("body")).await;
+        with_timeout(key, page.press_key(key)).await;
     }
 
     pub(crate) async fn press_back(&self) {
-        // The page that runs it is left at once: there may be no answer.
+        // The page that runs it is left at once: there may be no response.
         self.value("history.back()").await;
     }
 
     /// The cookies that the browser holds for a page.
     pub(crate) async fn cookies(&self, url: &str) -> Vec<Cookie> {
         let cookies = GetCookiesParams::builder().url(url).build();
-        in_time("cookies", self.page.execute(cookies))
+        with_timeout("cookies", self.page.execute(cookies))
             .await
             .result
             .cookies
@@ -253,31 +256,31 @@ impl Tab {
 
     pub(crate) async fn without_scripts(&self) {
         let disabled = SetScriptExecutionDisabledParams::new(true);
-        in_time("no scripts", self.page.execute(disabled)).await;
+        with_timeout("no scripts", self.page.execute(disabled)).await;
     }
 
-    pub(crate) async fn is_wide(&self, width: i64, is_phone: bool) {
+    pub(crate) async fn set_width(&self, width: i64, is_phone: bool) {
         let metrics = SetDeviceMetricsOverrideParams::new(width, 800, 1.0, is_phone);
-        in_time("a size", self.page.execute(metrics)).await;
+        with_timeout("a size", self.page.execute(metrics)).await;
     }
 
-    pub(crate) async fn is_dark(&self) {
+    pub(crate) async fn prefer_dark(&self) {
         self.prefers("prefers-color-scheme", "dark").await;
     }
 
     /// Sets one preference of the person, and forgets the others.
     pub(crate) async fn prefers(&self, feature: &str, value: &str) {
         let features = vec![MediaFeature::new(feature, value)];
-        in_time(feature, self.page.emulate_media_features(features)).await;
+        with_timeout(feature, self.page.emulate_media_features(features)).await;
     }
 
-    /// Keeps a picture, if somebody wants one.
+    /// Saves a screenshot, if a folder is set for them.
     pub(crate) async fn picture(&self, name: &str) {
         if let Some(folder) = std::env::var_os(PICTURES) {
-            in_time(name, self.page.bring_to_front()).await;
+            with_timeout(name, self.page.bring_to_front()).await;
             let whole = ScreenshotParams::builder().full_page(true).build();
             let path = Path::new(&folder).join(name);
-            in_time(name, self.page.save_screenshot(whole, path)).await;
+            with_timeout(name, self.page.save_screenshot(whole, path)).await;
         }
     }
 }

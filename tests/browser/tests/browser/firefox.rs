@@ -1,4 +1,4 @@
-//! Firefox, steered through Marionette: JSON over a socket, each message behind its length.
+//! Firefox, driven through Marionette: JSON over a socket, each message behind its length.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufStream};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use crate::LIMIT;
+use crate::TIMEOUT;
 use crate::any_tab::AnyTab;
 
 /// Names the browser's program; without it, Debian's is used.
@@ -57,7 +57,7 @@ impl Firefox {
             .stderr(Stdio::null())
             .spawn()
             .expect("Firefox is installed: apt-get install firefox-esr");
-        let connecting = tokio::time::timeout(LIMIT, Connection::open(&profile));
+        let connecting = tokio::time::timeout(TIMEOUT, Connection::open(&profile));
         let connection = connecting.await.expect("Firefox starts");
         Self {
             process,
@@ -123,7 +123,7 @@ impl Connection {
         let message = format!("{}:{message}", message.len());
         self.stream.write_all(message.as_bytes()).await.unwrap();
         self.stream.flush().await.unwrap();
-        let answer = tokio::time::timeout(LIMIT, self.read()).await;
+        let answer = tokio::time::timeout(TIMEOUT, self.read()).await;
         let answer = answer.unwrap_or_else(|_| panic!("{command} takes too long"));
         match &answer[2] {
             Value::Null => Ok(answer[3].clone()),

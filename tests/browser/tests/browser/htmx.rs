@@ -22,9 +22,9 @@ const ORDERS: Key<u32> = Key::new("orders");
 /// Names the package that has htmx. `cargo xtask test --only browser` installs it.
 const PACKAGE: &str = "SESSION_TEST_HTMX";
 
-type Answer<T> = Result<T, SessionRejection>;
+type HandlerResult<T> = Result<T, SessionRejection>;
 
-async fn orders(user: SignedIn, session: Session) -> Answer<Html<String>> {
+async fn orders(user: SignedIn, session: Session) -> HandlerResult<Html<String>> {
     let (name, csrf) = (user.subject(), session.csrf_token().await?);
     let orders = session.get(ORDERS).await?.unwrap_or(0);
     Ok(Html(format!(
@@ -33,7 +33,7 @@ async fn orders(user: SignedIn, session: Session) -> Answer<Html<String>> {
     )))
 }
 
-async fn order(_: SignedIn, session: Session) -> Answer<String> {
+async fn order(_: SignedIn, session: Session) -> HandlerResult<String> {
     let orders = session.update(ORDERS, |orders| orders.unwrap_or(0) + 1);
     Ok(format!("Order {} is on its way.", orders.await?))
 }
@@ -48,16 +48,16 @@ async fn latest(_: SignedIn) -> String {
 }
 
 #[derive(Deserialize)]
-struct Way {
+struct SignInParams {
     #[serde(default)]
     return_to: String,
 }
 
 async fn sign_in(
     session: Session,
-    Query(way): Query<Way>,
+    Query(way): Query<SignInParams>,
     Form(user): Form<Vec<(String, String)>>,
-) -> Answer<Redirect> {
+) -> HandlerResult<Redirect> {
     let ticket = session.sessions().begin_sign_in(&user[0].1).await?;
     session.sign_in(SignIn::new(ticket)).await?;
     Ok(Redirect::to(return_path(&way.return_to)))

@@ -38,9 +38,9 @@ impl Lab {
         let request = Client::new()
             .get(format!("{}/{way}/api/lab/kept", self.base))
             .header("cookie", format!("node={server}"));
-        let answer = request.send().await.unwrap();
-        assert_eq!(answer.headers()["lab-server"], server);
-        answer.json::<Vec<Value>>().await.unwrap().len()
+        let response = request.send().await.unwrap();
+        assert_eq!(response.headers()["lab-server"], server);
+        response.json::<Vec<Value>>().await.unwrap().len()
     }
 
     /// Waits until the page shows as many dots as there are sessions, according to the servers that
@@ -187,7 +187,7 @@ async fn the_tour_shows_what_the_servers_say() {
         verdicts,
         [
             "you are alice",
-            "you are a stranger",
+            "you are anonymous",
             "you are alice",
             "refused"
         ]
@@ -248,7 +248,7 @@ async fn everything_can_be_killed_and_started() {
     };
     row(
         "changed",
-        ["You are blice", "You are a stranger", "Refused", "Refused"],
+        ["You are blice", "You are anonymous", "Refused", "Refused"],
     )
     .await;
     let kept = "The server keeps them";
@@ -270,7 +270,7 @@ const COUNT_MOTION: &str = "(() => {
 })()";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_lab_fits_every_screen_needs_no_mouse_and_keeps_still_if_told_to() {
+async fn the_lab_fits_every_screen_needs_no_mouse_and_respects_reduced_motion() {
     let lab = Lab::start();
     let chromium = Chromium::start().await;
     let device = chromium.other_device().await;
@@ -315,7 +315,7 @@ async fn the_lab_fits_every_screen_needs_no_mouse_and_keeps_still_if_told_to() {
     tab.shows("moved > 0").await;
     for (width, is_phone) in [(320, true), (375, true), (820, true), (1280, false)] {
         for step in ["1", "4", "6", "you"] {
-            tab.is_wide(width, is_phone).await;
+            tab.set_width(width, is_phone).await;
             tab.click(&format!("nav a[href='#{step}']")).await;
             tab.shows(&format!(
                 "innerWidth === {width} && document.documentElement.scrollWidth === {width}"

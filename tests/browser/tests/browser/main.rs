@@ -29,7 +29,7 @@ use people::fits;
 use server::Server;
 
 /// The timeout of everything that a browser does: a guard against hangs.
-const LIMIT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 async fn sign_in(tab: &Tab, server: &Server, user: &str, password: &str) {
     submit(tab, &server.base, user, password).await;
@@ -154,7 +154,7 @@ async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
             is_signed_in(&tab, "alice").await;
             assert_eq!(warnings(), 0);
         } else {
-            // Tests are debug builds, in which the answer says it, too.
+            // Tests are debug builds, in which the response says it, too.
             tab.says("for_plain_http").await;
             assert!(tab.cookies(&base).await.is_empty());
             assert_eq!(warnings(), 1);
@@ -164,7 +164,7 @@ async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_device_signs_out_the_other_which_is_told_at_once() {
+async fn one_device_signs_out_the_other_which_is_notified_at_once() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
     let (laptop, phone) = (chromium.other_device().await, chromium.other_device().await);
@@ -187,9 +187,9 @@ async fn one_device_signs_out_the_other_which_is_told_at_once() {
         .shows("document.querySelectorAll('.devices li').length === 1")
         .await;
 
-    // Without being asked, and without being loaded anew.
+    // Without a reload.
     phone.says("The session has ended").await;
-    phone.picture("told.png").await;
+    phone.picture("notified.png").await;
     phone.reload().await;
     phone.shows("document.querySelector('#who') === null").await;
     laptop.reload().await;
@@ -243,7 +243,7 @@ async fn two_tabs_share_a_session_and_see_each_other() {
     second
         .shows("document.querySelector('#total')?.textContent === '€ 7.60'")
         .await;
-    // The panel of the first tab hears of it.
+    // The panel of the first tab is notified.
     first.says("Its entries have changed").await;
     first
         .shows("document.querySelector('#session-details').innerText.includes('sencha')")
@@ -289,7 +289,7 @@ async fn pages_fit_a_phone_and_a_desktop() {
     let device = chromium.other_device().await;
     let tab = device.tab(&server.base).await;
     let sizes = [(320, true), (375, true), (820, true), (1280, false)];
-    for page in ["stranger", "sign-in", "shop", "devices", "nowhere"] {
+    for page in ["anonymous", "sign-in", "shop", "devices", "nowhere"] {
         match page {
             "shop" => {
                 for button in [ADD_ASSAM, ADD_SENCHA] {
@@ -302,11 +302,11 @@ async fn pages_fit_a_phone_and_a_desktop() {
                 server.sign_in_elsewhere().await;
                 tab.open(&server.base).await;
             }
-            "stranger" => tab.open(&server.base).await,
+            "anonymous" => tab.open(&server.base).await,
             path => tab.open(&format!("{}/{path}", server.base)).await,
         }
         for (width, is_phone) in sizes {
-            tab.is_wide(width, is_phone).await;
+            tab.set_width(width, is_phone).await;
             tab.shows("document.documentElement.scrollWidth <= window.innerWidth")
                 .await;
             tab.picture(&format!("{page}-{width}.png")).await;
@@ -315,16 +315,16 @@ async fn pages_fit_a_phone_and_a_desktop() {
         tab.shows("getComputedStyle(document.body).margin === '0px'")
             .await;
     }
-    tab.is_dark().await;
+    tab.prefer_dark().await;
     tab.open(&format!("{}/devices", server.base)).await;
     tab.picture("dark.png").await;
     chromium.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_page_plays_a_phone_whose_stolen_token_ends_its_session() {
+async fn a_reused_refresh_token_ends_the_session_of_the_simulated_phone() {
     let chromium = Chromium::start().await;
-    // Within the window, a used token gets the same answer again. Later it ends the session.
+    // Within the window, a used token gets the same response again. Later it ends the session.
     for (minutes, reused, asked) in [(10, "200", "200"), (0, "400", "401")] {
         let config = Config {
             token_life: Duration::from_secs(4 * 60 * 60),

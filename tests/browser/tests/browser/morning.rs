@@ -20,10 +20,10 @@ async fn is_at(tab: &impl AnyTab, shop: &Shop, path: &str) {
 }
 
 async fn morning(shop: &Shop, tab: &impl AnyTab, other: &impl AnyTab) {
-    // A visitor fills a cart. A page for members leads to the sign-in and back, and the cart comes
+    // A visitor fills a cart. A protected page leads to the sign-in and back, and the cart comes
     // along.
     tab.open(&shop.at("/")).await;
-    tab.says("Hello, stranger! 0 in the cart.").await;
+    tab.says("Hello, visitor! 0 in the cart.").await;
     tab.click("#add").await;
     tab.says("1 in the cart.").await;
     tab.click("#orders").await;

@@ -18,7 +18,7 @@ use session_tower::{
 use store_memory::MemoryStore;
 use tokio::net::TcpListener;
 
-use crate::LIMIT;
+use crate::TIMEOUT;
 use crate::chromium::{Chromium, LAN_NAME, Tab};
 
 const VISITS: Key<u32> = Key::new("visits");
@@ -45,7 +45,7 @@ impl Count {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(LIMIT, reached)
+        tokio::time::timeout(TIMEOUT, reached)
             .await
             .expect("requests");
     }
@@ -258,7 +258,7 @@ async fn a_page_that_another_site_embeds_keeps_its_session() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_form_without_an_origin_is_refused_with_the_way_out() {
+async fn a_form_without_an_origin_is_refused_with_a_hint() {
     let port = application(SessionLayer::for_plain_http, &Count::default()).await;
     let chromium = Chromium::start().await;
     let device = chromium.other_device().await;
@@ -278,7 +278,7 @@ async fn a_web_socket_opens_for_the_pages_for_which_forms_work() {
     let count = Count::default();
     let guarded = |sessions| {
         let guard = SameOrigin::new().with_unsafe_methods(true);
-        // The cookie comes along from every site: the guard alone decides.
+        // The cookie comes along from every site: CSRF protection alone decides.
         let cookie = CookieOptions::new().with_same_site(SameSite::None).build();
         let layer = SessionLayer::new(sessions).with_cookie(cookie.unwrap());
         layer.with_same_origin(guard)

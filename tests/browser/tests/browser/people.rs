@@ -1,4 +1,5 @@
-//! The support acts as a customer, a phone opens a web view, and an identity provider signs out.
+//! Support staff impersonate a customer, a phone opens a web view, and an identity provider signs
+//! out.
 
 use demo::Config;
 
@@ -9,7 +10,7 @@ use crate::{ADD_ASSAM, is_signed_in, sign_in};
 /// Looks at the page at the widths of a phone and of a desktop.
 pub(crate) async fn fits(tab: &Tab, name: &str) {
     for (width, is_phone) in [(375, true), (1280, false)] {
-        tab.is_wide(width, is_phone).await;
+        tab.set_width(width, is_phone).await;
         tab.shows("document.documentElement.scrollWidth <= window.innerWidth")
             .await;
         tab.picture(&format!("{name}-{width}.png")).await;
@@ -17,7 +18,7 @@ pub(crate) async fn fits(tab: &Tab, name: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn support_acts_as_a_customer_with_a_mark_on_every_page_and_goes_back_with_one_click() {
+async fn impersonation_shows_a_banner_on_every_page_and_ends_with_one_click() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
     let device = chromium.other_device().await;
@@ -46,7 +47,7 @@ async fn support_acts_as_a_customer_with_a_mark_on_every_page_and_goes_back_with
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_phone_opens_a_web_view_by_a_link_for_one_use() {
+async fn a_phone_opens_a_web_view_with_a_single_use_link() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
     let (phone, view, thief) = (
@@ -89,7 +90,7 @@ async fn a_phone_opens_a_web_view_by_a_link_for_one_use() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_signs_out_at_the_identity_provider_is_signed_out_of_the_shop() {
+async fn a_sign_out_at_the_identity_provider_ends_the_session_in_the_shop() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
     let device = chromium.other_device().await;

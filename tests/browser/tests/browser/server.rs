@@ -26,16 +26,16 @@ impl Server {
     }
 
     pub(crate) async fn metrics(&self) -> String {
-        let answer = Client::new().get(format!("{}/metrics", self.base)).send();
-        answer.await.unwrap().text().await.unwrap()
+        let response = Client::new().get(format!("{}/metrics", self.base)).send();
+        response.await.unwrap().text().await.unwrap()
     }
 
     /// Signs alice in on a device that is no browser.
     pub(crate) async fn sign_in_elsewhere(&self) {
         let body = json!({"user": "alice", "password": "wonderland", "remember": false});
         let sign_in = Client::new().post(format!("{}/api/sign-in", self.base));
-        let answer = sign_in.json(&body).send().await.unwrap();
-        assert!(answer.status().is_success());
+        let response = sign_in.json(&body).send().await.unwrap();
+        assert!(response.status().is_success());
     }
 }
 

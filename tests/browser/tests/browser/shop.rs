@@ -22,10 +22,10 @@ use tokio::task::AbortHandle;
 const CART: Key<u32> = Key::new("cart");
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
-type Answer<T> = Result<T, SessionRejection>;
+type HandlerResult<T> = Result<T, SessionRejection>;
 
-async fn home(session: Session, user: Option<SignedIn>) -> Answer<Html<String>> {
-    let name = user.map_or_else(|| "stranger".to_owned(), |user| user.subject().to_string());
+async fn home(session: Session, user: Option<SignedIn>) -> HandlerResult<Html<String>> {
+    let name = user.map_or_else(|| "visitor".to_owned(), |user| user.subject().to_string());
     let (cart, csrf) = (session.get(CART).await?, session.csrf_token().await?);
     Ok(Html(format!(
         "<p>Hello, {name}! {} in the cart.\
@@ -44,14 +44,14 @@ struct Add {
     csrf: String,
 }
 
-async fn add(session: Session, Form(form): Form<Add>) -> Answer<Redirect> {
+async fn add(session: Session, Form(form): Form<Add>) -> HandlerResult<Redirect> {
     session.require_same_origin(Some(&form.csrf)).await?;
     session.update(CART, |cart| cart.unwrap_or(0) + 1).await?;
     Ok(Redirect::to("/shop/"))
 }
 
 #[derive(Deserialize)]
-struct Way {
+struct SignInParams {
     #[serde(default)]
     return_to: String,
     #[serde(default)]
@@ -60,7 +60,7 @@ struct Way {
 
 async fn sign_in_form(
     user: Option<SignedIn>,
-    Query(way): Query<Way>,
+    Query(way): Query<SignInParams>,
 ) -> Result<Html<String>, Redirect> {
     let form = "<form method=post><input name=user required><input name=password type=password><button>Sign in</button>";
     match user {
@@ -81,9 +81,9 @@ struct Credentials {
 
 async fn sign_in(
     session: Session,
-    Query(way): Query<Way>,
+    Query(way): Query<SignInParams>,
     Form(form): Form<Credentials>,
-) -> Answer<Redirect> {
+) -> HandlerResult<Redirect> {
     let ticket = session.sessions().begin_sign_in(&form.user).await?;
     assert_eq!(form.password, "wonderland");
     session.sign_in(SignIn::new(ticket)).await?;
@@ -95,18 +95,18 @@ async fn orders(user: SignedIn) -> Html<String> {
     Html(format!("<p>The orders of {}.{form}", user.subject()))
 }
 
-async fn devices(user: SignedIn) -> Answer<Html<String>> {
+async fn devices(user: SignedIn) -> HandlerResult<Html<String>> {
     let count = user.devices().await?.len();
     let form = "<form method=post><button id=others>Sign out the others</button></form>";
     Ok(Html(format!("<p>{count} devices.{form}")))
 }
 
-async fn sign_out_others(user: RecentlySignedIn<300>) -> Answer<Redirect> {
+async fn sign_out_others(user: RecentlySignedIn<300>) -> HandlerResult<Redirect> {
     user.sign_out_others().await?;
     Ok(Redirect::to("/shop/devices"))
 }
 
-async fn phone_sign_in(tokens: Tokens, Json(user): Json<String>) -> Answer<Grant> {
+async fn phone_sign_in(tokens: Tokens, Json(user): Json<String>) -> HandlerResult<Grant> {
     let phone = tokens.new_session();
     let ticket = tokens.sessions().begin_sign_in(user).await?;
     phone.sign_in(SignIn::new(ticket)).await?;

@@ -12,9 +12,9 @@ use super::redirect::{to, to_sign_in};
 use crate::app::App;
 
 /// The signed-in user. Others are redirected to the sign-in page, which says why.
-pub(crate) struct Member(pub(crate) SignedIn);
+pub(crate) struct Authenticated(pub(crate) SignedIn);
 
-impl<S: Send + Sync> FromRequestParts<S> for Member {
+impl<S: Send + Sync> FromRequestParts<S> for Authenticated {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Response> {
@@ -39,9 +39,9 @@ impl<S: Send + Sync> FromRequestParts<S> for Member {
     }
 }
 
-/// Refuses what matters, such as paying, to somebody who acts as the user, and to users who signed
-/// in too long ago: they enter their password again, so that a stolen cookie is not enough. Returns
-/// where to send them.
+/// Refuses a sensitive action, such as paying, during an impersonation or after too old a sign-in.
+/// The user then confirms the password, so that a stolen cookie is not enough. Returns the
+/// redirect.
 pub(super) fn refusal(app: &App, user: &SignedIn, next: Next) -> Option<Redirect> {
     if user.in_person().is_err() {
         return Some(to(next.path(), Notice::InPersonOnly));

@@ -1,4 +1,4 @@
-//! Passing on the requests of the page, with what the page shows of them.
+//! The proxy for the page's requests. It adds headers that describe each exchange.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use super::trusted_cookie;
 const AS: HeaderName = HeaderName::from_static("lab-as");
 /// The name of the server that answered.
 const SERVER: HeaderName = HeaderName::from_static("lab-server");
-/// The duration of the answer, in microseconds.
+/// The duration of the response, in microseconds.
 const MICROS: HeaderName = HeaderName::from_static("lab-us");
 /// The cookies that the server got, shortened.
 const SENT: HeaderName = HeaderName::from_static("lab-sent");
@@ -30,11 +30,11 @@ const SET: HeaderName = HeaderName::from_static("lab-set");
 /// is public.
 const SHOWN: usize = 6;
 
-/// Returns the routes of the ways, and of the cookie that is simply believed.
+/// Returns the routes of the ways, and of the cookie that is simply trusted.
 pub(super) fn routes(farm: &Arc<Farm>) -> Router {
     let at = |place| {
         Router::new()
-            .fallback(pass_on)
+            .fallback(proxy)
             .with_state((Arc::clone(farm), place))
     };
     let ways = Strategy::ALL.into_iter();
@@ -46,7 +46,7 @@ pub(super) fn routes(farm: &Arc<Farm>) -> Router {
 
 /// Passes a request of the page on, with its cookies or those of a thief, and describes both ends
 /// in headers.
-async fn pass_on(
+async fn proxy(
     State((farm, place)): State<(Arc<Farm>, Place)>,
     request: Request<Body>,
 ) -> Response<Body> {
@@ -64,36 +64,37 @@ async fn pass_on(
         // A token says nothing about the browser's cookies.
         None => (own, !parts.headers.contains_key(AUTHORIZATION)),
     };
-    // The server sees the cookies of whoever the page plays, and no others.
+    // The server sees the cookies of the client that the page simulates, and no others.
     parts.headers.remove(COOKIE);
     parts
         .headers
         .extend(jar.header().map(|header| (COOKIE, header)));
     let request = Request::from_parts(parts, body);
-    let ((server, mut answer), took) = timed(async {
+    let ((server, mut response), took) = timed(async {
         match place {
             Some(strategy) => {
-                let turns = &farm.your_turns;
-                farm.balancer.send(strategy, turns, &request).await
+                let round_robin = &farm.your_round_robin;
+                farm.balancer.send(strategy, round_robin, &request).await
             }
-            None => (None, trusted_cookie::answer(&request)),
+            None => (None, trusted_cookie::respond(&request)),
         }
     })
     .await;
-    let set = Jar::set(answer.headers());
+    let set = Jar::set(response.headers());
     // What a thief gets must not end up in the visitor's browser.
     if is_own {
         let path = request.uri().path();
-        farm.you.remember(place, path, jar.clone(), server, &answer);
+        farm.you
+            .remember(place, path, jar.clone(), server, &response);
     } else {
-        answer.headers_mut().remove(SET_COOKIE);
+        response.headers_mut().remove(SET_COOKIE);
     }
-    let headers = answer.headers_mut();
+    let headers = response.headers_mut();
     show(headers, SERVER, server.unwrap_or_default());
     show(headers, MICROS, &took.as_micros().to_string());
     show(headers, SENT, &shortened(&jar));
     show(headers, SET, &shortened(&set));
-    answer.map(Body::from)
+    response.map(Body::from)
 }
 
 fn show(headers: &mut HeaderMap, name: HeaderName, text: &str) {
@@ -149,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_credential_only_the_beginning_is_shown() {
+    fn only_the_start_of_a_credential_is_shown() {
         let jar = jar(&[("id", "Kf3mQ0secret"), ("node", "b")]);
         assert_eq!(shortened(&jar), "id=Kf3mQ0... (12 characters); node=b");
     }
