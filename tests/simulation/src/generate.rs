@@ -6,7 +6,9 @@
 
 use fastrand::Rng;
 
-use crate::moves::{Claims, Device, FeedState, Login, Move, Names, Token, User, Via, name};
+use crate::moves::{
+    Claims, Code, Device, Edit, Factor, FeedState, Login, Move, Names, Token, User, Via, name,
+};
 use crate::setup::{Feature, Procedure, Setup};
 use crate::story::{Fault, Step, Story, Trouble};
 
@@ -18,50 +20,60 @@ const KINDS: &[Kind] = &[
     (3, |g| Move::ReadEverywhere(g.device())),
     (1, |g| Move::KeepReading(g.device())),
     (3, |g| Move::Write(g.device())),
-    (1, |g| Move::Remove(g.device())),
-    (1, |g| Move::WriteLookalike(g.device())),
+    (2, |g| Move::Remove(g.device())),
+    (2, |g| Move::WriteLookalike(g.device())),
     (2, |g| Move::TwoTabs(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoWrites(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoUpdates(g.browser(), g.rng.u8(..))),
-    (2, |g| Move::Checkout(g.browser())),
     (2, |g| Move::Renew(g.browser())),
     (2, |g| Move::OpenStream(g.browser())),
     (2, |g| Move::ListDevices(g.device())),
-    (1, |g| Move::LateResponse(g.any())),
+    (2, |g| Move::LateResponse(g.any())),
     (4, |g| Move::SignIn(g.browser(), g.login())),
     (3, |g| Move::Password(g.browser(), g.login())),
-    (4, |g| Move::SecondFactor(g.any())),
-    (1, |g| {
+    (5, |g| Move::SecondFactor(g.any())),
+    (2, |g| {
         Move::SignInRace(g.browser(), g.login(), g.rng.u8(..))
     }),
+    (4, |g| Move::SignInAs(g.device(), g.login(), g.meanwhile())),
+    (3, |g| {
+        Move::FirstFactor(g.browser(), g.login(), g.meanwhile())
+    }),
+    (7, |g| Move::EnterCode(g.any(), g.code())),
+    (5, |g| Move::EditUser(g.user(), g.edit())),
+    (3, |g| Move::ChangePassword(g.device())),
+    (3, |g| Move::Confirm(g.device(), g.factor())),
+    (2, |g| Move::Checkout(g.browser())),
+    (2, |g| Move::StepUp(g.browser())),
     (3, |g| Move::Impersonate(g.browser(), g.user())),
     (2, |g| Move::StopImpersonating(g.browser())),
-    (1, |g| Move::SignOut(g.device())),
-    (1, |g| Move::SignOutUnread(g.device())),
+    (2, |g| Move::SignOut(g.device())),
+    (2, |g| Move::SignOutUnread(g.device())),
     (3, |g| Move::SignOutOthers(g.device())),
     (2, |g| Move::SignOutEverywhere(g.device())),
-    (1, |g| Move::SignOutDevice(g.device(), g.any())),
+    (2, |g| Move::SignOutDevice(g.device(), g.any())),
     (3, |g| Move::ProviderLogout(g.claims())),
     (3, |g| Move::PhoneSignIn(g.phone(), g.login())),
     (4, |g| Move::Refresh(g.phone())),
     (2, |g| Move::RefreshTwice(g.phone(), g.rng.u8(..))),
     (2, |g| Move::RevokeToken(g.phone(), g.token())),
-    (1, |g| Move::PageToken(g.browser())),
+    (2, |g| Move::PageToken(g.browser())),
     (4, |g| Move::WebViewLink(g.phone())),
     (5, |g| Move::OpenWebView(g.browser())),
     (2, |g| Move::OpenWebViewTwice(g.browser(), g.rng.u8(..))),
     (3, |g| Move::Steal(g.any())),
     (2, |g| Move::StealBeforeExpiry(g.any())),
-    (1, |g| Move::StealAfterExpiry(g.any())),
-    (1, |_| Move::Probe),
-    (1, |g| Move::List(g.via())),
-    (1, |g| Move::Export(g.via(), g.user())),
+    (2, |g| Move::StealAfterExpiry(g.any())),
+    (2, |g| Move::StealForStepUp(g.any())),
+    (2, |_| Move::Probe),
+    (2, |g| Move::List(g.via())),
+    (2, |g| Move::Export(g.via(), g.user())),
     (1, |g| Move::EndUser(g.via(), g.user())),
     (1, |g| Move::EndSession(g.via(), g.any())),
     (1, |g| Move::EndAll(g.via())),
     (5, |g| Move::Wait(g.pick(&[2, 6, 20, 40, 70, 130]))),
     (3, |g| Move::Wait(60 * g.pick(&[6, 11, 16, 25, 50, 170]))),
-    (1, |g| Move::SetClock(g.skew())),
+    (3, |g| Move::SetClock(g.skew())),
     (3, |g| Move::SetFeeds(g.feed_state(), g.rng.u8(1..16))),
     (5, |g| Move::Deploy(g.procedure())),
     (4, |g| Move::DeployEverywhere(g.procedure())),
@@ -70,6 +82,10 @@ const KINDS: &[Kind] = &[
 /// Moves that do nothing without an earlier one, which a story therefore gets as well.
 const NEEDS: &[(&str, &str)] = &[
     ("SecondFactor", "Password"),
+    ("EnterCode", "FirstFactor"),
+    ("StepUp", "Confirm"),
+    ("StealForStepUp", "Confirm"),
+    ("StealForStepUp", "PageToken"),
     ("StopImpersonating", "Impersonate"),
     ("OpenWebView", "WebViewLink"),
     ("OpenWebViewTwice", "WebViewLink"),
@@ -90,6 +106,7 @@ const FEATURES: &[(Feature, f32)] = &[
     (Feature::FrequentRenewal, 0.5),
     (Feature::LimitRefuses, 0.4),
     (Feature::ForgivingRefresh, 0.5),
+    (Feature::Users, 0.55),
     (Feature::EagerThief, 0.6),
 ];
 
@@ -102,6 +119,8 @@ const PROCEDURES: &[Procedure] = &[
     Procedure::MoveStore,
     Procedure::ToggleCache,
     Procedure::ShortenTimeouts,
+    Procedure::AddUsers,
+    Procedure::AddUsers,
 ];
 
 const TROUBLES: &[fn(u8) -> Trouble] = &[
@@ -119,12 +138,13 @@ const TROUBLES: &[fn(u8) -> Trouble] = &[
     Trouble::SessionEndedMeanwhile,
     |_| Trouble::WrongKey,
     |_| Trouble::NoKey,
+    |_| Trouble::DatabaseDown,
 ];
 
 pub(crate) fn generate(seed: u64) -> Story {
     let mut generator = Generator::new(seed);
     let setup = generator.setup();
-    let kinds = generator.kinds();
+    let kinds = generator.kinds(&setup);
     let mut troubles = generator.some(TROUBLES);
     troubles.push(generator.pick(TROUBLES));
     let trouble_rate = generator.pick(&[0.0, 0.1, 0.3, 0.4]);
@@ -222,21 +242,24 @@ impl Generator {
     /// The first moves, in which nothing fails. Little can go wrong until people are signed in, and
     /// chance would seldom get as far as a web view, or stop in the middle of a procedure.
     fn prologue(&mut self, setup: &Setup) -> Vec<Move> {
-        let mut moves = self.arrival();
-        moves.extend(self.arrival());
+        let mut moves = self.arrival(setup);
+        moves.extend(self.arrival(setup));
         if self.chance(0.5) {
             let (procedure, servers) = (self.procedure(), setup.more_servers + 1);
             let restarts = 1 + self.below(2 * servers);
             moves.extend(std::iter::repeat_n(Move::Deploy(procedure), restarts));
         }
         if self.chance(0.6) {
-            moves.extend(self.arrival());
+            moves.extend(self.arrival(setup));
+        }
+        if self.chance(0.2) {
+            moves.push(Move::Password(self.browser(), self.login()));
         }
         moves
     }
 
     /// Somebody signs in, in one of the ways.
-    fn arrival(&mut self) -> Vec<Move> {
+    fn arrival(&mut self, setup: &Setup) -> Vec<Move> {
         use Move::{Impersonate, OpenWebView, PhoneSignIn, SignIn, WebViewLink};
         let (browser, phone, login) = (self.browser(), self.phone(), self.login());
         let (device, mut moves) = match self.below(8) {
@@ -254,6 +277,11 @@ impl Generator {
                 ],
             ),
             3 => (browser, vec![Move::Write(browser), SignIn(browser, login)]),
+            4 if setup.has(Feature::Users) => (browser, vec![Move::SignInAs(browser, login, None)]),
+            5 if setup.has(Feature::Users) => {
+                let first = Move::FirstFactor(browser, login, None);
+                (browser, vec![first, Move::EnterCode(0, self.code())])
+            }
             _ => (browser, vec![SignIn(browser, login)]),
         };
         moves.extend(self.pick(&[
@@ -266,7 +294,7 @@ impl Generator {
 
     /// Chooses the story's kinds of moves. Each is listed as often as its weight says, and a few
     /// more often.
-    fn kinds(&mut self) -> Vec<fn(&mut Self) -> Move> {
+    fn kinds(&mut self, setup: &Setup) -> Vec<fn(&mut Self) -> Move> {
         let names = move_names();
         let mut chosen = self.some(&Vec::from_iter(names.iter().map(String::as_str)));
         chosen.push(self.pick(&["SignIn", "Read"]));
@@ -277,6 +305,10 @@ impl Generator {
         }
         let kinds = KINDS.iter().zip(&names);
         let kinds = kinds.filter(|(_, name)| chosen.contains(&name.as_str()));
+        let may_have_users =
+            setup.has(Feature::Users) || self.procedures.contains(&Procedure::AddUsers);
+        let kinds =
+            kinds.filter(|((_, make), _)| may_have_users || !make(&mut Self::new(0)).needs_users());
         let kinds = kinds.flat_map(|((weight, make), _)| {
             std::iter::repeat_n(*make, weight * self.pick(&[1, 1, 1, 4]))
         });
@@ -317,6 +349,30 @@ impl Generator {
         let n = self.rng.u8(1..=2);
         let names = [Sub, Sub, Sid(n), Both(n), Both(n), Both(n), Pairwise(n)];
         Claims(self.user(), self.pick(&names))
+    }
+
+    fn edit(&mut self) -> Edit {
+        self.pick(&[
+            Edit::Ban,
+            Edit::Unban,
+            Edit::Unban,
+            Edit::Password,
+            Edit::Role,
+        ])
+    }
+
+    fn meanwhile(&mut self) -> Option<Edit> {
+        let edit = self.pick(&[Edit::Ban, Edit::Password, Edit::Password]);
+        self.chance(0.25).then_some(edit)
+    }
+
+    fn factor(&mut self) -> Factor {
+        self.pick(&[Factor::Password, Factor::Otp])
+    }
+
+    fn code(&mut self) -> Code {
+        use Code::{Cancel, Right, Wrong};
+        self.pick(&[Right, Right, Right, Wrong(1), Wrong(4), Cancel])
     }
 
     fn token(&mut self) -> Token {

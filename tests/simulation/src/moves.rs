@@ -29,7 +29,6 @@ pub(crate) enum Move {
     TwoWrites(Device, u8),
     /// Two tabs add to one counter at once.
     TwoUpdates(Device, u8),
-    Checkout(Device),
     Renew(Device),
     OpenStream(Device),
     ListDevices(Device),
@@ -41,6 +40,21 @@ pub(crate) enum Move {
     SecondFactor(usize),
     /// Signs in while the user is being signed out.
     SignInRace(Device, Login, u8),
+
+    // Signing in with the `Users` hook: `play/sign_in_as.rs`.
+    /// Here and below, an `Edit` comes between the verification of the row and `sign_in_as`.
+    SignInAs(Device, Login, Option<Edit>),
+    FirstFactor(Device, Login, Option<Edit>),
+    EnterCode(usize, Code),
+
+    // The application's users: `play/users.rs`.
+    EditUser(User, Edit),
+    ChangePassword(Device),
+    Confirm(Device, Factor),
+    /// Requests a route that needs a recent sign-in.
+    Checkout(Device),
+    /// Requests a route that needs a recent one-time code.
+    StepUp(Device),
 
     // Staff: `play/impersonation.rs`.
     Impersonate(Device, User),
@@ -75,6 +89,8 @@ pub(crate) enum Move {
     StealBeforeExpiry(usize),
     /// Waits until it has just expired.
     StealAfterExpiry(usize),
+    /// Tries a cookie or an access token that works on the route of `StepUp`.
+    StealForStepUp(usize),
 
     // The command `sessions`: `play/operator.rs`.
     List(Via),
@@ -105,6 +121,7 @@ impl Move {
             Self::SignOut(_)
                 | Self::SignOutUnread(_)
                 | Self::SignOutOthers(_)
+                | Self::ChangePassword(_)
                 | Self::SignOutEverywhere(_)
                 | Self::SignOutDevice(..)
                 | Self::StopImpersonating(_)
@@ -122,8 +139,20 @@ impl Move {
         self.lets_time_pass()
             || matches!(
                 self,
-                Self::LateResponse(_) | Self::SetClock(_) | Self::SetFeeds(..)
+                Self::LateResponse(_) | Self::SetClock(_) | Self::EditUser(..) | Self::SetFeeds(..)
             )
+    }
+
+    /// Whether only a server with the `Users` hook has a handler for it.
+    pub(crate) const fn needs_users(self) -> bool {
+        matches!(
+            self,
+            Self::SignInAs(..)
+                | Self::FirstFactor(..)
+                | Self::EnterCode(..)
+                | Self::ChangePassword(_)
+                | Self::Confirm(..)
+        )
     }
 
     pub(crate) const fn lets_time_pass(self) -> bool {
@@ -170,6 +199,8 @@ pub(crate) enum User {
 }
 
 impl User {
+    pub(crate) const ALL: [Self; 2] = [Self::Alice, Self::Bob];
+
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Alice => "alice",
@@ -182,6 +213,39 @@ impl fmt::Display for User {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
+}
+
+/// A change to a row of the application's users.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Edit {
+    Ban,
+    Unban,
+    Password,
+    Role,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Factor {
+    Password,
+    Otp,
+}
+
+impl Factor {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Password => "pwd",
+            Self::Otp => "otp",
+        }
+    }
+}
+
+/// A user's input on the page of the second factor.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Code {
+    Right,
+    /// So many wrong codes, one after the other.
+    Wrong(u8),
+    Cancel,
 }
 
 /// The user and the method of a sign-in.

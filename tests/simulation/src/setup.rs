@@ -52,6 +52,8 @@ pub(crate) enum Feature {
     LimitRefuses,
     /// `forgive_lost_answers`.
     ForgivingRefresh,
+    /// The `Users` hook, from the beginning.
+    Users,
     /// A thief tries each credential on each server as soon as it must be refused there.
     EagerThief,
 }
@@ -82,6 +84,7 @@ impl Setup {
                 stores: Stores::Old,
             },
             is_cached: self.has(Feature::Cached),
+            has_users: self.has(Feature::Users),
             lifetime: Lifetime {
                 absolute: Lifetime::LONGEST,
                 idle: self.has(Feature::IdleTimeout).then_some(30 * MINUTE),
@@ -95,6 +98,8 @@ impl Setup {
 pub(crate) struct Settings {
     pub(crate) storage: Storage,
     pub(crate) is_cached: bool,
+    /// Set if it has the `Users` hook.
+    pub(crate) has_users: bool,
     /// The timeouts of sign-ins that set none of their own.
     pub(crate) lifetime: Lifetime,
 }
@@ -161,6 +166,8 @@ pub(crate) enum Procedure {
     MoveStore,
     ToggleCache,
     ShortenTimeouts,
+    /// Sets the `Users` hook.
+    AddUsers,
 }
 
 impl Procedure {
@@ -194,6 +201,7 @@ impl Procedure {
                 stages.map(with_stores).into()
             }
             (Self::ToggleCache, _) => vec![change(&|to| to.is_cached ^= true)],
+            (Self::AddUsers, _) => vec![change(&|to| to.has_users = true)],
             (Self::ShortenTimeouts, _) => vec![change(&|to| to.lifetime = Lifetime::SHORT)],
             (Self::ToggleHiddenUsers | Self::MoveStore, _) => Vec::new(),
         }

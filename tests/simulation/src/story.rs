@@ -43,6 +43,8 @@ pub(crate) enum Trouble {
     WrongKey,
     /// A server that was started without encryption takes the step.
     NoKey,
+    /// The application's database of users fails.
+    DatabaseDown,
 }
 
 /// A way in which a call to the store fails.

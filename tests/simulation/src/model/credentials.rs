@@ -70,8 +70,20 @@ impl Model<'_> {
         self.credentials.len() - 1
     }
 
-    /// The end of a credential or of its session, as the current server must see it.
+    /// The end of a credential, of its session or of its users, as the current server must see it.
     pub(crate) fn last_moment(&self, c: CredentialNo) -> End {
+        let s = self.credentials[c].session;
+        self.stored_end(c)
+            .or(self.owner_end(s))
+            .or(self.customer_end(s))
+    }
+
+    /// Whether the store accepts a credential, whatever has become of its users.
+    pub(crate) fn is_stored(&self, c: CredentialNo) -> Truth {
+        self.stored_end(c).is_ahead(self.now)
+    }
+
+    fn stored_end(&self, c: CredentialNo) -> End {
         let credential = &self.credentials[c];
         let session = self.end_of(credential.session, Some(self.server.lifetime));
         self.as_seen(credential.end.or(session), CACHE_BOUND)
@@ -125,7 +137,7 @@ impl Model<'_> {
     /// client another session.
     pub(crate) fn present(&mut self, c: CredentialNo, is_kept: bool, happens: Truth) {
         let Credential { form, session, .. } = self.credentials[c];
-        let happens = happens.min(self.unless_troubled()).min(self.works(c));
+        let happens = happens.min(self.unless_troubled()).min(self.is_stored(c));
         if let Some(replaced) = self.sessions[session].replaces {
             self.sign_out(replaced, happens, "a new sign-in's first request");
         }

@@ -108,6 +108,8 @@ fn matches_cause(event: EventKind, cause: &str) -> bool {
         "sign_out_others" | "sign_out_device" => EndCause::SignOutOthers,
         "sign_out_everywhere" => EndCause::SignOutEverywhere,
         "the provider's logout" => EndCause::Provider,
+        "a ban" => EndCause::UserGone,
+        "a new password" => EndCause::StampChanged,
         "the reuse of a refresh token" => EndCause::ReuseSuspected,
         _ if cause.starts_with("`sessions end") => EndCause::Staff,
         _ => return true,

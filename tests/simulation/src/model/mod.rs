@@ -3,10 +3,11 @@
 //!
 //! # The promises
 //!
-//! 1. **Signing out is final.** Nothing opens a session that has ended.
+//! 1. **Signing out is final.** Nothing opens a session that has ended, nor, with the `Users` hook,
+//!    one whose user is banned or has a new password.
 //! 2. **Nobody is signed out without a cause** that the model knows.
 //! 3. **Success is true.** What was acknowledged holds, and nothing valid is refused.
-//! 4. **Nobody is anybody else,** and nobody reads another's entries.
+//! 4. **Nobody is anybody else,** and nobody reads another's entries or gains their factors.
 //! 5. **Lists and events are true.**
 //! 6. **A server that cannot keep these promises says so,** with an error or "not ready".
 //!
@@ -39,12 +40,15 @@
 //!   retry then does not find (`docs/security.md`).
 //! - **E13** If the store fails during the command, or another sign-out races with it, the end of a
 //!   web view or an impersonation may be reported twice (the same).
+//! - **E14** For 30 s after a `change_password` that failed, its session may get 503 if the
+//!   password has changed (the same).
 
 mod credentials;
 mod lists;
 mod sessions;
 mod sign_ins;
 mod time;
+mod users;
 
 use std::time::Duration;
 
@@ -54,6 +58,9 @@ pub(crate) use self::sessions::{Kind, Session, SessionNo};
 use self::sign_ins::Revocation;
 pub(crate) use self::sign_ins::{Attempt, Revoked};
 pub(crate) use self::time::{End, Moment, Truth};
+pub(crate) use self::users::Proof;
+use self::users::{Account, Stamp};
+use crate::moves::User;
 use crate::setup::{CACHE_BOUND, Lifetime, Settings, Setup};
 
 /// A broken promise.
@@ -84,6 +91,7 @@ pub(crate) struct Model<'a> {
     pub(crate) sessions: Vec<Session>,
     pub(crate) credentials: Vec<Credential>,
     revocations: Vec<Revocation>,
+    accounts: [Account; 2],
     /// The sessions whose end must be reported before the step is over, each with its cause.
     unreported: Vec<(SessionNo, &'static str)>,
     /// The sessions whose end has been reported.
@@ -97,7 +105,8 @@ pub(crate) struct Model<'a> {
     pub(crate) now: Moment,
     /// The settings of the server that takes the current step.
     pub(crate) server: Settings,
-    /// Set if a call to the store has failed in the current step, or its server is misconfigured.
+    /// Set if the store or the database has failed in the current step, or its server is
+    /// misconfigured.
     pub(crate) is_troubled: bool,
     /// Set if the current step only leaves a notice of what it ends, for a server to report.
     pub(crate) reports_later: bool,
@@ -115,6 +124,7 @@ impl<'a> Model<'a> {
             sessions: Vec::new(),
             credentials: Vec::new(),
             revocations: Vec::new(),
+            accounts: User::ALL.map(Account::new),
             unreported: Vec::new(),
             reported: Vec::new(),
             shortest: server.lifetime,

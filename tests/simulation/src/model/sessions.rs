@@ -4,9 +4,9 @@ use std::ops::{Range, RangeInclusive};
 
 use session_core::SessionId;
 
-use super::{End, Model, Moment, Truth};
+use super::{End, Model, Moment, Proof, Stamp, Truth};
 use crate::moves::{Claims, User};
-use crate::setup::{Lifetime, MINUTE, Storage};
+use crate::setup::{CACHE_BOUND, Lifetime, MINUTE, Storage};
 
 /// An index into [`Model::sessions`].
 pub(crate) type SessionNo = usize;
@@ -27,6 +27,8 @@ pub(crate) struct Session {
     pub(crate) storage: Storage,
     /// Set once a server has dropped the key under which it began (E7).
     pub(crate) is_abandoned: bool,
+    pub(super) stamp: Stamp,
+    pub(crate) proofs: Vec<Proof>,
 
     pub(crate) began: Moment,
     pub(super) last_used: Moment,
@@ -114,6 +116,8 @@ impl Model<'_> {
             is_presented: false,
             storage: self.server.storage,
             is_abandoned: false,
+            stamp: Stamp::NONE,
+            proofs: Vec::new(),
             began: self.now,
             last_used: self.now,
             lifetime: Lifetime::VISITOR,
@@ -126,7 +130,8 @@ impl Model<'_> {
         self.sessions.len() - 1
     }
 
-    /// Makes a new session a web view or an impersonation. It has the outer one's timeouts.
+    /// Makes a new session a web view or an impersonation. It has the outer one's timeouts, and a
+    /// web view its factors.
     pub(crate) fn nest(&mut self, s: SessionNo, kind: Kind, user: Option<User>) {
         let outer = &self.sessions[kind.outer().unwrap()];
         self.sessions[s] = Session {
@@ -134,6 +139,10 @@ impl Model<'_> {
             user,
             lifetime: outer.lifetime,
             takes_defaults: outer.takes_defaults,
+            proofs: match kind {
+                Kind::WebView(_) => outer.proofs.clone(),
+                _ => Vec::new(),
+            },
             ..self.sessions[s].clone()
         };
     }
@@ -159,6 +168,11 @@ impl Model<'_> {
         }
         let outer = session.kind.outer();
         outer.map_or(end, |outer| end.or(self.end_of(outer, defaults)))
+    }
+
+    /// The end of a session as the current server sees it, through its cache.
+    pub(super) fn seen_end_of(&self, s: SessionNo) -> End {
+        self.as_seen(self.end_of(s, Some(self.server.lifetime)), CACHE_BOUND)
     }
 
     /// Records a use, which is also one of the outer session.

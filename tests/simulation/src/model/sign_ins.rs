@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Checked, End, Kind, Model, Moment, SessionNo, Truth, ensure};
-use crate::moves::{Claims, Device, Login, User};
+use super::{Checked, End, Kind, Model, Moment, Proof, SessionNo, Truth, ensure};
+use crate::moves::{Claims, Device, Factor, Login, User};
 use crate::setup::{Feature, Lifetime, Storage};
 
 const TICKET_LIFE: Duration = Duration::from_secs(10 * 60);
@@ -15,6 +15,10 @@ pub(crate) struct Attempt {
     pub(crate) login: Login,
     pub(crate) began: Moment,
     pub(crate) storage: Storage,
+    /// The password in the row that was verified; `None` with a ticket.
+    pub(crate) password: Option<u32>,
+    /// Set if a one-time code completes it.
+    pub(crate) has_code: bool,
 }
 
 impl Attempt {
@@ -90,6 +94,15 @@ impl Model<'_> {
         });
     }
 
+    /// Whether the user of a sign-in is banned, or has another password than the verified one.
+    pub(crate) fn is_outdated(&self, attempt: Attempt) -> bool {
+        let user = attempt.login.user();
+        self.is_banned(user)
+            || attempt
+                .password
+                .is_some_and(|it| it != self.row(user).password)
+    }
+
     /// Whether a sign-in must be refused as revoked.
     pub(crate) fn is_revoked(&self, attempt: Attempt) -> Truth {
         let is_recent = |moment| End::after(moment, TICKET_LIFE, "").is_ahead(self.now);
@@ -110,6 +123,7 @@ impl Model<'_> {
         // E6.
         let spans_a_step = Truth::from(attempt.storage != self.server.storage).perhaps();
         let otherwise = spans_a_step.max(!is_recent(attempt.began));
+        let otherwise = otherwise.max(self.is_outdated(attempt).into());
         let refusals = self.revocations.iter().map(refuses);
         refusals.fold(otherwise, Truth::max)
     }
@@ -123,8 +137,9 @@ impl Model<'_> {
     ) -> bool {
         // What this very request ends, it may end only after the sign-in.
         let end = |s| {
-            self.end_of(s, defaults)
-                .noticed_within(Duration::from_millis(1))
+            let outdated = self.owner_end(s).only_if(defaults.is_some().into());
+            let end = self.end_of(s, defaults).or(outdated);
+            end.noticed_within(Duration::from_millis(1))
         };
         let may_live = |s| end(s).is_ahead(self.now) != Truth::No;
         let others = self.sessions_of(user).into_iter();
@@ -132,8 +147,8 @@ impl Model<'_> {
         self.setup.limit.is_some_and(|max| others.count() >= max)
     }
 
-    /// Whether the limit may refuse a sign-in. Sessions that have run out of shortened timeouts
-    /// do not count.
+    /// Whether the limit may refuse a sign-in. Sessions that have run out of shortened timeouts, or
+    /// have an outdated stamp, do not count.
     pub(crate) fn may_refuse(&self, user: User, replaces: Option<SessionNo>) -> bool {
         // E11.
         let step = self.now.earliest..=self.now.latest;
@@ -150,6 +165,12 @@ impl Model<'_> {
         user: User,
         replaces: Option<SessionNo>,
     ) -> Checked {
+        if self.setup.has(Feature::LimitRefuses) {
+            for s in self.sessions_of(user) {
+                let is_outdated = !self.owner_end(s).is_ahead(self.now);
+                self.end_silently(s, is_outdated.perhaps(), "a new password");
+            }
+        }
         for &s in evicted {
             let session = &self.sessions[s];
             ensure!(session.user == Some(user), "the limit evicts another user");
@@ -187,15 +208,34 @@ impl Model<'_> {
         previous: Option<SessionNo>,
     ) -> Checked {
         let user = attempt.login.user();
+        // A user who signs in again stays remembered.
+        let remembered =
+            previous.filter(|it| self.is_remembered(*it) && self.sessions[*it].user == Some(user));
+        let lifetime = attempt
+            .lifetime()
+            .or(remembered.map(|it| self.sessions[it].lifetime));
         let session = &mut self.sessions[s];
         (session.kind, session.user) = (Kind::SignedIn, Some(user));
         session.claims = attempt.claims();
         session.replaces = previous;
-        session.lifetime = attempt.lifetime().unwrap_or(self.server.lifetime);
-        session.takes_defaults = attempt.lifetime().is_none();
+        session.lifetime = lifetime.unwrap_or(self.server.lifetime);
+        session.takes_defaults = lifetime.is_none();
+        let proof = |factor, at| Proof {
+            factor,
+            at,
+            happened: Truth::Yes,
+            since: 0,
+        };
+        session.proofs = vec![proof(attempt.has_code.then_some(Factor::Otp), self.now)];
+        if attempt.password.is_some() {
+            session
+                .proofs
+                .push(proof(Some(Factor::Password), attempt.began));
+        }
         if let Some(outlived) = session.outlives.take() {
             self.sign_out(outlived, Truth::Maybe, "a sign-in");
         }
+        self.stamp(s, self.server.has_users.into());
         if let Some(previous) = previous {
             self.take_over(s, previous);
         }

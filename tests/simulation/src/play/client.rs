@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::sign_in::KeptTicket;
+use super::sign_in_as::Pending;
 use crate::model::{CredentialNo, Form, Model, SessionNo};
 
 pub(super) const SESSION_COOKIE: &str = "__Host-id";
@@ -16,8 +17,9 @@ pub(super) struct Client {
     bypass_cookie: Option<(String, Duration)>,
     /// The last write that this cookie covers: its session, and its place among the notes.
     pub(super) written: Option<(SessionNo, usize)>,
-    /// A sign-in that waits for its second factor.
+    /// The sign-ins that wait for a second factor: with `keep_ticket`, and with `sign_in_as`.
     pub(super) kept_ticket: Option<KeptTicket>,
+    pub(super) pending: Option<Pending>,
     /// Responses that have yet to arrive.
     pub(super) late: Vec<Delivery>,
 }

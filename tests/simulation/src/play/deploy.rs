@@ -178,6 +178,8 @@ fn change(from: Settings, to: Settings) -> String {
         format!("with hide_users = {}", after.hides_users)
     } else if from.is_cached != to.is_cached {
         format!("with cache = {}", to.is_cached)
+    } else if from.has_users != to.has_users {
+        "with the `Users` hook".to_owned()
     } else if from.lifetime != to.lifetime {
         format!("with {:?}", to.lifetime)
     } else {

@@ -3,8 +3,8 @@
 use session_core::SessionHandle;
 
 use super::Player;
-use super::request::Route;
-use crate::model::{Checked, Kind, SessionNo, Truth, ensure};
+use super::request::{Outcome, Route};
+use crate::model::{Checked, CredentialNo, Kind, SessionNo, Truth, ensure};
 use crate::moves::{Device, User};
 
 impl Player<'_> {
@@ -15,7 +15,12 @@ impl Player<'_> {
         let is_staff = |s: &SessionNo| self.model.sessions[*s].kind == Kind::SignedIn;
         let staff = reply.opened.filter(is_staff);
         let [_, in_person] = self.in_person(reply.opened);
-        let refusals = [("not-signed-in", staff.is_none().into()), in_person];
+        let unknown = ("unknown-user", self.model.is_banned(user).into());
+        let refusals = [
+            ("not-signed-in", staff.is_none().into()),
+            in_person,
+            unknown,
+        ];
         let happens = reply.expect("an impersonation", &refusals)?;
         let Some(staff) = staff.filter(|_| happens != Truth::No) else {
             return Ok(());
@@ -26,6 +31,41 @@ impl Player<'_> {
         }
         let s = reply.created.unwrap_or_else(|| model.create(None));
         model.nest(s, kind, Some(user));
+        Ok(())
+    }
+
+    /// Checks the response to a request whose credential `c` is that of an impersonation of a
+    /// banned user: it is refused, and its `cookie` takes the staff member back to their session.
+    pub(super) fn return_to_staff(
+        &mut self,
+        c: CredentialNo,
+        outcome: &Outcome,
+        cookie: Option<CredentialNo>,
+    ) -> Checked {
+        let (model, cause) = (&mut self.model, "the customer's ban");
+        let s = model.credentials[c].session;
+        let staff = model.device_of(s);
+        let is_due = model
+            .is_stored(c)
+            .min(model.owner_end(s).is_ahead(model.now));
+        // Another request may have been faster.
+        let is_alone = Truth::from(!self.world.network.is_slow()).max(Truth::Maybe);
+        let mut happens = is_due.min(is_alone).min(model.unless_troubled());
+        if matches!(outcome, Outcome::Refused(it) if it == "unknown-user") {
+            let is_back = cookie.is_some_and(|it| model.credentials[it].session == staff);
+            ensure!(
+                is_back && is_due.allows(true),
+                "{cause} gives a wrong cookie"
+            );
+            happens = Truth::Yes;
+        } else {
+            ensure!(
+                happens != Truth::Yes,
+                "{cause} is not refused as unknown-user"
+            );
+        }
+        model.end(s, happens, cause);
+        model.revoke_cookies(staff, cookie, happens, cause);
         Ok(())
     }
 

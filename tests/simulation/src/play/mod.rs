@@ -15,9 +15,11 @@ mod pages;
 mod races;
 mod request;
 mod sign_in;
+mod sign_in_as;
 mod sign_out;
 mod thief;
 mod tokens;
+mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -148,6 +150,9 @@ impl<'a> Player<'a> {
     }
 
     async fn act(&mut self, action: Move) -> Checked {
+        if action.needs_users() && !self.server.settings.has_users {
+            return Ok(());
+        }
         match action {
             Move::Read(device) => self.read(device).await,
             Move::ReadEverywhere(device) => self.read_everywhere(device).await,
@@ -158,7 +163,7 @@ impl<'a> Player<'a> {
             Move::TwoTabs(browser, seed) => self.two_tabs(browser, seed).await,
             Move::TwoWrites(browser, seed) => self.two_writes(browser, seed).await,
             Move::TwoUpdates(browser, seed) => self.two_updates(browser, seed).await,
-            Move::Checkout(browser) => self.checkout(browser).await,
+
             Move::Renew(browser) => self.renew(browser).await,
             Move::OpenStream(browser) => self.open_stream(browser).await,
             Move::ListDevices(device) => self.list_devices(device).await,
@@ -168,6 +173,18 @@ impl<'a> Player<'a> {
             Move::Password(browser, login) => self.password(browser, login).await,
             Move::SecondFactor(nth) => self.second_factor(nth).await,
             Move::SignInRace(browser, login, seed) => self.race(browser, login, seed).await,
+
+            Move::SignInAs(device, login, edit) => self.sign_in_as(device, login, edit).await,
+            Move::FirstFactor(browser, login, edit) => {
+                self.first_factor(browser, login, edit).await
+            }
+            Move::EnterCode(nth, code) => self.enter_code(nth, code).await,
+
+            Move::EditUser(user, edit) => self.edit_user(user, edit),
+            Move::ChangePassword(device) => self.change_password(device).await,
+            Move::Confirm(device, factor) => self.confirm(device, factor).await,
+            Move::Checkout(browser) => self.prove(browser, Route::Checkout).await,
+            Move::StepUp(browser) => self.prove(browser, Route::StepUp).await,
 
             Move::Impersonate(browser, user) => self.impersonate(browser, user).await,
             Move::StopImpersonating(browser) => self.stop_impersonating(browser).await,
@@ -191,6 +208,7 @@ impl<'a> Player<'a> {
             Move::Steal(nth) => self.steal(nth).await,
             Move::StealBeforeExpiry(nth) => self.steal_before_expiry(nth).await,
             Move::StealAfterExpiry(nth) => self.steal_after_expiry(nth).await,
+            Move::StealForStepUp(nth) => self.steal_for_step_up(nth).await,
 
             Move::List(via) => self.list(via).await,
             Move::Export(via, user) => self.export(via, user).await,
@@ -224,6 +242,7 @@ impl<'a> Player<'a> {
         match self.trouble {
             Some(Trouble::Store(fault, good_calls)) => self.world.network.fail(fault, good_calls),
             Some(Trouble::SlowStore(seed)) => self.world.network.slow_down(seed),
+            Some(Trouble::DatabaseDown) => self.world.database.set_down(true),
             Some(trouble @ (Trouble::WrongKey | Trouble::NoKey)) => {
                 self.misconfigure(trouble).await?;
             }
@@ -232,16 +251,18 @@ impl<'a> Player<'a> {
         Ok(())
     }
 
-    /// Tells the model how long the step has taken so far, and whether the store has failed.
+    /// Tells the model how long the step has taken so far, and whether anything has failed.
     fn update_time(&mut self) {
         self.model.now.latest = self.world.clock.elapsed();
-        self.model.is_troubled |= self.world.network.has_failed();
+        self.model.is_troubled |=
+            self.world.network.has_failed() || self.world.database.has_failed();
     }
 
     async fn finish_step(&mut self) -> Checked {
         self.update_time();
         self.check_cookies()?;
         self.world.network.heal();
+        self.world.database.set_down(false);
         if self.model.is_troubled {
             // The call that hangs may be that of a background task.
             sleep(HANG).await;
@@ -250,9 +271,9 @@ impl<'a> Player<'a> {
         sleep(PAUSE).await;
         let was_misconfigured = matches!(self.trouble, Some(Trouble::WrongKey | Trouble::NoKey));
         self.begin_step(self.machine);
+        self.check_streams()?;
         let events = std::mem::take(&mut *self.world.events.lock());
-        self.model.check_events(&events, was_misconfigured)?;
-        self.check_streams()
+        self.model.check_events(&events, was_misconfigured)
     }
 
     fn narrate(&mut self, what: fmt::Arguments<'_>) {

@@ -170,18 +170,6 @@ impl Player<'_> {
         reply.expect(what, &[("not-signed-in", is_anonymous.perhaps())])
     }
 
-    pub(super) async fn checkout(&mut self, browser: Device) -> Checked {
-        narrate!(self, "{browser} pays, which needs a recent sign-in");
-        let reply = self.request(browser, Route::Checkout, no_op).await?;
-        let is_too_old = reply.opened.map_or(Truth::No, |s| {
-            let signed_in = self.model.sessions[self.model.device_of(s)].began;
-            !End::after(signed_in, 5 * MINUTE, "").is_ahead(self.model.now)
-        });
-        let [signed_in, in_person] = self.in_person(reply.opened);
-        let refusals = [signed_in, in_person, ("sign-in-again", is_too_old)];
-        reply.expect("a checkout", &refusals).map(drop)
-    }
-
     pub(super) async fn renew(&mut self, browser: Device) -> Checked {
         narrate!(self, "{browser} has its cookie renewed");
         let handler = async |session: SessionHandle, _| session.renew().await;
@@ -206,7 +194,10 @@ impl Player<'_> {
         let belongs = |other| {
             // E8.
             let is_certain = model.counts(other) && model.sessions[other].is_presented;
-            Truth::from(own.contains(&other)).min(Truth::from(is_certain).max(Truth::Maybe))
+            let is_valid = model.owner_end(other).is_ahead(model.now);
+            Truth::from(own.contains(&other))
+                .min(Truth::from(is_certain).max(Truth::Maybe))
+                .min(is_valid)
         };
         let ids: Vec<_> = devices.iter().map(|device| device.id).collect();
         let defaults = Some(model.server.lifetime);
@@ -274,6 +265,9 @@ impl Player<'_> {
         for stream in std::mem::take(&mut self.streams) {
             self.model.server = self.servers[stream.machine].settings;
             self.model.now.machine = Some(stream.machine);
+            // A stream loads its users, too.
+            let s = self.model.credentials[stream.credential].session;
+            self.model.authenticate(s, Truth::Maybe);
             let end = self.model.last_moment(stream.credential);
             let (is_open, cause) = (end.noticed_within(delay).is_ahead(now), end.cause);
             if stream.ended.is_finished() {

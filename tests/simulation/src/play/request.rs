@@ -14,7 +14,7 @@ use session_token::Tokens;
 use super::Player;
 use super::client::{Delivery, SESSION_COOKIE};
 use crate::model::{Checked, CredentialNo, End, Form, Kind, Seen, SessionNo, Truth, ensure};
-use crate::moves::Device;
+use crate::moves::{Device, User};
 use crate::setup::SECOND;
 use crate::story::Trouble;
 use crate::world::{Handler, Request, Response};
@@ -30,6 +30,7 @@ pub(super) enum Route {
     /// A `POST` whose handler does not read its session first.
     Unread,
     Checkout,
+    StepUp,
 }
 
 /// A request that has been answered, before the model has checked it.
@@ -144,6 +145,7 @@ impl Player<'_> {
         let response = self.server.app.send(Request {
             path: match route {
                 Route::Checkout => "/checkout",
+                Route::StepUp => "/step-up",
                 _ if has_token || matches!(device, Device::Phone(_)) => "/api",
                 _ => "/",
             },
@@ -171,11 +173,17 @@ impl Player<'_> {
         let Exchange {
             presented, seen, ..
         } = exchange;
-        let outcome = self.outcome(&exchange.response)?;
+        let mut outcome = self.outcome(&exchange.response)?;
 
         // Promises 1, 2 and 4. `Bearer` refuses a request before its handler runs.
         let is_unread = exchange.route == Route::Unread;
-        let is_judged = seen.is_some() || outcome != Outcome::Failed && !is_unread;
+        let has_lost_customer = |c: &CredentialNo| {
+            let end = self.model.customer_end(self.model.credentials[*c].session);
+            !is_unread && end.is_ahead(self.model.now) != Truth::Yes
+        };
+        let without_customer = presented.filter(has_lost_customer);
+        let is_refused = outcome != Outcome::Failed && !is_unread && without_customer.is_none();
+        let is_judged = seen.is_some() || is_refused;
         let seen = seen.flatten();
         if seen.is_some() || !exchange.response.set_cookies.is_empty() {
             let said = exchange.response.cache_control.as_deref().unwrap_or("");
@@ -184,11 +192,19 @@ impl Player<'_> {
         }
         if let Some(seen) = &seen {
             self.narrate_outcome(&seen.user.as_deref().unwrap_or("a visitor"));
+            let is_blind = self.is_database_down() && seen.user.is_some();
+            ensure!(!is_blind, "a user is signed in without the database");
         }
         let opened = match is_judged {
             true => self.model.check_opened(presented, seen.as_ref())?,
             false => None,
         };
+        if let Some(c) = presented {
+            let asks = Truth::from(!is_unread).max(Truth::Maybe);
+            let s = self.model.credentials[c].session;
+            self.model
+                .authenticate(s, asks.min(self.model.is_stored(c)));
+        }
         // E1 does not excuse a browser's own write.
         if let (Some((s, place)), Some(seen)) = (self.client(exchange.device).written, &seen)
             && opened == Some(s)
@@ -220,6 +236,17 @@ impl Player<'_> {
         if let Some(s) = opened.filter(|_| self.model.is_troubled) {
             self.model.add_secret(s, presented);
         }
+        if let Some(c) = without_customer {
+            self.return_to_staff(c, &outcome, cookie)?;
+            if !is_judged {
+                // The move's handler has not run, and its refusals do not apply.
+                outcome = Outcome::Failed;
+            }
+        }
+        // The handler may have changed a row.
+        for user in User::ALL {
+            self.model.set_row(self.world.database.row(user));
+        }
         self.deliver(exchange.device, delivery);
         Ok(Reply {
             presented,
@@ -249,6 +276,14 @@ impl Player<'_> {
     pub(super) fn outcome(&mut self, response: &Response) -> Checked<Outcome> {
         self.update_time();
         self.narrate_outcome(&response.status);
+        let is_unavailable = response.status == 503;
+        let is_other_error = response.status >= 500 && !is_unavailable;
+        ensure!(
+            !(is_other_error && self.is_database_down()),
+            "an outage of the database is no 503"
+        );
+        // E14.
+        self.model.is_troubled |= is_unavailable && self.model.is_changing_password();
         Ok(match response.status {
             200..300 => Outcome::Done,
             400..500 => {
@@ -259,6 +294,10 @@ impl Player<'_> {
             }
             _ => self.failed(&response.body)?,
         })
+    }
+
+    pub(super) fn is_database_down(&self) -> bool {
+        self.trouble == Some(Trouble::DatabaseDown) && self.server.settings.has_users
     }
 
     /// As [`Player::outcome`], for a direct call that has failed.
@@ -342,10 +381,11 @@ impl Player<'_> {
 }
 
 async fn inspect(session: &SessionHandle) -> Result<Option<Seen>, SessionError> {
+    // First, because this ends the session of a user who is gone.
+    let identity = session.identity().await?;
     let Some(id) = session.id().await? else {
         return Ok(None);
     };
-    let identity = session.identity().await?;
     Ok(Some(Seen {
         id,
         user: identity.as_ref().map(|it| it.subject.to_string()),

@@ -23,7 +23,7 @@ impl Player<'_> {
         let Some((attempt, ticket)) = self.begin(browser, login).await? else {
             return Ok(());
         };
-        let sign_in = self.options(attempt, ticket);
+        let sign_in = self.options(attempt)(SignIn::new(ticket));
         let handler = async |session: SessionHandle, _| session.sign_in(sign_in).await;
         let reply = self.request(browser, Route::Post, handler).await?;
         self.finish_in_browser(attempt, &reply)
@@ -39,8 +39,24 @@ impl Player<'_> {
         let handler = async move |session: SessionHandle, _| session.keep_ticket(&kept).await;
         let reply = self.request(browser, Route::Post, handler).await?;
         let happens = reply.expect("keeping a ticket", &[])?;
+        let session = self.first_step_done(&reply, happens, "keep_ticket");
+        self.client(browser).kept_ticket = session.map(|session| KeptTicket {
+            attempt,
+            ticket,
+            session,
+        });
+        Ok(())
+    }
+
+    /// Records the new secret of the first of two steps. Returns the session that holds the step.
+    pub(super) fn first_step_done(
+        &mut self,
+        reply: &Reply<()>,
+        happens: Truth,
+        cause: &'static str,
+    ) -> Option<SessionNo> {
         if let Some(s) = reply.opened {
-            // With an old cookie, the ticket gets a session of its own, and nothing is revoked.
+            // With an old cookie, the step gets a session of its own, and nothing is revoked.
             let is_renewed = match reply.created {
                 Some(created) => {
                     self.model.sessions[created].outlives = Some(s);
@@ -48,17 +64,11 @@ impl Player<'_> {
                 }
                 None => happens,
             };
-            let (cookie, cause) = (reply.cookie, "keep_ticket");
-            self.model.revoke_cookies(s, cookie, is_renewed, cause);
+            self.model
+                .revoke_cookies(s, reply.cookie, is_renewed, cause);
         }
-        if let (Truth::Yes, Some(cookie)) = (happens, reply.cookie) {
-            self.client(browser).kept_ticket = Some(KeptTicket {
-                attempt,
-                ticket,
-                session: self.model.credentials[cookie].session,
-            });
-        }
-        Ok(())
+        let cookie = reply.cookie.filter(|_| happens == Truth::Yes)?;
+        Some(self.model.credentials[cookie].session)
     }
 
     pub(super) async fn second_factor(&mut self, nth: usize) -> Checked {
@@ -73,7 +83,7 @@ impl Player<'_> {
         narrate!(self, "{browser} enters the second factor");
         let kept_ticket = self.client(browser).kept_ticket.take().unwrap();
         let (attempt, ticket) = (kept_ticket.attempt, kept_ticket.ticket);
-        let sign_in = self.options(attempt, ticket.clone());
+        let sign_in = self.options(attempt)(SignIn::new(ticket.clone()));
         let handler = async move |session: SessionHandle, _| {
             let is_kept = session.kept_ticket().await? == Some(ticket);
             if is_kept {
@@ -101,7 +111,7 @@ impl Player<'_> {
             return Ok(());
         };
         self.world.network.slow_down(seed);
-        let sign_in = self.options(attempt, ticket);
+        let sign_in = self.options(attempt)(SignIn::new(ticket));
         let handler = async |session: SessionHandle, _| session.sign_in(sign_in).await;
         let signing_in = self.send(browser, Route::Post, handler);
         let user = login.user();
@@ -139,26 +149,35 @@ impl Player<'_> {
             Err(error) => return self.failed(&error).map(|_| None),
         };
         self.update_time();
-        let attempt = Attempt {
+        Ok(Some((self.attempt(device, login), ticket)))
+    }
+
+    pub(super) fn attempt(&self, device: Device, login: Login) -> Attempt {
+        Attempt {
             device,
             login,
             began: self.model.now,
             storage: self.server.settings.storage,
-        };
-        Ok(Some((attempt, ticket)))
+            password: None,
+            has_code: false,
+        }
     }
 
-    pub(super) fn options(&self, attempt: Attempt, ticket: Ticket) -> SignIn {
-        let sign_in = SignIn::new(ticket);
-        match (attempt.claims(), attempt.lifetime(), attempt.device) {
+    /// Returns a function that gives a sign-in the options of an attempt.
+    pub(super) fn options<P>(
+        &self,
+        attempt: Attempt,
+    ) -> impl FnOnce(SignIn<P>) -> SignIn<P> + Send + use<P> {
+        let timeouts = attempt.lifetime().map(|own| self.world.timeouts(own));
+        move |sign_in| match (attempt.claims(), timeouts, attempt.device) {
             (Some(claims), ..) => sign_in.provider(provider::session(claims)),
-            (_, Some(own), Device::Phone(_)) => sign_in.timeouts(self.world.timeouts(own)),
-            (_, Some(own), _) => sign_in.remember(own.absolute),
+            (_, Some(own), Device::Phone(_)) => sign_in.timeouts(own),
+            (_, Some(own), _) => sign_in.remember(own.absolute()),
             (None, None, _) => sign_in,
         }
     }
 
-    fn finish_in_browser<T>(&mut self, attempt: Attempt, reply: &Reply<T>) -> Checked {
+    pub(super) fn finish_in_browser<T>(&mut self, attempt: Attempt, reply: &Reply<T>) -> Checked {
         let is_sure = self.model.is_revoked(attempt) == Truth::No;
         let is_done = is_sure && reply.outcome == Outcome::Done;
         ensure!(

@@ -3,9 +3,9 @@
 use futures_util::future::LocalBoxFuture;
 use session_core::{Clock as _, SessionHandle};
 
-use super::request::Route;
+use super::request::{Reply, Route};
 use super::{Player, pick};
-use crate::model::{Checked, Kind, Revoked, SessionNo, Truth};
+use crate::model::{Checked, Kind, Revoked, SessionNo, Truth, ensure};
 use crate::moves::{Claims, Device, User};
 use crate::world::{Response, provider};
 
@@ -15,6 +15,9 @@ impl Player<'_> {
         let handler = async |session: SessionHandle, _| session.destroy().await;
         let reply = self.request(device, route, handler).await?;
         let happens = self.expect_page("a sign-out", &reply)?;
+        let needs_no_user = route == Route::Unread && matches!(device, Device::Browser(_));
+        let is_blocked = needs_no_user && self.is_database_down() && happens != Truth::Yes;
+        ensure!(!is_blocked, "a sign-out needs the database");
         // An old cookie ends its session, too: a thief may have the newer one.
         let Some(s) = reply.presented.map(|c| self.model.credentials[c].session) else {
             return Ok(());
@@ -34,8 +37,19 @@ impl Player<'_> {
         let handler = async |session: SessionHandle, _| session.sign_out_others().await;
         let reply = self.request(device, Route::Post, handler).await?;
         let happens = reply.expect(cause, &self.in_person(reply.opened))?;
+        self.others_signed_out(&reply, happens, cause);
+        Ok(())
+    }
+
+    /// Ends everything of a user but the session of a request, and the cookie of its response.
+    pub(super) fn others_signed_out<T>(
+        &mut self,
+        reply: &Reply<T>,
+        happens: Truth,
+        cause: &'static str,
+    ) {
         let Some((s, user)) = self.user_of(reply.opened) else {
-            return Ok(());
+            return;
         };
         let (own, model) = (self.model.device_of(s), &mut self.model);
         let except = Some(own);
@@ -47,7 +61,6 @@ impl Player<'_> {
                 model.end(inner, happens, cause);
             }
         }
-        Ok(())
     }
 
     pub(super) async fn sign_out_everywhere(&mut self, device: Device) -> Checked {
@@ -108,7 +121,7 @@ impl Player<'_> {
         self.post("/logout", form)
     }
 
-    fn user_of(&self, opened: Option<SessionNo>) -> Option<(SessionNo, User)> {
+    pub(super) fn user_of(&self, opened: Option<SessionNo>) -> Option<(SessionNo, User)> {
         Some((opened?, self.model.sessions[opened?].user?))
     }
 }

@@ -27,6 +27,20 @@ impl Player<'_> {
         self.steal_at(nth, |end| end.gone_from).await
     }
 
+    pub(super) async fn steal_for_step_up(&mut self, nth: usize) -> Checked {
+        let mut working = self.stolen();
+        working.retain(|c| {
+            let form = self.model.credentials[*c].form;
+            matches!(form, Form::Cookie | Form::AccessToken) && self.model.works(*c) != Truth::No
+        });
+        let Some(c) = pick(&working, nth) else {
+            return Ok(());
+        };
+        self.clients.insert(Device::Thief, Client::default());
+        self.client(Device::Thief).credential = Some(c);
+        self.prove(Device::Thief, Route::StepUp).await
+    }
+
     async fn steal_at(&mut self, nth: usize, moment: impl Fn(End) -> Duration) -> Checked {
         let mut working = self.stolen();
         working.retain(|c| self.model.works(*c) == Truth::Yes);

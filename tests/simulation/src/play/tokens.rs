@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
-use session_core::SessionHandle;
+use session_core::{SessionError, SessionHandle, SignIn};
 use session_http::Rejection;
 use session_token::Tokens;
 
 use super::Player;
 use super::client::{Client, Delivery};
 use super::request::{Exchange, Outcome, Reply, Route};
-use crate::model::{Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
-use crate::moves::{Device, Login, Token};
-use crate::setup::{MINUTE, SECOND};
+use crate::model::{Attempt, Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
+use crate::moves::{Device, Factor, Login, Token};
+use crate::setup::{Lifetime, MINUTE, SECOND};
 use crate::world::Response;
 
 /// The shortest life of an access token: ten minutes, less a random fifth.
@@ -28,10 +28,23 @@ impl Player<'_> {
         let Some((attempt, ticket)) = self.begin(phone, login).await? else {
             return Ok(());
         };
-        let sign_in = self.options(attempt, ticket);
+        let sign_in = self.options(attempt)(SignIn::new(ticket));
+        let sign_in = async |session: SessionHandle| session.sign_in(sign_in).await;
+        self.issue_tokens(attempt, sign_in).await
+    }
+
+    /// Signs a phone in to a new session, and gives it the tokens.
+    pub(super) async fn issue_tokens<F>(
+        &mut self,
+        attempt: Attempt,
+        sign_in: impl FnOnce(SessionHandle) -> F + Send + 'static,
+    ) -> Checked
+    where
+        F: Future<Output = Result<(), SessionError>> + Send,
+    {
         let handler = async |_, tokens: Tokens| {
             let session = tokens.new_session();
-            session.sign_in(sign_in).await?;
+            sign_in(session.clone()).await?;
             Ok::<_, Rejection>((tokens.issue(&session).await?, session.id().await?))
         };
         let reply = self.request(BLANK, Route::Post, handler).await?;
@@ -40,7 +53,7 @@ impl Player<'_> {
         if let (Some(s), Some((grant, _))) = (created, reply.value) {
             let end = self.model.end_of(s, None);
             let delivery = self.grant(s, end, &serde_json::to_value(grant).unwrap())?;
-            self.deliver(phone, delivery);
+            self.deliver(attempt.device, delivery);
         }
         Ok(())
     }
@@ -82,12 +95,19 @@ impl Player<'_> {
     ) -> Checked<Option<CredentialNo>> {
         let outcome = self.outcome(response)?;
         let happens = outcome.expect("a refresh", &[("invalid_grant", Truth::Maybe)])?;
+        if self.is_database_down() && happens == Truth::Maybe {
+            // The token stays unused.
+            return Ok(None);
+        }
         let (s, model) = (self.model.credentials[token].session, &mut self.model);
         if happens != Truth::Maybe {
             model.check_verdict(token, happens == Truth::Yes)?;
         }
+        let is_reached = model.owner_end(s).is_ahead(model.now).max(Truth::Maybe);
+        model.authenticate(s, Truth::Yes);
         // Nobody can tell the owner of a used token from a thief, so the session ends for both.
         let is_reused = !model.credentials[token].end.is_ahead(model.now);
+        let is_reused = is_reused.min(is_reached);
         model.end(s, is_reused.min(!happens), "the reuse of a refresh token");
         match outcome {
             Outcome::Refused(_) => Ok(None),
@@ -147,11 +167,37 @@ impl Player<'_> {
         let mut issue =
             |form, name: &str, end| Some(model.issue(form, grant[name].as_str()?, s, end));
         let expiry = End::after(now, life, "its expiry");
+        let access_token = issue(Form::AccessToken, "access_token", expiry);
+        let refresh_token = issue(Form::RefreshToken, "refresh_token", End::NEVER);
+        self.check_claims(access_token.unwrap())?;
         Ok(Delivery {
-            credential: Some(issue(Form::AccessToken, "access_token", expiry)),
-            refresh_token: issue(Form::RefreshToken, "refresh_token", End::NEVER),
+            credential: Some(access_token),
+            refresh_token,
             bypass_cookie: None,
         })
+    }
+
+    /// Checks that a new access token has the user's current role, and its session's factors.
+    fn check_claims(&self, c: CredentialNo) -> Checked {
+        let (model, token) = (&self.model, &self.model.credentials[c]);
+        // Its session may expire within this second.
+        let Ok(verified) = self.server.tokens.verify(&token.text) else {
+            return Ok(());
+        };
+        let claims: Value = verified.claims().unwrap();
+        let user = model.sessions[token.session].user.unwrap();
+        let role = model.server.has_users.then(|| model.row(user).role.into());
+        ensure!(claims["role"].as_u64() == role, "a token has a wrong role");
+        let amr = claims["amr"].as_array().cloned().unwrap_or_default();
+        for factor in [Factor::Password, Factor::Otp] {
+            let is_given = model.has_proof(c, Some(factor), 2 * Lifetime::LONGEST);
+            ensure!(
+                is_given.allows(amr.contains(&factor.name().into())),
+                "a token has a wrong amr",
+                amr
+            );
+        }
+        Ok(())
     }
 
     pub(super) async fn web_view_link(&mut self, phone: Device) -> Checked {
@@ -164,6 +210,7 @@ impl Player<'_> {
         let reply = self.request(BLANK, Route::Post, handler).await?;
         let model = &mut self.model;
         let happens = reply.expect("a link", &[("not-signed-in", !model.is_newest(c))])?;
+        model.authenticate(token.session, Truth::Yes);
         model.revoke_links(token.session, happens, "a newer link");
         model.touch(token.session, happens.perhaps());
         if let Some(code) = reply.value {
@@ -224,6 +271,8 @@ impl Player<'_> {
         if happens != Truth::Maybe {
             model.check_verdict(link, happens == Truth::Yes)?;
         }
+        let is_read = Truth::from(happens != Truth::Maybe).max(Truth::Maybe);
+        model.authenticate(phone, is_read.min(model.is_stored(link)));
         if happens == Truth::No && !model.is_troubled {
             return Ok(());
         }

@@ -8,6 +8,7 @@
 //! | `/` | the request's handler |
 //! | `/api` | the same, behind `Bearer` |
 //! | `/checkout` | the same; then `RecentlySignedIn<300>` decides |
+//! | `/step-up` | the same; then `require_factor` decides |
 //! | `/token`, `/revoke`, `/logout` | the product's own endpoints |
 
 use std::sync::Arc;
@@ -20,6 +21,8 @@ use session_http::Rejection;
 use session_token::Tokens;
 
 use super::provider;
+use crate::moves::Factor;
+use crate::setup::MINUTE;
 
 #[derive(Default)]
 pub(crate) struct Request {
@@ -75,7 +78,9 @@ impl App {
         use axum::routing::{any, post};
         use axum::{Extension, Router};
         use session_tower::tokens::{Bearer, Tokens, refresh, revoke};
-        use session_tower::{Answer, RecentlySignedIn, Session, SessionLayer, SessionRejection};
+        use session_tower::{
+            Answer, RecentlySignedIn, Session, SessionLayer, SessionRejection, SignedIn,
+        };
         use tower::ServiceExt as _;
 
         type Done<T = ()> = Result<T, SessionRejection>;
@@ -86,6 +91,10 @@ impl App {
         let checkout = async |user: Done<RecentlySignedIn<300>>, handler, session, tokens| {
             page(handler, session, tokens).await.and(user.map(drop))
         };
+        let step_up = async |user: Done<SignedIn>, handler, session, tokens| -> Done {
+            page(handler, session, tokens).await?;
+            Ok(user?.require_factor(Factor::Otp.name(), 5 * MINUTE)?)
+        };
         let logout = async |tokens: Tokens, form: Bytes| {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
@@ -94,6 +103,7 @@ impl App {
             .route("/", any(page))
             .route("/api", any(api))
             .route("/checkout", any(checkout))
+            .route("/step-up", any(step_up))
             .route("/token", post(refresh))
             .route("/revoke", post(revoke))
             .route("/logout", post(logout))
@@ -133,7 +143,7 @@ impl App {
         use actix_web::web::{Bytes, ReqData, post, to};
         use session_actix::tokens::{Bearer, Tokens, refresh, revoke};
         use session_actix::{
-            Answer, RecentlySignedIn, Session, SessionMiddleware, SessionRejection,
+            Answer, RecentlySignedIn, Session, SessionMiddleware, SessionRejection, SignedIn,
         };
 
         type Done<T = &'static str> = Result<T, SessionRejection>;
@@ -145,6 +155,11 @@ impl App {
         let checkout = async |user: Done<RecentlySignedIn<300>>, handler, session, tokens| {
             page(handler, session, tokens).await.and(user.map(|_| ""))
         };
+        let step_up = async |user: Done<SignedIn>, handler, session, tokens| -> Done {
+            page(handler, session, tokens).await?;
+            user?.require_factor(Factor::Otp.name(), 5 * MINUTE)?;
+            Ok("")
+        };
         let logout = async |tokens: Tokens, form: Bytes| {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
@@ -153,6 +168,7 @@ impl App {
             .route("/", to(page))
             .route("/api", to(api))
             .route("/checkout", to(checkout))
+            .route("/step-up", to(step_up))
             .route("/token", post().to(refresh))
             .route("/revoke", post().to(revoke))
             .route("/logout", post().to(logout))

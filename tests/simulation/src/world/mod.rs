@@ -3,6 +3,7 @@
 mod app;
 mod backend;
 mod clock;
+mod database;
 mod feed;
 mod network;
 pub(crate) mod provider;
@@ -17,6 +18,7 @@ use tokio::sync::watch;
 pub(crate) use self::app::{Handler, Request, Response};
 pub(crate) use self::backend::Backend;
 pub(crate) use self::clock::SimulatedClock;
+pub(crate) use self::database::{Database, Row};
 pub(crate) use self::network::{HANG, Network};
 pub(crate) use self::server::{LAYERS, Server};
 use crate::moves::FeedState;
@@ -31,6 +33,7 @@ pub(crate) struct World<'a> {
     /// The clocks of the servers' machines.
     pub(crate) machine_clocks: [SimulatedClock; 3],
     pub(crate) network: Arc<Network>,
+    pub(crate) database: Database,
     /// For each machine, the feeds of the backend's stores.
     pub(crate) feeds: [[watch::Sender<FeedState>; 4]; 3],
     /// The events of all servers that the model has yet to see.
@@ -47,6 +50,7 @@ impl<'a> World<'a> {
             machine_clocks: skews.map(|seconds| clock.ahead_by(seconds)),
             clock,
             network: Arc::default(),
+            database: Database::new(),
             feeds: Default::default(),
             events: Arc::default(),
         }

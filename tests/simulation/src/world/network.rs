@@ -54,6 +54,10 @@ impl Network {
         self.0.lock().failed.is_some()
     }
 
+    pub(crate) fn is_slow(&self) -> bool {
+        self.0.lock().delays.is_some()
+    }
+
     pub(crate) fn heal(&self) {
         *self.0.lock() = Plan::default();
     }

@@ -3,18 +3,19 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use serde_json::json;
 use session_core::store::SharedStore;
 use session_core::{Event, LimitPolicy, Sessions, SignInLimit, Timeouts};
 use session_token::{Secret, Tokens};
 use store_layers::{Cached, Draining, Encrypted, EncryptionKey, Sharded};
 
-use super::World;
 use super::app::App;
 use super::network::StoreNo;
+use super::{Row, World};
 use crate::setup::{CACHE_BOUND, Feature, Keys, Lifetime, MINUTE, Settings, Storage, Stores};
 
 /// The layers on which every move must be played in an ordinary run.
-pub(crate) const LAYERS: [&str; 7] = [
+pub(crate) const LAYERS: [&str; 8] = [
     "actix-web",
     "Sharded",
     "Draining",
@@ -22,6 +23,7 @@ pub(crate) const LAYERS: [&str; 7] = [
     "hidden users",
     "a key rotation",
     "Cached",
+    "Users",
 ];
 
 /// The shards of the store that a site begins with, and of the one that it can move to.
@@ -31,6 +33,7 @@ const NEW: [StoreNo; 2] = [2, 3];
 pub(crate) struct Server {
     pub(crate) settings: Settings,
     pub(crate) sessions: Sessions,
+    pub(crate) tokens: Tokens,
     pub(crate) app: App,
     pub(crate) draining: Option<Draining<SharedStore, SharedStore>>,
     /// Which of the [`LAYERS`] it has.
@@ -64,14 +67,18 @@ impl World<'_> {
         if self.setup.clocks.is_some() {
             sessions = sessions.wall_clock(self.machine_clocks[machine].clone());
         }
+        if settings.has_users {
+            sessions = sessions.users(self.database.clone());
+        }
         let sessions = sessions
             .timeouts(self.timeouts(settings.lifetime))
             .visitor_timeouts(self.timeouts(Lifetime::VISITOR))
             .limit(self.limit())
             .build();
+        let tokens = self.tokens(&sessions, settings);
         let app = match self.setup.has(Feature::Actix) {
-            true => App::actix(self.tokens(&sessions)).await,
-            false => App::axum(self.tokens(&sessions)),
+            true => App::actix(tokens.clone()).await,
+            false => App::axum(tokens.clone()),
         };
         let layers = [
             self.setup.has(Feature::Actix),
@@ -81,10 +88,12 @@ impl World<'_> {
             keys != Keys::None && settings.storage.hides_users,
             keys.is_changing(),
             settings.is_cached,
+            settings.has_users,
         ];
         Server {
             settings,
             sessions,
+            tokens,
             app,
             draining,
             layers,
@@ -132,11 +141,14 @@ impl World<'_> {
         Some(SignInLimit { max, policy })
     }
 
-    fn tokens(&self, sessions: &Sessions) -> Tokens {
+    fn tokens(&self, sessions: &Sessions, settings: Settings) -> Tokens {
         let secret = Secret::parse(&secret(u8::MAX)).unwrap();
         let mut tokens = Tokens::builder(sessions.clone(), "https://shop.example", secret);
         if self.setup.has(Feature::ForgivingRefresh) {
             tokens = tokens.forgive_lost_answers();
+        }
+        if settings.has_users {
+            tokens = tokens.claims_from(|row: &Row| json!({ "role": row.role }));
         }
         tokens.build().unwrap()
     }

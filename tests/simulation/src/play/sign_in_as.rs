@@ -1,0 +1,171 @@
+//! Moves that sign a row of the application's users in, in one step or with a second factor.
+
+use std::ops::RangeInclusive;
+
+use session_core::{SessionError, SessionHandle, SignIn, Verified};
+
+use super::request::{Outcome, Route};
+use super::{Player, pick};
+use crate::model::{Attempt, Checked, End, SessionNo, Truth, ensure};
+use crate::moves::{Code, Device, Edit, Factor, Login};
+use crate::setup::MINUTE;
+use crate::world::Row;
+
+const ATTEMPTS: u32 = 5;
+
+/// A sign-in that waits for its second factor.
+#[derive(Clone)]
+pub(super) struct Pending {
+    attempt: Attempt,
+    session: SessionNo,
+    /// The numbers of attempts that may have been spent.
+    spent: RangeInclusive<u32>,
+    /// Its expiry or its cancellation.
+    end: End,
+}
+
+impl Player<'_> {
+    pub(super) async fn sign_in_as(
+        &mut self,
+        device: Device,
+        login: Login,
+        meanwhile: Option<Edit>,
+    ) -> Checked {
+        narrate!(self, "{device} signs in with the row of {login}");
+        let (attempt, sign_in) = self.verify(device, login, meanwhile);
+        let sign_in = async |session: SessionHandle| sign_in(&session).await;
+        if let Device::Phone(_) = device {
+            return self.issue_tokens(attempt, sign_in).await;
+        }
+        let handler = |session, _| sign_in(session);
+        let reply = self.request(device, Route::Post, handler).await?;
+        self.finish_in_browser(attempt, &reply)
+    }
+
+    pub(super) async fn first_factor(
+        &mut self,
+        browser: Device,
+        login: Login,
+        meanwhile: Option<Edit>,
+    ) -> Checked {
+        narrate!(self, "{browser} gives the first factor of {login}");
+        self.client(browser).pending = None;
+        let (mut attempt, sign_in) = self.verify(browser, login, meanwhile);
+        let handler =
+            async |session: SessionHandle, _| sign_in(&session).require_second_factor("/").await;
+        let reply = self.request(browser, Route::Post, handler).await?;
+        let is_revoked = self.model.is_outdated(attempt).into();
+        let happens = reply.expect("a first factor", &[("revoked", is_revoked)])?;
+        (attempt.began, attempt.has_code) = (self.model.now, true);
+        let session = self.first_step_done(&reply, happens, "a first factor");
+        self.client(browser).pending = session.map(|session| Pending {
+            attempt,
+            session,
+            spent: 0..=0,
+            end: End::after(attempt.began, 10 * MINUTE, ""),
+        });
+        Ok(())
+    }
+
+    /// Reads the row against which a handler verifies the password. The returned function is the
+    /// rest of that handler, and begins with what happens to the row `meanwhile`.
+    fn verify(
+        &mut self,
+        device: Device,
+        login: Login,
+        meanwhile: Option<Edit>,
+    ) -> (
+        Attempt,
+        impl FnOnce(&SessionHandle) -> SignIn<Verified> + Send + use<>,
+    ) {
+        if let Some(edit) = meanwhile {
+            self.narrate_outcome(&format_args!("SQL after the verification: {edit:?}"));
+        }
+        let database = self.world.database.clone();
+        let row = database.row(login.user());
+        let mut attempt = self.attempt(device, login);
+        attempt.password = Some(row.password);
+        let options = self.options(attempt);
+        let sign_in = move |session: &SessionHandle| {
+            if let Some(edit) = meanwhile {
+                database.edit(row.user, edit);
+            }
+            options(session.sign_in_as(&row).factor(Factor::Password.name()))
+        };
+        (attempt, sign_in)
+    }
+
+    pub(super) async fn enter_code(&mut self, nth: usize, code: Code) -> Checked {
+        let waiting = self.clients.iter().filter(|(_, it)| it.pending.is_some());
+        let waiting: Vec<_> = waiting.map(|(browser, _)| *browser).collect();
+        let Some(browser) = pick(&waiting, nth) else {
+            return Ok(());
+        };
+        narrate!(self, "{browser} is asked for its code: {code:?}");
+        let mut pending = self.client(browser).pending.take().unwrap();
+        match code {
+            Code::Right => self.try_code(&mut pending, true).await?,
+            Code::Wrong(times) => {
+                for _ in 0..times {
+                    self.try_code(&mut pending, false).await?;
+                }
+            }
+            Code::Cancel => {
+                self.client(browser).kept_ticket = None;
+                let handler = async |session: SessionHandle, _| session.cancel_sign_in().await;
+                let reply = self.request(browser, Route::Post, handler).await?;
+                let happens = self.expect_page("a cancellation", &reply)?;
+                let is_meant = Truth::from(reply.opened == Some(pending.session));
+                let cancelled = End::at(self.model.now, "");
+                pending.end.advance(cancelled, happens.min(is_meant));
+            }
+        }
+        self.client(browser).pending = Some(pending);
+        Ok(())
+    }
+
+    async fn try_code(&mut self, pending: &mut Pending, is_right: bool) -> Checked {
+        let (attempt, id) = (pending.attempt, self.model.sessions[pending.session].id);
+        let handler = async move |session: SessionHandle, _| {
+            // A late response may have brought the cookie of an earlier pending sign-in.
+            if session.id().await?.is_some_and(|own| Some(own) != id) {
+                return Err(SessionError::SignInExpired);
+            }
+            let tried = session.try_second_factor::<Row>().await?;
+            let user = tried.user.user;
+            if is_right {
+                tried.finish(Factor::Otp.name()).await?;
+            }
+            Ok(user)
+        };
+        let reply = self.request(attempt.device, Route::Post, handler).await?;
+        let is_theirs = reply.value.is_none_or(|it| it == attempt.login.user());
+        ensure!(is_theirs, "a code is verified against another user");
+
+        let is_open = Truth::from(reply.opened == Some(pending.session));
+        let is_open = is_open.min(pending.end.is_ahead(self.model.now));
+        let (least, most) = pending.spent.clone().into_inner();
+        let is_spent = Truth::from(least >= ATTEMPTS).max(Truth::from(most >= ATTEMPTS).perhaps());
+        let is_outdated = Truth::from(self.model.is_outdated(attempt));
+        // `finish_in_browser` checks the refusals of the sign-in itself.
+        let by_sign_in = Truth::from(is_right).perhaps();
+        let refusals = [
+            ("sign-in-expired", !is_open),
+            ("too-many-attempts", is_spent),
+            ("revoked", is_outdated.max(by_sign_in)),
+            ("limit-reached", by_sign_in),
+        ];
+        let mut happens = reply.expect("a code", &refusals)?;
+        if let Outcome::Refused(refusal) = &reply.outcome
+            && matches!(refusal.as_str(), "revoked" | "limit-reached")
+        {
+            happens = by_sign_in;
+        }
+        pending.spent =
+            least + u32::from(happens == Truth::Yes)..=most + u32::from(happens != Truth::No);
+        match is_right && happens != Truth::No {
+            true => self.finish_in_browser(attempt, &reply),
+            false => Ok(()),
+        }
+    }
+}

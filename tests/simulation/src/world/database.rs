@@ -1,0 +1,94 @@
+//! The application's table of users, which all servers share.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use session_core::{BoxError, Subject, Users};
+
+use crate::moves::{Edit, User};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Row {
+    pub(crate) user: User,
+    /// Passwords and roles are numbered, and none comes back.
+    pub(crate) password: u32,
+    pub(crate) role: u32,
+    pub(crate) is_banned: bool,
+}
+
+impl Row {
+    pub(crate) const fn new(user: User) -> Self {
+        Self {
+            user,
+            password: 0,
+            role: 0,
+            is_banned: false,
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Database(Arc<Mutex<State>>);
+
+struct State {
+    rows: [Row; 2],
+    is_down: bool,
+    has_failed: bool,
+}
+
+impl Database {
+    pub(super) fn new() -> Self {
+        Self(Arc::new(Mutex::new(State {
+            rows: User::ALL.map(Row::new),
+            is_down: false,
+            has_failed: false,
+        })))
+    }
+
+    pub(crate) fn row(&self, user: User) -> Row {
+        self.0.lock().rows[user as usize]
+    }
+
+    /// Changes a row, without a call to the product.
+    pub(crate) fn edit(&self, user: User, edit: Edit) -> Row {
+        let row = &mut self.0.lock().rows[user as usize];
+        match edit {
+            Edit::Ban | Edit::Unban => row.is_banned = edit == Edit::Ban,
+            Edit::Password => row.password += 1,
+            Edit::Role => row.role += 1,
+        }
+        *row
+    }
+
+    pub(crate) fn set_down(&self, is_down: bool) {
+        let mut state = self.0.lock();
+        (state.is_down, state.has_failed) = (is_down, false);
+    }
+
+    /// Returns whether a query has failed since the last [`Database::set_down`].
+    pub(crate) fn has_failed(&self) -> bool {
+        self.0.lock().has_failed
+    }
+}
+
+impl Users for Database {
+    type User = Row;
+
+    async fn load(&self, id: &Subject) -> Result<Option<Row>, BoxError> {
+        let mut state = self.0.lock();
+        if state.is_down {
+            state.has_failed = true;
+            return Err("the database is down".into());
+        }
+        let row = state.rows.iter().find(|it| it.user.name() == id.as_str());
+        Ok(row.copied().filter(|it| !it.is_banned))
+    }
+
+    fn id(row: &Row) -> String {
+        row.user.to_string()
+    }
+
+    fn stamp(row: &Row) -> impl AsRef<[u8]> {
+        row.password.to_be_bytes()
+    }
+}
