@@ -303,7 +303,7 @@ async fn a_store_failure_shows_an_error_page() {
         );
         let text = response.text().await.unwrap();
         assert!(
-            text.contains("<h1>Sessions are out of reach</h1>"),
+            text.contains("<h1>Sessions are unreachable</h1>"),
             "{text}"
         );
     }
