@@ -4,6 +4,10 @@
 
 #[path = "api.rs"]
 mod api;
+#[path = "b2b/main.rs"]
+mod b2b;
+#[path = "b2b/tests.rs"]
+mod b2b_tests;
 #[path = "counter.rs"]
 mod counter;
 #[path = "devices.rs"]
