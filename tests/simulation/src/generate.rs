@@ -412,9 +412,9 @@ impl Generator {
         all[self.below(all.len())]
     }
 
-    /// Draws 8 bits, so that a seed gives the same story whatever the width of `usize`.
+    /// Draws 16 bits, so that a seed gives the same story whatever the width of `usize`.
     fn below(&mut self, end: usize) -> usize {
-        self.rng.u8(..u8::try_from(end).unwrap()).into()
+        self.rng.u16(..u16::try_from(end).unwrap()).into()
     }
 
     fn chance(&mut self, rate: f32) -> bool {
