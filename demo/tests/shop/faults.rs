@@ -55,8 +55,8 @@ async fn while_the_store_is_unavailable_only_routes_without_a_session_work() {
 /// SECURITY 42: the store fails after the session is loaded, and before the commit.
 #[tokio::test]
 async fn a_failing_store_is_neither_success_nor_a_new_session() {
-    let fails = async |kind, expected| {
-        let server = Server::lab();
+    // Starting a server blocks the thread, so all are started before any connection is open.
+    let fails = async |server: Server, kind, expected| {
         let client = server.client();
         client.sign_in("alice").await;
         client.write("n", &json!(1)).await;
@@ -75,10 +75,10 @@ async fn a_failing_store_is_neither_success_nor_a_new_session() {
         assert_eq!(session["entries"]["n"], 1, "{kind}");
     };
     tokio::join!(
-        fails("unavailable", ":unavailable"),
-        fails("unknown", ":unavailable"),
-        fails("hang", ":unavailable"),
-        fails("full", ":full"),
+        fails(Server::lab(), "unavailable", ":unavailable"),
+        fails(Server::lab(), "unknown", ":unavailable"),
+        fails(Server::lab(), "hang", ":unavailable"),
+        fails(Server::lab(), "full", ":full"),
     );
 }
 

@@ -22,7 +22,7 @@ use chromiumoxide::cdp::browser_protocol::emulation::{
 };
 use chromiumoxide::cdp::browser_protocol::network::{Cookie, GetCookiesParams};
 use chromiumoxide::cdp::browser_protocol::target::{
-    CreateBrowserContextParams, CreateTargetParams,
+    CreateBrowserContextParams, CreateTargetParams, SetAutoAttachParams,
 };
 use chromiumoxide::layout::Point;
 use chromiumoxide::page::{Page, ScreenshotParams};
@@ -252,6 +252,12 @@ impl Tab {
             .await
             .result
             .cookies
+    }
+
+    /// Lets service workers start. The driver attaches to them as a debugger, which pauses them.
+    pub(crate) async fn allow_service_workers(&self) {
+        let detached = SetAutoAttachParams::new(false, false);
+        with_timeout("no debugger", self.page.execute(detached)).await;
     }
 
     pub(crate) async fn without_scripts(&self) {

@@ -333,6 +333,7 @@ async fn links_and_redirects_work_through_a_service_worker() {
     for worker in ["plain.js", "with-options.js"] {
         let device = chromium.other_device().await;
         let tab = device.tab(&format!("{site}/me")).await;
+        tab.allow_service_workers().await;
         let installed = format!(
             "navigator.serviceWorker.register('/{worker}').then(it => it.active?.state === 'activated')"
         );
