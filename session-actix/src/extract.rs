@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use actix_web::dev::{Payload, ServiceResponse};
 use actix_web::{FromRequest, HttpMessage, HttpRequest};
-use derive_more::Deref;
+use derive_more::{Deref, Display};
 use futures_util::future::LocalBoxFuture;
 use session_core::{SessionError, SessionHandle};
 use session_http::tokens::Credential;
@@ -193,7 +193,7 @@ impl FromRequest for InPerson {
 ///     format!("Sign in to continue to {}.", query.return_to)
 /// }
 /// ```
-#[derive(Clone, Debug, Deref)]
+#[derive(Clone, Debug, Deref, Display)]
 #[doc(alias = "LoginQuery", alias = "return_url")]
 pub struct SignInQuery(pub session_http::SignInQuery);
 

@@ -146,7 +146,8 @@ impl From<TokenError> for Rejection {
 /// Any error of a handler. Each adapter's `Error` contains one.
 #[derive(Debug)]
 pub struct HandlerError {
-    rejection: Option<Rejection>,
+    /// Boxed, so that the results of handlers stay small.
+    rejection: Option<Box<Rejection>>,
     source: BoxError,
 }
 
@@ -157,13 +158,13 @@ impl HandlerError {
         #[cfg(feature = "anyhow")]
         if let Some(wrapper) = (&error as &dyn std::any::Any).downcast_ref::<anyhow::Error>() {
             return Self {
-                rejection: Rejection::find(wrapper.as_ref()),
+                rejection: Rejection::find(wrapper.as_ref()).map(Box::new),
                 source: error.into(),
             };
         }
         let source = error.into();
         Self {
-            rejection: Rejection::find(&*source),
+            rejection: Rejection::find(&*source).map(Box::new),
             source,
         }
     }
@@ -171,7 +172,7 @@ impl HandlerError {
     /// The problem that the client gets: 500, unless the error comes from a session.
     #[must_use]
     pub fn problem(&self) -> Problem {
-        (self.rejection.as_ref()).map_or(Problem::INTERNAL, Rejection::problem)
+        (self.rejection.as_deref()).map_or(Problem::INTERNAL, Rejection::problem)
     }
 
     /// The error as the handler returned it.

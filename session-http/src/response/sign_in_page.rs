@@ -1,7 +1,7 @@
 //! The redirect to the sign-in page, and the return URL (`return_to`).
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -187,6 +187,21 @@ pub struct SignInQuery {
     pub factor: Option<String>,
 }
 
+/// Writes the query again, from its `?` on, for a form that posts to another route. It is
+/// percent-encoded, so it is safe in an attribute of HTML.
+impl fmt::Display for SignInQuery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut query = with_parameter(String::new(), "return_to", &self.return_to);
+        if self.again {
+            query = with_parameter(query, "again", "true");
+        }
+        if let Some(factor) = &self.factor {
+            query = with_parameter(query, "factor", factor);
+        }
+        f.write_str(&query)
+    }
+}
+
 impl SignInQuery {
     /// Reads the query of a request.
     #[must_use]
@@ -340,7 +355,15 @@ fn is_local(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::return_path;
+    use super::*;
+
+    #[test]
+    fn a_query_is_written_as_it_was_read_and_without_markup() {
+        let request = http::Request::new(());
+        let query = "return_to=%2Fa%3Fb%3D%22%3E&again=true&factor=%3Cotp%3E";
+        let read = SignInQuery::read(&Transport::new(), (&request).into(), query);
+        assert_eq!(read.to_string(), format!("?{query}"));
+    }
 
     #[test]
     fn the_return_url_leads_to_no_other_site() {

@@ -30,6 +30,12 @@ impl Deref for SignInQuery {
     }
 }
 
+impl std::fmt::Display for SignInQuery {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
 impl<S: Send + Sync> FromRequestParts<S> for SignInQuery {
     type Rejection = Infallible;
 
