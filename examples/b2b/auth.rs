@@ -1,27 +1,29 @@
 //! All that concerns sessions: the users, the handlers, the routes and the layer.
+//! Only the password change is apart, in `password.rs`.
 
-use axum::extract::{Path, State};
-use axum::http::{HeaderName, HeaderValue, Uri};
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::extract::Path;
+use axum::http::HeaderValue;
+use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use axum::{Form, Json, Router};
 use maud::Markup;
 use serde_json::json;
 use session_core::store::SessionStore;
 use session_tower::{
-    BoxError, Current, Error, Key, Problem, RecentlySignedIn, SameOrigin, Session, SessionId,
+    BoxError, Current, Key, Problem, RecentlySignedIn, SameOrigin, Session, SessionId,
     SessionLayer, Sessions, SignInQuery, SignedIn, Subject, Users, require_sign_in,
 };
 use tower_http::cors::CorsLayer;
 
-use super::db::{Db, User};
-use super::pages::{self, Code, Customer, Login, Password};
+use super::db::{Data, Db, User};
+use super::pages::{self, Code, Customer, Login, Password, Reply, go};
+use super::password;
 
 const ORGANISATION: Key<i64> = Key::new("organisation");
 
-type Reply = Result<Response, Error>;
-type Me = Current<User>;
-type Data = State<Db>;
+pub type Me = Current<User>;
+/// The user has signed in, or confirmed their password, in the last ten minutes.
+pub type Recent = RecentlySignedIn<600>;
 
 impl Users for Db {
     type User = User;
@@ -40,27 +42,16 @@ impl Users for Db {
     }
 }
 
-#[allow(clippy::result_large_err, reason = "handlers return this type")]
-fn go(address: &str) -> Reply {
-    Ok(Redirect::to(address).into_response())
-}
-
-/// Redirects, and leaves a message for the next page.
-async fn tell(session: &SignedIn, address: &str, message: &str) -> Reply {
-    session.flash(message).await?;
-    go(address)
-}
-
 /// A signed-in user's page has the messages and, during an impersonation, the banner.
-async fn page(session: &SignedIn, body: Markup) -> Reply {
+pub async fn page(session: &SignedIn, body: Markup) -> Reply {
     let is_impersonating = session.actor().is_some();
     Ok(pages::layout(is_impersonating, &session.flashes().await?, body).into_response())
 }
 
-async fn sign_in_form(session: Option<SignedIn>, query: SignInQuery, uri: Uri) -> Reply {
+async fn sign_in_form(session: Option<SignedIn>, query: SignInQuery) -> Reply {
     match session {
         None => Ok(pages::ask(pages::sign_in())),
-        Some(session) if query.again => page(&session, pages::confirm(uri.query())).await,
+        Some(session) if query.again => page(&session, pages::confirm(&query)).await,
         Some(_) => go(&query.return_to),
     }
 }
@@ -94,15 +85,9 @@ async fn code(session: Session, db: Data, form: Form<Code>) -> Reply {
     go(&attempt.finish("otp").await?)
 }
 
-async fn confirm(
-    session: Session,
-    user: Me,
-    query: SignInQuery,
-    uri: Uri,
-    Form(form): Form<Password>,
-) -> Reply {
-    if !user.has_password(form.password).await {
-        return Ok(pages::ask_again(pages::confirm(uri.query())));
+async fn confirm(session: Session, user: Me, query: SignInQuery, form: Form<Password>) -> Reply {
+    if !user.has_password(form.0.password).await {
+        return Ok(pages::ask_again(pages::confirm(&query)));
     }
     session.confirm(&user.0, "pwd").await?;
     go(&query.return_to)
@@ -111,25 +96,6 @@ async fn confirm(
 async fn sign_out(session: Session) -> Reply {
     session.sign_out().await?;
     go("/sign-in")
-}
-
-/// Asks for a more recent proof than the form's handler, so that users confirm before they type.
-async fn password_form(session: RecentlySignedIn<300>) -> Reply {
-    page(&session, pages::password()).await
-}
-
-async fn password(
-    session: RecentlySignedIn<600>,
-    user: Me,
-    db: Data,
-    Form(form): Form<Password>,
-) -> Reply {
-    if form.password.chars().count() < 8 {
-        return tell(&session, "/password", "Use at least 8 characters.").await;
-    }
-    let change = db.set_password(user.id, form.password);
-    session.change_password(change).await?;
-    tell(&session, "/", "Your password is changed.").await
 }
 
 async fn home(session: SignedIn, user: Me, db: Data) -> Reply {
@@ -150,7 +116,7 @@ async fn billing(session: RecentlySignedIn<300>, user: Me, db: Data) -> Reply {
     match db.member(&user, session.get(ORGANISATION).await?).await? {
         Some(it) if it.role == "admin" => page(&session, pages::billing(&it)).await,
         Some(_) => Err(Problem::FORBIDDEN.into()),
-        None => tell(&session, "/", "Choose an organisation first.").await,
+        None => go("/"),
     }
 }
 
@@ -168,17 +134,12 @@ async fn sign_out_others(session: SignedIn) -> Reply {
     go("/devices")
 }
 
-async fn impersonate(
-    session: RecentlySignedIn<600>,
-    user: Me,
-    db: Data,
-    form: Form<Customer>,
-) -> Reply {
+async fn impersonate(session: Recent, user: Me, db: Data, form: Form<Customer>) -> Reply {
     if !user.is_support {
         return Err(Problem::FORBIDDEN.into());
     }
     let Some(customer) = db.customer(&form.name).await? else {
-        return tell(&session, "/", "There is no such customer.").await;
+        return page(&session, pages::no_such_customer()).await;
     };
     session.act_as(customer.id).await?;
     go("/")
@@ -204,14 +165,11 @@ pub fn sessions(store: impl SessionStore, db: &Db) -> Sessions {
 pub fn app(sessions: Sessions, db: Db, own: &str, spa: &str) -> Result<Router, BoxError> {
     let guard = SameOrigin::new().with_origins([own, spa])?;
     let guard = guard.with_unsafe_methods(true);
-    let cors = CorsLayer::new()
-        .allow_origin(HeaderValue::from_str(spa)?)
-        .allow_headers(["x-csrf-token", "x-session-idle"].map(HeaderName::from_static))
-        .allow_credentials(true);
+    // Allows credentials, and any method and header. Keep `allow_origin`, or every site may read.
+    let cors = CorsLayer::very_permissive().allow_origin(HeaderValue::from_str(spa)?);
     Ok(Router::new()
         .route("/", get(home))
         .route("/confirm", post(confirm))
-        .route("/password", get(password_form).post(password))
         .route("/organisations/{id}", post(choose))
         .route("/billing", get(billing))
         .route("/devices", get(devices))
@@ -220,6 +178,7 @@ pub fn app(sessions: Sessions, db: Db, own: &str, spa: &str) -> Result<Router, B
         .route("/impersonate", post(impersonate))
         .route("/back", post(back))
         .route("/api/me", get(me))
+        .merge(password::routes())
         .route_layer(require_sign_in("/sign-in"))
         .route("/sign-in", get(sign_in_form).post(sign_in))
         .route("/code", get(code_form).post(code))

@@ -1,5 +1,6 @@
 //! Users and organisations in SQLite. Nothing here knows about sessions.
 
+use axum::extract::State;
 use serde::Serialize;
 use sqlx::sqlite::SqliteRow;
 use sqlx::{FromRow, Row, SqlitePool};
@@ -75,6 +76,9 @@ pub struct Membership {
 
 #[derive(Clone)]
 pub struct Db(pub SqlitePool);
+
+/// The database, as an argument of a handler.
+pub type Data = State<Db>;
 
 impl Db {
     /// Opens the file, and creates three users who have this password hash.

@@ -1,6 +1,6 @@
 //! A small B2B application: sign-in with a second factor, organisations and roles, devices,
 //! impersonation, and a single-page application on another origin. All that concerns sessions
-//! is in `auth.rs`.
+//! is in `auth.rs`, and the password change in `password.rs`.
 //!
 //! `cargo run --bin b2b`, then sign in with the password wonderland: as alice, as bob (who has
 //! the TOTP key GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ), or as sam, who works for the support.
@@ -9,6 +9,7 @@
 pub mod auth;
 pub mod db;
 pub mod pages;
+pub mod password;
 pub mod totp;
 
 use axum::Router;

@@ -1,11 +1,17 @@
 //! The HTML, and the fields of its forms. `maud` escapes every value that is put into a page.
 
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Deserialize;
-use session_tower::Device;
+use session_tower::{Device, Error, SignInQuery};
 
 use super::db::{Membership, User};
+
+pub type Reply = Result<Response, Error>;
+
+pub fn go(address: &str) -> Reply {
+    Ok(Redirect::to(address).into_response())
+}
 
 #[derive(Deserialize)]
 pub struct Login {
@@ -77,9 +83,9 @@ pub fn code() -> Markup {
     }
 }
 
-pub fn confirm(query: Option<&str>) -> Markup {
+pub fn confirm(query: &SignInQuery) -> Markup {
     html! {
-        form method="post" action={ "/confirm?" (query.unwrap_or_default()) } {
+        form method="post" action=(format!("/confirm{query}")) {
             label { "Confirm your password" input name="password" type="password" required; }
             button { "Confirm" }
         }
@@ -98,6 +104,7 @@ pub fn password() -> Markup {
 pub fn home(user: &User, memberships: &[Membership], chosen: Option<i64>) -> Markup {
     html! {
         h1 { "Hello, " (user.name) }
+        @if chosen.is_none() && !memberships.is_empty() { p { "Choose an organisation first." } }
         @for it in memberships {
             @if Some(it.id) == chosen { p { "You work in " (it.name) " as " (it.role) "." } }
             @else { (button(&format!("/organisations/{}", it.id), &it.name)) }
@@ -114,6 +121,10 @@ pub fn home(user: &User, memberships: &[Membership], chosen: Option<i64>) -> Mar
         }
         (button("/sign-out", "Sign out"))
     }
+}
+
+pub fn no_such_customer() -> Markup {
+    html! { p role="alert" { "There is no such customer." } }
 }
 
 pub fn billing(organisation: &Membership) -> Markup {

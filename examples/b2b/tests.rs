@@ -302,8 +302,8 @@ async fn only_staff_impersonate_and_only_customers() {
     let refused = alice.post("/impersonate", &[("name", "bob")]).await;
     assert_eq!(refused.status(), 403);
     let sam = world.app.signed_in(SAM).await;
-    sam.post("/impersonate", &[("name", "sam")]).await;
-    assert!(shows(&sam, "/", "no such customer").await);
+    let refused = sam.post("/impersonate", &[("name", "sam")]).await;
+    assert!(refused.text().contains("no such customer"));
 }
 
 #[tokio::test]
