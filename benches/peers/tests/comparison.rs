@@ -111,7 +111,7 @@ mod here {
         user.map_or(NOBODY, |Current(user)| user.name)
     }
 
-    async fn write_a(session: Session, _: Current<User>, backend: State<Backend>) {
+    async fn write_a(session: Session, backend: State<Backend>) {
         session.insert("a", &'a').await.unwrap();
         backend.hold().await;
     }
