@@ -51,7 +51,7 @@ impl PostgresStore {
                     .settled(id, stored, deadline)
                     .await
                     .map(Stored::outcome),
-                // Its labels are longer than the part that was read.
+                // A list reads only the start of a record, and its device labels are longer.
                 Ok(None) => self
                     .session(id, deadline)
                     .await

@@ -82,7 +82,7 @@ pub(crate) enum ReplicaError {
     Unavailable,
     /// The node has started alone a moment ago, and others may have the session.
     Unsure,
-    /// The other nodes have replaced or forgotten the node.
+    /// A newer process has replaced this node, or an operator has removed it from the cluster.
     Retired,
     TooLarge(TooLarge),
     Full,

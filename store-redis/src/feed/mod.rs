@@ -38,7 +38,8 @@ pub(crate) struct FeedListener {
     task: JoinHandle<()>,
 }
 
-/// The masters to which the feed is subscribed, for calls that send nonces.
+/// The masters to which the feed is subscribed, for calls that send nonces. A nonce is the id of
+/// a heartbeat: once it comes back on the feed, everything published before it has arrived.
 #[derive(Debug, Default)]
 struct Subscriptions {
     /// Set while the feed is subscribed to every master.
