@@ -190,6 +190,15 @@ pub(crate) fn generate(seed: u64) -> Story {
             );
         }
     }
+
+    // The last moves are of any kind, so that rare pairs of moves occur as well.
+    for _ in 0..3 {
+        steps.push(Step {
+            action: generator.pick(KINDS).1(&mut generator),
+            server: 0,
+            trouble: None,
+        });
+    }
     Story { setup, steps }
 }
 
