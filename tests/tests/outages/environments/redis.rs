@@ -124,7 +124,7 @@ impl session_conformance::Surroundings for Environment {
         match event {
             Event::Freeze => self.server.resume(),
             Event::HungChanges | Event::HungCommits => {
-                command(&self.server, &["CLIENT", "UNPAUSE"])
+                command(&self.server, &["CLIENT", "UNPAUSE"]);
             }
             Event::Full => command(&self.server, &["CONFIG", "SET", "maxmemory", "0"]),
             _ => command(&self.server, &["ACL", "SETUSER", "app", "+@all"]),
