@@ -29,6 +29,7 @@ pub(crate) struct NewClaims<'a> {
     pub(crate) id: &'a str,
     pub(crate) authenticated_at: u64,
     pub(crate) factors: Vec<&'a str>,
+    pub(crate) confirmed_at: Option<Timestamp>,
     /// The claims of the application: chosen entries of the session, and those of the user.
     pub(crate) entries: BTreeMap<String, Box<RawValue>>,
 }
@@ -47,6 +48,9 @@ impl Serialize for NewClaims<'_> {
         claims.serialize_entry("auth_time", &self.authenticated_at)?;
         if !self.factors.is_empty() {
             claims.serialize_entry("amr", &self.factors)?;
+        }
+        if let Some(at) = self.confirmed_at {
+            claims.serialize_entry("session:confirmed", &at.as_millis())?;
         }
         for (name, value) in &self.entries {
             claims.serialize_entry(name, value)?;
@@ -71,6 +75,9 @@ struct Claims<'a> {
     iat: Option<u64>,
     #[serde(default, deserialize_with = "present")]
     nbf: Option<u64>,
+    /// In milliseconds: the seconds of `auth_time` cannot tell two confirmations apart.
+    #[serde(default, rename = "session:confirmed")]
+    confirmed_at: Option<u64>,
 }
 
 /// One name, or a list of names.
@@ -127,6 +134,7 @@ pub struct AccessToken {
     payload: String,
     subject: String,
     session: SessionId,
+    pub(crate) confirmed_at: Option<Timestamp>,
     begins_at: Timestamp,
     expires_at: Timestamp,
 }
@@ -158,6 +166,7 @@ impl AccessToken {
         Ok(Self {
             subject,
             session,
+            confirmed_at: claims.confirmed_at.map(Timestamp::from_millis),
             begins_at,
             expires_at,
             payload,

@@ -273,7 +273,7 @@ impl Tokens {
     /// As [`Tokens::verify`].
     pub fn read(&self, access_token: &str) -> Result<(AccessToken, Presented), InvalidToken> {
         let token = self.verify(access_token)?;
-        let presented = Self::presenting(token.session());
+        let presented = Self::presenting(token.session()).with_confirmed_at(token.confirmed_at);
         Ok((token, presented))
     }
 
@@ -322,6 +322,7 @@ impl Tokens {
             expires_at: seconds(expires_at),
             id: &token_id,
             authenticated_at: seconds(identity.authenticated_at),
+            confirmed_at: identity.confirmed_at,
             factors: identity.factors.keys().map(String::as_str).collect(),
             entries,
         };

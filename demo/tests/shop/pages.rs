@@ -302,10 +302,7 @@ async fn a_store_failure_shows_an_error_page() {
             "text/html; charset=utf-8"
         );
         let text = response.text().await.unwrap();
-        assert!(
-            text.contains("<h1>Sessions are unreachable</h1>"),
-            "{text}"
-        );
+        assert!(text.contains("<h1>Sessions are unreachable</h1>"), "{text}");
     }
     // The user is signed out in this browser, and the page claims no more than that.
     let shop = send(&client, "/sign-out", "").await;

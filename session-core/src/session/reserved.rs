@@ -24,8 +24,10 @@ pub(crate) const IMPERSONATION: &str = "session:acting";
 pub(crate) const CSRF: &str = "session:csrf";
 /// Marks a session that took the default timeouts, and so follows them when they are shortened.
 pub(crate) const DEFAULTS: &str = "session:defaults";
-/// The factors that the user has given, each with its last time.
+/// The factors of the sign-in, each with its time.
 pub(crate) const FACTORS: &str = "session:factors";
+/// The factors that the user has confirmed since, each with its last time.
+pub(crate) const CONFIRMED: &str = "session:confirmed";
 const LABELS: &str = "session:labels";
 /// What all secrets of the session have in common. It identifies an old secret that the record
 /// has dropped.

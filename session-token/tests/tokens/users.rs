@@ -139,3 +139,25 @@ async fn a_bug_in_the_claims_does_not_spend_the_refresh_token() {
     db.change("alice", |user| user.role = "reader");
     tokens.refresh(refresh_of(&issued)).await.unwrap();
 }
+
+/// SECURITY 114
+#[tokio::test]
+async fn a_token_has_only_the_confirmations_from_before_it_was_issued() {
+    let (tokens, _, _) = set_up();
+    let (browser, user) = (tokens.new_session(), User::new("alice"));
+    browser.sign_in_as(&user).await.unwrap();
+    let factors = async |response: &TokenResponse| {
+        let (_, presented) = tokens.read(&response.access_token).unwrap();
+        let identity = tokens.sessions().open(presented).identity().await;
+        Vec::from_iter(identity.unwrap().unwrap().factors.into_keys())
+    };
+    let before = tokens.issue(&browser).await.unwrap();
+    browser.confirm(&user, "pwd").await.unwrap();
+    let between = tokens.access(&browser).await.unwrap();
+    browser.confirm(&user, "otp").await.unwrap();
+    let after = tokens.access(&browser).await.unwrap();
+    let refreshed = tokens.refresh(refresh_of(&before)).await.unwrap();
+    assert!(factors(&before).await.is_empty() && factors(&refreshed).await.is_empty());
+    assert_eq!(factors(&between).await, ["pwd"]);
+    assert_eq!(factors(&after).await, ["otp", "pwd"]);
+}

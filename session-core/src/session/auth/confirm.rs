@@ -1,10 +1,12 @@
 //! Reauthentication: a signed-in user confirms their password, or gives another factor (step-up).
 
-use super::identity::factors_of;
+use std::time::Duration;
+
+use super::identity::factors_in;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
-use crate::session::reserved::{self, FACTORS};
+use crate::session::reserved::{self, CONFIRMED};
 use crate::store::Change;
 
 impl SessionHandle {
@@ -47,9 +49,11 @@ impl SessionHandle {
         }
         self.run_uncancellable(move |session| async move {
             let (sessions, (_, live)) = (session.sessions(), session.signed_in_as_self()?);
-            let mut factors = factors_of(&live.record);
-            factors.insert(factor.to_owned(), sessions.now());
-            let (name, text) = reserved::entry(FACTORS, &factors)?;
+            let mut confirmed = factors_in(&live.record, CONFIRMED);
+            // Later than every other one, so that the time tells which of them a token has.
+            let after = confirmed.values().map(|at| *at + Duration::from_millis(1));
+            confirmed.insert(factor.to_owned(), after.fold(sessions.now(), Ord::max));
+            let (name, text) = reserved::entry(CONFIRMED, &confirmed)?;
             if !session.renew_with(Change::new().set(name, text)).await? {
                 return Err(SessionError::NoCookie);
             }

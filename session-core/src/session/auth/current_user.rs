@@ -240,37 +240,46 @@ impl SessionHandle {
         let (Some(owner), Some(_)) = (record.subject(), &sessions.shared.users) else {
             return Ok(true);
         };
-        let user = self.user_of(&Subject::new(owner)?).await?;
-        let cause = match (user, reserved::read::<Stamp>(record, STAMP)) {
-            (None, _) => EndCause::UserGone,
-            (Some(user), Some(stamp)) if stamp.digest == user.digest => return Ok(true),
+        let owner = Subject::new(owner)?;
+        let digest_of =
+            |record: &Record| reserved::read::<Stamp>(record, STAMP).map(|stamp| stamp.digest);
+        let mut user = self.user_of(&owner).await?;
+        let latest;
+        let record = match (&user, digest_of(record)) {
+            (None, _) => record,
+            (Some(user), Some(digest)) if digest == user.digest => return Ok(true),
             (Some(user), None) => {
                 // If this fails, the next request tries again.
                 let unchanged = Change::new().guarded_by(record.revision());
-                let stamp = Stamp::new(user.digest);
+                let stamp = Stamp::new(user.digest.clone());
                 let _ = self.set_stamp(id, record, unchanged, &stamp).await;
                 return Ok(true);
             }
             // The session itself may have changed the password since it was loaded.
-            (Some(user), Some(seen)) => {
-                let loaded = sessions.store().load(id, Freshness::Source).await?;
-                let LoadOutcome::Live(latest) = loaded else {
-                    return Ok(false);
+            (Some(loaded), seen) => {
+                latest = match sessions.store().load(id, Freshness::Source).await? {
+                    LoadOutcome::Live(latest) => latest,
+                    LoadOutcome::Ended(_) | LoadOutcome::Absent => return Ok(false),
                 };
-                let digest = reserved::read::<Stamp>(&latest, STAMP).map(|stamp| stamp.digest);
-                if digest.as_ref() == Some(&user.digest) {
-                    return Ok(true);
+                // If it has, that may also have been after the user was loaded.
+                if ![seen, Some(loaded.digest.clone())].contains(&digest_of(&latest)) {
+                    self.state(|state| state.users.remove(&owner));
+                    user = self.user_of(&owner).await?;
                 }
-                let is_outdated = Stamp::is_outdated(&latest, &user.digest, sessions.now());
-                if !is_outdated || digest != Some(seen.digest) {
-                    let busy = BoxError::from("the user's password is being changed");
-                    return Err(SessionError::Users(busy.into()));
-                }
-                EndCause::StampChanged
+                &latest
             }
         };
-        // If this fails, the next request comes to the same result.
-        let _ = sessions.end_chain(id, record, cause).await;
+        let cause = match user.map(|user| user.digest) {
+            None => EndCause::UserGone,
+            Some(it) if Stamp::is_outdated(record, &it, sessions.now()) => EndCause::StampChanged,
+            current if current == digest_of(record) => return Ok(true),
+            Some(_) => {
+                let busy = BoxError::from("the user's password is being changed");
+                return Err(SessionError::Users(busy.into()));
+            }
+        };
+        // A failure is the request's, or a sign-out would be confirmed for a session that lives.
+        sessions.end_chain(id, record, cause).await?;
         Ok(false)
     }
 

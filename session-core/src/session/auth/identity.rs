@@ -7,7 +7,7 @@ use crate::session::error::SessionError;
 use crate::session::linked::child::ChildLink;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Live;
-use crate::session::reserved::{self, FACTORS, PARENT};
+use crate::session::reserved::{self, CONFIRMED, FACTORS, PARENT};
 use crate::store::record::Record;
 use crate::time::Timestamp;
 
@@ -26,10 +26,13 @@ pub struct Identity {
     pub authenticated_at: Timestamp,
     /// The [factors](crate::SignIn::factor) that the user has given, each with its last time.
     pub factors: BTreeMap<String, Timestamp>,
+    /// The time of the last [confirmation](SessionHandle::confirm), if there was one.
+    pub confirmed_at: Option<Timestamp>,
 }
 
-pub(crate) fn factors_of(record: &Record) -> BTreeMap<String, Timestamp> {
-    reserved::read(record, FACTORS).unwrap_or_default()
+/// Reads an entry that holds factors with their times.
+pub(crate) fn factors_in(record: &Record, entry: &str) -> BTreeMap<String, Timestamp> {
+    reserved::read(record, entry).unwrap_or_default()
 }
 
 impl Identity {
@@ -46,6 +49,11 @@ impl Identity {
     /// ```
     #[must_use]
     pub fn of(record: &Record) -> Option<Self> {
+        Self::with_confirmations(record, |_| true)
+    }
+
+    /// Reads an identity with those confirmations whose time `counts`.
+    fn with_confirmations(record: &Record, counts: impl Fn(Timestamp) -> bool) -> Option<Self> {
         let (subject, actor, signed_in_at) = match reserved::read::<ChildLink>(record, PARENT) {
             Some(link) => (link.subject, link.actor, link.authenticated_at),
             None => {
@@ -53,12 +61,17 @@ impl Identity {
                 (subject, None, record.authenticated_at()?)
             }
         };
-        let factors = factors_of(record);
+        let mut confirmed = factors_in(record, CONFIRMED);
+        confirmed.retain(|_, at| counts(*at));
+        let confirmed_at = confirmed.values().copied().max();
+        let mut factors = factors_in(record, FACTORS);
+        factors.extend(confirmed);
         Some(Self {
             subject,
             actor,
             authenticated_at: factors.values().copied().fold(signed_in_at, Ord::max),
             factors,
+            confirmed_at,
         })
     }
 }
@@ -81,7 +94,11 @@ impl SessionHandle {
     /// [`SessionError::UnknownUser`] if the impersonated user is gone.
     pub async fn identity(&self) -> Result<Option<Identity>, SessionError> {
         self.authenticate().await?;
-        Ok(self.state(|state| Identity::of(&state.live()?.record)))
+        // A confirmation revokes earlier cookies, but not the tokens that a thief got with them. So
+        // a token has only the confirmations from before it was issued.
+        let presented = &self.inner.presented;
+        let counts = |at| presented.vouched.is_none() || Some(at) <= presented.confirmed_at;
+        Ok(self.state(|state| Identity::with_confirmations(&state.live()?.record, counts)))
     }
 
     /// Returns the subject that is signed in; during an [impersonation](Self::act_as), the

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
-use crate::session::auth::identity::factors_of;
+use crate::session::auth::identity::factors_in;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
@@ -95,8 +95,8 @@ impl SessionHandle {
         if let Some(defaults) = reserved::read::<Defaults>(parent, DEFAULTS) {
             entries.push(reserved::entry(DEFAULTS, &defaults)?);
         }
-        // An impersonator's factors say nothing about the user.
-        let factors = factors_of(parent);
+        // An impersonator's factors say nothing about the user. Confirmations stay with the cookie.
+        let factors = factors_in(parent, FACTORS);
         if link.actor.is_none() && !factors.is_empty() {
             entries.push(reserved::entry(FACTORS, &factors)?);
         }

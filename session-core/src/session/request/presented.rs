@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::id::SessionId;
+use crate::time::Timestamp;
 use crate::token::{SessionToken, TokenFormat};
 
 /// The maximum number of well-formed tokens that are tried for one request.
@@ -23,6 +24,8 @@ pub struct Presented {
     pub(crate) tokens: Vec<SessionToken>,
     /// The session that a signed token identifies.
     pub(crate) vouched: Option<SessionId>,
+    /// The last confirmation that this token was issued with.
+    pub(crate) confirmed_at: Option<Timestamp>,
     /// Tokens under a former name of the cookie. They count only if none of `tokens` is accepted.
     pub(crate) former: Vec<SessionToken>,
     /// The names of the cookie that the tokens belong to, the current one first.
@@ -70,6 +73,16 @@ impl Presented {
             vouched: Some(id),
             gets_no_cookie: true,
             ..Self::default()
+        }
+    }
+
+    /// Sets the [last confirmation](crate::Identity::confirmed_at) that the signed token was issued
+    /// with. Later ones do not count for its request.
+    #[must_use]
+    pub fn with_confirmed_at(self, confirmed_at: Option<Timestamp>) -> Self {
+        Self {
+            confirmed_at,
+            ..self
         }
     }
 

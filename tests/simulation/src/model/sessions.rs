@@ -131,7 +131,7 @@ impl Model<'_> {
     }
 
     /// Makes a new session a web view or an impersonation. It has the outer one's timeouts, and a
-    /// web view its factors.
+    /// web view the factors of its sign-in.
     pub(crate) fn nest(&mut self, s: SessionNo, kind: Kind, user: Option<User>) {
         let outer = &self.sessions[kind.outer().unwrap()];
         self.sessions[s] = Session {
@@ -140,7 +140,10 @@ impl Model<'_> {
             lifetime: outer.lifetime,
             takes_defaults: outer.takes_defaults,
             proofs: match kind {
-                Kind::WebView(_) => outer.proofs.clone(),
+                Kind::WebView(_) => {
+                    let of_sign_in = outer.proofs.iter().filter(|proof| proof.since == 0);
+                    of_sign_in.cloned().collect()
+                }
                 _ => Vec::new(),
             },
             ..self.sessions[s].clone()

@@ -163,6 +163,7 @@ impl Model<'_> {
         age: Duration,
     ) -> Truth {
         let credential = &self.credentials[c];
+        let proofs = &self.sessions[credential.session].proofs;
         let counts = |proof: &Proof| {
             let mut unknown = End::at(proof.at, "");
             if credential.form == Form::AccessToken && proof.since > 0 {
@@ -171,9 +172,13 @@ impl Model<'_> {
             let is_meant = c >= proof.since && factor.is_none_or(|_| factor == proof.factor);
             let is_recent = End::after(proof.at, age, "").is_ahead(self.now);
             let is_known = proof.happened.min(!unknown.is_ahead(self.now));
-            is_known.min(is_recent).min(is_meant.into())
+            // A session keeps the last confirmation of each factor, so a token loses an earlier
+            // one.
+            let replaces = |later: &&Proof| later.factor == proof.factor && later.since > c;
+            let later = proofs.iter().filter(replaces).filter(|_| proof.since > 0);
+            let is_kept = later.map(|_| Truth::Maybe).fold(Truth::Yes, Truth::min);
+            is_known.min(is_recent).min(is_kept).min(is_meant.into())
         };
-        let proofs = self.sessions[credential.session].proofs.iter();
-        proofs.map(counts).fold(Truth::No, Truth::max)
+        proofs.iter().map(counts).fold(Truth::No, Truth::max)
     }
 }
