@@ -57,7 +57,7 @@ impl Failure {
     /// The error of a call that exceeded its timeout.
     pub(crate) fn timed_out(in_doubt: Applied) -> StoreError {
         let error =
-            StoreError::new(NAME, ErrorKind::Unavailable).because("timed out waiting for a reply");
+            StoreError::new(NAME, ErrorKind::Unavailable).because("no reply within the timeout");
         with(error, in_doubt)
     }
 }

@@ -48,7 +48,7 @@ impl Attempts {
         let result = Box::pin(self.deadline.within(call)).await;
         result.unwrap_or_else(|| {
             let late = StoreError::new(self.store, ErrorKind::Unavailable);
-            Err(late.unknown().because("no reply before the timeout"))
+            Err(late.unknown().because("no reply within the timeout"))
         })
     }
 }

@@ -148,7 +148,7 @@ async fn a_postgres_that_hangs_is_read_only_or_is_full() {
     let mut shop = Shop::on(&postgres.url()).await;
 
     postgres.pause();
-    let reason = "sessions cannot be read: postgres store: out of reach: no answer within";
+    let reason = "sessions cannot be read: postgres store: out of reach: no reply within";
     shop.logs(reason, Shop::page).await;
     postgres.resume();
     shop.works_again().await;
