@@ -155,7 +155,7 @@ pub(crate) const fn unavailable() -> StoreError {
 }
 
 pub(crate) fn timed_out() -> StoreError {
-    unavailable().because("timed out waiting for a reply")
+    unavailable().because("no reply within the timeout")
 }
 
 pub(crate) const fn config() -> StoreError {

@@ -20,7 +20,7 @@ impl SessionHandle {
     ///
     /// ```
     /// # test_example::alice(async |session| {
-    /// Alice has become an administrator. A copy of her old cookie must not gain that role:
+    /// // Alice has become an administrator. A copy of her old cookie must not gain that role:
     /// session.insert("role", &"admin").await?;
     /// session.renew().await?;
     /// # Ok(()) });
