@@ -131,6 +131,10 @@ fn run<'a>(steps: &[&'a Step], context: &Context, mut say: impl FnMut(String)) -
             Some(why) => Report::check(Err(why)),
         };
         let time = started.elapsed();
+        // The summary has room for only a few of them.
+        if report.failures.len() > 1 {
+            report.failures.iter().cloned().for_each(&mut say);
+        }
         say(format!(
             "{progress}: {}, {}",
             verdict(&report),
@@ -292,6 +296,17 @@ mod tests {
         assert!(summary(&results, Duration::ZERO, false).len() <= 24);
         let long = summary(&results, Duration::ZERO, true);
         assert!(long.contains(&"ignored: unit: a: later".to_owned()));
+    }
+
+    #[test]
+    fn failures_that_the_summary_leaves_out_stand_above_it() {
+        fn many(_: &Context) -> Report {
+            let failures = (0..30).map(|n| Report::check(Err(format!("number {n}"))));
+            failures.fold(Report::default(), Report::and)
+        }
+        let (said, summary) = outcome(&[step("one", false, many)]);
+        assert!(summary.contains(&"FAILED: 20 more, see above".to_owned()));
+        assert!(said.contains(&"number 29".to_owned()));
     }
 
     #[test]
