@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::{SessionHandle, Sessions, SignIn};
 
-/// What a run of the command printed.
+/// The output of one run of the command.
 pub(crate) struct Run {
     pub(crate) code: i32,
     pub(crate) stdout: String,

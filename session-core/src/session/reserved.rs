@@ -29,7 +29,7 @@ pub(crate) const FACTORS: &str = "session:factors";
 /// The factors that the user has confirmed since, each with its last time.
 pub(crate) const CONFIRMED: &str = "session:confirmed";
 const LABELS: &str = "session:labels";
-/// What all secrets of the session have in common. It identifies an old secret that the record
+/// The part that all the session's secrets share. It identifies an old secret that the record
 /// has dropped.
 pub(crate) const LINEAGE: &str = "session:lineage";
 /// A live session for which the client has only an outdated cookie. The next sign-in ends it.

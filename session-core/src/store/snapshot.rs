@@ -67,7 +67,7 @@ pub(crate) struct Written {
     /// The present record; `None` if there must be no session with this id.
     pub(crate) before: Option<Record>,
     pub(crate) after: Record,
-    /// Whether other servers must be notified.
+    /// `true` if other servers must be notified.
     pub(crate) is_news: bool,
 }
 

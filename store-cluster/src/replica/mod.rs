@@ -84,7 +84,7 @@ pub(crate) struct Replica {
     pub(crate) own_reports: Reports,
     pub(crate) stability: Stability,
     pub(crate) lookups: Lookups,
-    /// Whether it holds everything that the others hold, so that it may write. The node serves a
+    /// `true` if it holds everything that the others hold, so that it may write. The node serves a
     /// little later, once it also receives every change: see `node/ready.rs`.
     pub(crate) is_ready: bool,
     /// The uptime until which other nodes may hold sessions that this one does not know.

@@ -15,8 +15,8 @@ pub struct CachedUsage {
     pub loads: u64,
     /// The approximate number of copies.
     pub copies: u64,
-    /// Whether the cache may answer from memory now. If this stays `false`, the feed of the source
-    /// is disconnected, slow or stuck.
+    /// `true` if the cache may answer from memory now. If this stays `false`, the feed of the
+    /// source is disconnected, slow or stuck.
     pub holds_lease: bool,
 }
 

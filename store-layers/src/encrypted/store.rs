@@ -43,7 +43,7 @@ use super::size;
 /// ([`ErrorKind::Corrupt`](session_core::ErrorKind::Corrupt)). Anyone who can write to the store
 /// can still sign in as any user, by storing the hash of a secret of their own.
 ///
-/// What the store still sees: the ids of sessions, their times, the hashes of their secrets, the
+/// The store still sees the ids of sessions, their times, the hashes of their secrets, the
 /// names and lengths of entries, and whether an entry has the value that it had before. Users'
 /// names, unless they are [hidden](EncryptedBuilder::hide_users).
 ///

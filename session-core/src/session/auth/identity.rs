@@ -11,7 +11,7 @@ use crate::session::reserved::{self, CONFIRMED, FACTORS, PARENT};
 use crate::store::record::Record;
 use crate::time::Timestamp;
 
-/// Who is signed in to a session.
+/// The user of a session, with the impersonator and the factors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Identity {
