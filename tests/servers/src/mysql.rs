@@ -38,9 +38,13 @@ pub fn mysql() -> &'static Server {
 const PROGRAM: &str = "SESSION_TEST_MYSQL_SERVER";
 
 /// Makes the data if there are none, and starts the server on them.
+///
+/// A server that starts deletes all temporary tables in its `tmpdir`, which crashes any other
+/// server that has one there. So each has its own.
 const START: &str = r#"
 server=$1
 shift
+export TMPDIR="$PWD"
 case $("$server" --no-defaults --version) in
 *MariaDB*) set -- --skip-name-resolve "$@" ;;
 *) is_mysql=1; set -- --mysqlx=0 --disable-log-bin "$@" ;;

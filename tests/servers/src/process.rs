@@ -19,7 +19,7 @@ use std::time::Duration;
 ///
 /// A killed program has closed its sockets when the command is done: a stopped program makes no
 /// unknown children, and they are waited for, too. What still runs is not started a second time,
-/// however long it takes to be ready.
+/// however long it takes to be ready. Its process id is forgotten, because another may get it.
 ///
 /// Everything that would end this shell with a terminal's whole process group does not reach it: it
 /// has a group of its own.
@@ -54,7 +54,7 @@ while read -r action; do
         pause) kill -STOP $(all); stopped $(all) ;;
         resume) kill -CONT $(all) ;;
         reload) kill -HUP $pid ;;
-        kill) kill -STOP $pid; pids=$(all); kill -KILL $pids; wait $pid; gone $pids ;;
+        kill) kill -STOP $pid; pids=$(all); kill -KILL $pids; wait $pid; gone $pids; pid= ;;
         start) runs $pid || start "$@" ;;
     esac 2>>log
     echo done
