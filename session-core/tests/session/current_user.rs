@@ -8,6 +8,7 @@ use session_core::{
     BoxError, EndCause, EventKind, LimitPolicy, SessionHandle, SignInLimit, Subject, Users,
 };
 use test_example::{Db, User};
+use test_intercept::{Fault, Verb};
 use tokio::time::timeout;
 
 use crate::support::{Jar, World, assert_fails};
@@ -262,6 +263,16 @@ async fn a_request_that_meets_the_change_of_its_own_password_does_not_end_the_se
 }
 
 #[tokio::test]
+async fn a_store_that_cannot_tell_whether_the_session_exists_is_an_outage_to_a_new_password() {
+    let (world, db) = World::with_users();
+    let session = world.request(&world.signed_in("alice").await);
+    session.subject().await.unwrap();
+    world.store.fail(Verb::Load, Fault::Uncertain);
+    let save = db.set_password_hash("alice", "new");
+    assert_fails!(session.change_password(save).await, Store(_));
+}
+
+#[tokio::test]
 async fn a_change_that_fails_does_not_shield_the_session_from_a_later_one() {
     let (world, db) = World::with_users();
     let mut jar = world.signed_in("alice").await;
@@ -377,6 +388,18 @@ async fn a_busy_socket_notices_a_ban_but_is_not_ended_by_its_own_new_password() 
     assert!(db.take_loads() <= 2);
     db.change("alice", BAN);
     assert!(ends_within_a_minute().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_socket_whose_impersonated_user_is_banned_says_so_each_time_it_is_asked() {
+    let (world, db) = World::with_users();
+    let socket = world.request(&impersonating(&world, "carol", "alice").await);
+    db.change("alice", BAN);
+    for _ in 0..2 {
+        timeout(Duration::from_secs(1), socket.ended())
+            .await
+            .unwrap();
+    }
 }
 
 #[tokio::test]

@@ -202,7 +202,14 @@ impl SessionHandle {
             }
             is_due
         });
-        Ok(!is_due || self.check(live).await? == Checked::Valid)
+        if is_due {
+            return Ok(self.check(live).await? == Checked::Valid);
+        }
+        let is_gone = |user| matches!(self.state(|it| it.users.get(user).cloned()), Some(Ok(None)));
+        Ok(!live
+            .link
+            .as_ref()
+            .is_some_and(|link| is_gone(&link.subject)))
     }
 
     /// Checks the owner of a session, and the user whom the owner impersonates.
@@ -305,9 +312,10 @@ impl SessionHandle {
     }
 
     async fn replace_stamp(&self, id: SessionId, stamp: &Stamp) -> Result<(), SessionError> {
-        let record = self.sessions().find_live(id).await?;
-        let record = record.ok_or(SessionError::Ended)?;
-        self.set_stamp(id, &record, Change::new(), stamp).await
+        match self.sessions().store().load(id, Freshness::Source).await? {
+            LoadOutcome::Live(record) => self.set_stamp(id, &record, Change::new(), stamp).await,
+            LoadOutcome::Ended(_) | LoadOutcome::Absent => Err(SessionError::Ended),
+        }
     }
 
     async fn set_stamp(
