@@ -62,9 +62,9 @@ pub use id::SessionId;
 pub use limits::{LimitPolicy, SignInLimit, Timeouts};
 pub use name::Subject;
 pub use session::{
-    BoxError, Client, CorruptPolicy, Device, EndCause, Event, EventKind, Health, Identity, Keep,
-    Key, Observer, PendingSignIn, ProviderSession, ReusePolicy, SecondFactor, SessionError,
-    SessionHandle, Sessions, SessionsBuilder, SignIn, Users, Verdict, Verified,
+    Adopted, Adoption, BoxError, Client, CorruptPolicy, Device, EndCause, Event, EventKind, Health,
+    Identity, Keep, Key, Observer, PendingSignIn, ProviderSession, ReusePolicy, SecondFactor,
+    SessionError, SessionHandle, Sessions, SessionsBuilder, SignIn, Users, Verdict, Verified,
 };
 pub use store::{ErrorKind, Record, StoreError};
 pub use ticket::Ticket;

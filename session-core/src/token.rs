@@ -28,6 +28,11 @@ impl SessionSecret {
         Self(random::bytes())
     }
 
+    /// Takes the first bytes of a digest of another secret; `None` if there are too few.
+    pub(crate) fn from_digest(digest: &[u8]) -> Option<Self> {
+        digest.first_chunk().copied().map(Self)
+    }
+
     /// Generates a new secret for the same session.
     #[must_use]
     pub(crate) fn next(&self) -> Self {

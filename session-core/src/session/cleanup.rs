@@ -71,12 +71,14 @@ impl Sessions {
 }
 
 impl Sessions {
-    /// Learns what the store's clock shows, and whether the store is encrypted.
+    /// Learns what the store's clock shows, and whether the store is encrypted. Announces an
+    /// adoption.
     async fn check_store(&self) {
         self.sync_clock().await;
         if let Err(error) = self.check_encryption().await {
             tracing::debug!(%error, "the store's keys could not be read; trying again");
         }
+        self.announce_adoption().await;
     }
 
     /// Does one round of cleanup. `purge_failed` says how the last one ended, and the result how

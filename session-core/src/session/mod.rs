@@ -7,8 +7,10 @@
 //! | `request/` | entries, updates, flash messages, renewal, idle timeout, streams, the commit |
 //! | `auth/` | sign-in, sign-out, the current user, second factors, CSRF protection, devices |
 //! | `linked/` | impersonation, web views, identity providers, refresh token rotation |
+//! | `adoption/` | moving in from another session system |
 //! | `observe/` | events, the log, metrics, health |
 
+mod adoption;
 mod auth;
 mod builder;
 mod cleanup;
@@ -23,6 +25,8 @@ mod retry;
 mod sessions;
 mod timeouts;
 
+pub use adoption::Adoption;
+pub use adoption::adopted::Adopted;
 pub use auth::device::Device;
 pub use auth::identity::Identity;
 pub use auth::keep::Keep;

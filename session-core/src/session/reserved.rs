@@ -16,9 +16,12 @@ use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
 use crate::store::Change;
 use crate::store::record::Record;
+use crate::time::Timestamp;
 use crate::token::SessionSecret;
 use crate::value::JsonText;
 
+/// Marks a session that was adopted from another system: the time of its sign-in is unknown.
+pub(crate) const ADOPTED: &str = "session:adopted";
 /// The user that the session's owner is impersonating, and the session for it.
 pub(crate) const IMPERSONATION: &str = "session:acting";
 pub(crate) const CSRF: &str = "session:csrf";
@@ -167,6 +170,14 @@ pub(crate) fn of_sign_in(
 pub(crate) fn outlives_browser(record: &Record) -> bool {
     let is_visitors = record.subject().is_none() && record.get(PARENT).is_none();
     is_visitors || is_remembered(record)
+}
+
+/// The time of a user's sign-in. That of an adopted session is the epoch, so it is never recent.
+pub(crate) fn signed_in_at(record: &Record) -> Timestamp {
+    match record.get(ADOPTED) {
+        Some(_) => Timestamp::from_millis(0),
+        None => record.created_at(),
+    }
 }
 
 pub(crate) fn is_remembered(record: &Record) -> bool {

@@ -1,7 +1,7 @@
 //! The sessions of one application: a store, limits and observers.
 
 use std::fmt;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -52,6 +52,8 @@ pub(crate) struct Shared {
     pub(crate) timeouts: Option<Timeouts>,
     /// The name of the tokens that are issued for these sessions.
     pub(crate) tokens: OnceLock<String>,
+    /// The lifetime of the former system's sessions in milliseconds, or 0 if none are adopted.
+    pub(crate) former_lifetime: AtomicU64,
     pub(crate) users: Option<Box<dyn AnyUsers>>,
     pub(crate) visitor_timeouts: Timeouts,
     pub(crate) touch_interval: Duration,
@@ -71,7 +73,7 @@ pub(crate) struct Shared {
     pub(crate) has_no_timer: AtomicBool,
     /// The time at which the number of sessions was last estimated, in milliseconds.
     #[cfg(feature = "metrics")]
-    pub(crate) estimated_at: std::sync::atomic::AtomicU64,
+    pub(crate) estimated_at: AtomicU64,
 }
 
 /// The reaction to an old secret that is presented long after it was replaced. Under both policies,
@@ -155,6 +157,7 @@ impl Sessions {
                 lacks_key: AtomicBool::new(false),
                 timeouts: None,
                 tokens: OnceLock::new(),
+                former_lifetime: AtomicU64::new(0),
                 users: None,
                 visitor_timeouts: Timeouts::new(Timeouts::MAX_ABSOLUTE)
                     .with_idle(Duration::from_secs(14 * 24 * 60 * 60))
@@ -377,6 +380,14 @@ impl Sessions {
             record: record.cloned(),
             ..self.event(kind, id, record)
         });
+    }
+
+    /// Reports the sessions that a store has ended in the step of a sign-in.
+    pub(crate) fn report_evicted(&self, evicted: Vec<SessionId>, subject: &Subject) {
+        let cause = EventKind::Destroyed(EndCause::Limit);
+        for id in evicted {
+            self.report(cause, Some(id), Some(subject.as_str()));
+        }
     }
 
     /// Logs the end of a session that is gone after a call whose reply was lost. Observers are not

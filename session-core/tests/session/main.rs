@@ -14,6 +14,7 @@
 )]
 
 mod admin;
+mod adoption;
 mod bounds;
 mod clock_skew;
 mod current_user;

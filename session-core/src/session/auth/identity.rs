@@ -21,7 +21,7 @@ pub struct Identity {
     #[doc(alias = "impersonator")]
     pub actor: Option<Subject>,
     /// The time of the sign-in, or of the last [confirmation](SessionHandle::confirm). A web view
-    /// begins with that of the phone.
+    /// begins with that of the phone, and an [adopted](crate::Adoption) session with the epoch.
     #[doc(alias = "auth_time")]
     pub authenticated_at: Timestamp,
     /// The [factors](crate::SignIn::factor) that the user has given, each with its last time.
@@ -58,7 +58,7 @@ impl Identity {
             Some(link) => (link.subject, link.actor, link.authenticated_at),
             None => {
                 let subject = Subject::new(record.subject()?).ok()?;
-                (subject, None, record.authenticated_at()?)
+                (subject, None, reserved::signed_in_at(record))
             }
         };
         let mut confirmed = factors_in(record, CONFIRMED);

@@ -253,7 +253,7 @@ impl SessionHandle {
         self.sessions()
             .report_for_record(EventKind::SignedIn, live.id, &record);
         self.state(|state| {
-            state.adopt(token, record);
+            state.issue(token, record);
             state.is_new = true;
         });
         for id in before.ends {
@@ -303,12 +303,7 @@ impl SessionHandle {
                 .await
             {
                 Ok(SignInOutcome::Admitted { record, ended }) => {
-                    // The store has ended them already, in the same step, so they are only reported
-                    // here.
-                    let cause = EventKind::Destroyed(EndCause::Limit);
-                    for id in ended {
-                        sessions.report(cause, Some(id), Some(subject.as_str()));
-                    }
+                    sessions.report_evicted(ended, subject);
                     return Ok((token, record));
                 }
                 Ok(SignInOutcome::Revoked) => return Err(SessionError::Revoked),

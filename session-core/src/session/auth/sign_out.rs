@@ -1,6 +1,6 @@
 //! Ending sessions: the current one, the subject's other ones, or all of them.
 
-use futures_util::future::join;
+use futures_util::future::join3;
 
 use super::keep::{Keep, visible_entries};
 use crate::id::SessionId;
@@ -172,7 +172,11 @@ impl Sessions {
     ) -> Result<Vec<SessionId>, StoreError> {
         // A revoke returns only ids, but the report of what has ended needs more.
         let list = self.best_effort(self.uninstrumented().sessions_of(subject));
-        let (is_visible, listed) = join(self.require_visible(Hidden::Users), list).await;
+        let (is_visible, noted) = (
+            self.require_visible(Hidden::Users),
+            self.refuse_adoption_of(subject),
+        );
+        let (is_visible, listed, noted) = join3(is_visible, list, noted).await;
         is_visible?;
         let mut listed = listed.unwrap_or_default();
         listed.retain(|(id, _)| Some(*id) != except);
@@ -204,12 +208,16 @@ impl Sessions {
         for (_, record) in &listed {
             self.end_children_of(record).await;
         }
-        Ok(ended)
+        // Only now, because a store that is too full for the note can still end sessions.
+        noted.map(|()| ended).map_err(StoreError::unknown)
     }
 }
 
-/// Selects the entries that fit into a visitor's session of `max` bytes.
-fn fitting(entries: Vec<(EntryName, JsonText)>, max: usize) -> Vec<(EntryName, JsonText)> {
+/// Selects the entries that fit into a session of `max` bytes.
+pub(crate) fn fitting(
+    entries: Vec<(EntryName, JsonText)>,
+    max: usize,
+) -> Vec<(EntryName, JsonText)> {
     let mut bytes = 0;
     let fits = |(name, text): &(EntryName, JsonText)| {
         let len = name.as_str().len() + text.as_str().len();

@@ -73,7 +73,7 @@ impl SessionHandle {
             parent: own.id,
             subject: user.clone(),
             actor: Some(impersonator),
-            authenticated_at: own.record.created_at(),
+            authenticated_at: reserved::signed_in_at(&own.record),
         };
         // Of the same lineage (see `reserved::LINEAGE`), so that stopping can give the
         // impersonator's own session a secret of that lineage.
@@ -101,7 +101,7 @@ impl SessionHandle {
             .await;
         sessions.report_for_record(EventKind::ActingBegan, token.id, &record);
         self.state(|state| {
-            state.adopt(token, record);
+            state.issue(token, record);
             state.is_new = true;
         });
         Ok(())
@@ -192,7 +192,7 @@ impl SessionHandle {
                     };
                     self.state(|state| {
                         state.pending = Change::new();
-                        state.adopt(token, record);
+                        state.issue(token, record);
                     });
                     // The impersonation is over already: the impersonator's own session does not
                     // name it.

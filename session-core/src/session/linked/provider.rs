@@ -310,15 +310,19 @@ impl Sessions {
     /// The store's failure.
     #[doc(hidden)]
     pub async fn note_use(&self, text: &str, life: Duration) -> Result<bool, SessionError> {
+        Ok(self.insert_use(text, life).await?)
+    }
+
+    pub(crate) async fn insert_use(&self, text: &str, life: Duration) -> Result<bool, StoreError> {
         let (name, id) = self.subject_and_id_of(text);
-        let ticket = self.store().ticket(&Subject::new(name)?).await?;
+        let ticket = metadata::ticket(&**self.store(), &name).await?;
         let record = metadata::record(life);
         let noted = self.store().sign_in(&ticket, id, &record, None).await?;
         Ok(matches!(noted, SignInOutcome::Admitted { .. }))
     }
 
     /// The name of the subject that stands for a text in the store, and the id of its only session.
-    fn subject_and_id_of(&self, text: &str) -> (String, SessionId) {
+    pub(crate) fn subject_and_id_of(&self, text: &str) -> (String, SessionId) {
         let digest: [u8; 32] = Sha256::digest(text).into();
         let (name, random) = digest.split_at(18);
         let name = format!("session:used:{}", URL_SAFE_NO_PAD.encode(name));

@@ -206,7 +206,7 @@ impl SessionHandle {
             parent: code.id,
             subject: Subject::new(subject)?,
             actor: None,
-            authenticated_at: phone.created_at(),
+            authenticated_at: reserved::signed_in_at(&phone),
         };
         let created = self.create_child(&phone, &link, SessionSecret::generate);
         let (token, record) = created.await?;
@@ -220,7 +220,7 @@ impl SessionHandle {
             let before = state.live().cloned();
             // What another session of this browser holds may belong to somebody else.
             state.pending = Change::new();
-            state.adopt(token, record);
+            state.issue(token, record);
             state.is_new = true;
             before
         });

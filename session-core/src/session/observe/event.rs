@@ -80,6 +80,8 @@ pub enum EventKind {
     WriteRefused,
     /// A signed-in user [confirmed](crate::SessionHandle::confirm) a factor.
     Confirmed,
+    /// A session of the former system was [adopted](crate::Adoption).
+    Adopted,
 }
 
 impl EventKind {
@@ -98,6 +100,7 @@ impl EventKind {
             Self::ActingBegan => "acting_began",
             Self::SignInRefused => "sign_in_refused",
             Self::Confirmed => "confirmed",
+            Self::Adopted => "adopted",
             Self::Renewed => "renewed",
             Self::UnknownToken => "unknown_token",
             Self::SupersededToken => "superseded_token",

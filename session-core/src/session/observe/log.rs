@@ -44,7 +44,9 @@ pub(crate) fn write(event: &Event) {
         | EventKind::SignInRefused
         | EventKind::WriteRefused => line!(info),
         EventKind::Destroyed(EndCause::Replaced) if event.actor.is_none() => line!(debug),
-        EventKind::Destroyed(_) | EventKind::Expired if is_signed_in => line!(info),
+        EventKind::Destroyed(_) | EventKind::Expired | EventKind::Adopted if is_signed_in => {
+            line!(info);
+        }
         // A more detailed line is written where these happen.
         EventKind::CrossOriginRefused | EventKind::UnreadableEntry => {}
         _ => line!(debug),

@@ -53,6 +53,9 @@ pub struct Commit {
     /// The longest time for which the client's session can last, if the commit was successful and
     /// there is a session.
     pub lasts: Option<Duration>,
+    /// `true` if the request has a cookie of the [former session system](crate::Adoption), and the
+    /// response has to remove it.
+    pub removes_former_cookie: bool,
 }
 
 /// The change to the client's cookie.
@@ -178,6 +181,8 @@ impl SessionHandle {
             has_changed: state.has_changed,
             is_signed_in: state.saw_subject,
             has_token: state.has_token,
+            removes_former_cookie: state.removes_former_cookie
+                && self.inner.presented.adoptable.is_some(),
         }
     }
 
@@ -281,7 +286,7 @@ impl SessionHandle {
                 id: live.id,
                 secret,
             };
-            self.state(|state| state.adopt(token, record.clone()));
+            self.state(|state| state.issue(token, record.clone()));
             self.sessions()
                 .report_for_record(EventKind::Renewed, live.id, record);
         }
@@ -366,7 +371,7 @@ impl SessionHandle {
         let (token, record) = sessions.create(new).await?;
         let id = token.id;
         self.state(|state| {
-            state.adopt(token, record);
+            state.issue(token, record);
             state.is_new = true;
         });
         sessions.report(EventKind::Created, Some(id), None);

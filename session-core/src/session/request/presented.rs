@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::id::SessionId;
+use crate::session::adoption::adopt::Adoptable;
 use crate::time::Timestamp;
 use crate::token::{SessionToken, TokenFormat};
 
@@ -30,6 +31,8 @@ pub struct Presented {
     pub(crate) former: Vec<SessionToken>,
     /// The names of the cookie that the tokens belong to, the current one first.
     pub(crate) cookies: Arc<[Box<str>]>,
+    /// The cookies of the system that the application used before.
+    pub(crate) adoptable: Option<Box<Adoptable>>,
     malformed: bool,
     pub(crate) prefetch: bool,
     pub(crate) leaves_idle: bool,

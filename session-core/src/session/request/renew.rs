@@ -84,7 +84,7 @@ impl SessionHandle {
             id: live.id,
             secret,
         };
-        self.state(|state| state.adopt(token, record));
+        self.state(|state| state.issue(token, record));
         let impersonation = Vec::from_iter(
             impersonation_of(&live.record).map(|impersonation| impersonation.session),
         );

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::verdict::{Judgement, Verdict};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
+use crate::session::adoption::adopt::FormerCookie;
 use crate::session::auth::current_user::Checked;
 use crate::session::auth::keep::visible_entries;
 use crate::session::auth::users::User;
@@ -133,6 +134,20 @@ pub(crate) enum Cookie {
     Remove,
 }
 
+impl Cookie {
+    fn set(token: SessionToken, record: &Record) -> Self {
+        let secret = token.secret.hash();
+        // Both times are the store's, so a difference between its clock and ours does not matter.
+        let issued = record.slots().find(|slot| slot.hash == secret);
+        let issued_at = issued.map_or(record.last_seen_at(), |slot| slot.issued_at);
+        Self::Set {
+            token,
+            max_age: record.deadline().since(issued_at),
+            outlives_browser: outlives_browser(record),
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) status: Status,
@@ -142,6 +157,8 @@ pub(crate) struct State {
     pub(crate) orphaned: Option<(SessionId, Record)>,
     pub(crate) pending: Change,
     pub(crate) cookie: Cookie,
+    /// `true` if the client no longer needs the cookie of the former session system.
+    pub(crate) removes_former_cookie: bool,
     /// `true` if this request created its session.
     pub(crate) is_new: bool,
     pub(crate) committed: bool,
@@ -171,6 +188,7 @@ impl State {
             orphaned: None,
             pending: Change::new(),
             cookie: Cookie::None,
+            removes_former_cookie: false,
             is_new: false,
             committed: false,
             has_changed: false,
@@ -190,6 +208,14 @@ impl State {
         self.status = judgement.status;
         self.orphaned = judgement.orphaned;
         self.saw_subject |= self.live().is_some_and(|live| live.subject().is_some());
+        match (judgement.former_cookie, self.live()) {
+            (FormerCookie::Remove, _) => self.removes_former_cookie = true,
+            // A secret that was replaced must not overwrite the cookie that replaced it.
+            (FormerCookie::Exchange(token), Some(live)) if live.record.slots().count() == 1 => {
+                self.cookie = Cookie::set(token, &live.record);
+            }
+            (FormerCookie::Exchange(_) | FormerCookie::Keep, _) => {}
+        }
     }
 
     pub(crate) const fn live(&self) -> Option<&Live> {
@@ -254,23 +280,13 @@ impl State {
         self.pending = edit(std::mem::take(&mut self.pending));
     }
 
-    /// Adopts a session that this request created, or a new secret for the existing one.
-    pub(crate) fn adopt(&mut self, token: SessionToken, record: Record) {
-        let secret = token.secret.hash();
-        self.orphaned = None;
-        // Both times are the store's, so a difference between its clock and ours does not matter.
-        let issued = record.slots().find(|slot| slot.hash == secret);
-        let issued_at = issued.map_or(record.last_seen_at(), |slot| slot.issued_at);
-        let max_age = record.deadline().since(issued_at);
-        let outlives_browser = outlives_browser(&record);
+    /// Takes a session that this request created, or a new secret for the existing one.
+    pub(crate) fn issue(&mut self, token: SessionToken, record: Record) {
         let live = Live::new(&token, record);
+        self.orphaned = None;
         self.saw_subject |= live.subject().is_some();
+        self.cookie = Cookie::set(token, &live.record);
         self.status = Status::Live(live);
-        self.cookie = Cookie::Set {
-            token,
-            max_age,
-            outlives_browser,
-        };
     }
 
     /// Lets the cookie that the response sets live for `life` at most.
@@ -334,6 +350,7 @@ impl State {
             Status::Empty
         };
         self.pending = Change::new();
+        self.removes_former_cookie = true;
         self.cookie = if has_cookie {
             Cookie::Remove
         } else {

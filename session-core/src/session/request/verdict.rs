@@ -23,6 +23,7 @@ use futures_util::future::join_all;
 use super::presented::Presented;
 use super::state::{Live, Status};
 use crate::id::SessionId;
+use crate::session::adoption::adopt::FormerCookie;
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
@@ -108,6 +109,7 @@ pub(crate) struct Judgement {
     pub(crate) status: Status,
     /// A live session for which a secret was presented that is no longer accepted.
     pub(crate) orphaned: Option<(SessionId, Record)>,
+    pub(crate) former_cookie: FormerCookie,
 }
 
 impl Judgement {
@@ -116,6 +118,7 @@ impl Judgement {
             verdict: Verdict::Accepted,
             status: Status::Live(live),
             orphaned: None,
+            former_cookie: FormerCookie::Keep,
         }
     }
 
@@ -133,14 +136,29 @@ impl Judgement {
             verdict,
             status,
             orphaned: None,
+            former_cookie: FormerCookie::Keep,
         }
     }
 }
 
 impl Sessions {
+    /// Judges all that a request presents.
+    pub(crate) async fn judge(
+        &self,
+        presented: &Presented,
+        arrival: Arrival,
+    ) -> Result<Judgement, SessionError> {
+        let own = self.judge_tokens(presented, arrival).await?;
+        match &presented.adoptable {
+            // Boxed, because it is rare, and would make the future of every load larger.
+            Some(it) => Box::pin(self.judge_adoptable(it, own, presented, arrival)).await,
+            None => Ok(own),
+        }
+    }
+
     /// Judges all tokens of a request by the time at which it arrived: a secret that was acceptable
     /// then stays acceptable for the request.
-    pub(crate) async fn judge(
+    pub(crate) async fn judge_tokens(
         &self,
         presented: &Presented,
         arrival: Arrival,

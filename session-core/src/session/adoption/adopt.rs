@@ -1,0 +1,273 @@
+//! Turning a session of the former system into one of ours.
+//!
+//! The former cookie stands for a token that every server derives alike. The first request creates
+//! the session of that token. From then on the token is judged like any other, so whatever ends the
+//! session or revokes its secret also makes the former cookie worthless.
+
+use std::fmt;
+use std::time::Duration;
+
+use super::Adoption;
+use super::adopted::Adopted;
+use super::notes::Note;
+use crate::limits::{LimitPolicy, SignInLimit, Timeouts};
+use crate::name::Subject;
+use crate::session::auth::sign_out::fitting;
+use crate::session::auth::users::BoxError;
+use crate::session::clock::Arrival;
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::observe::log::TARGET;
+use crate::session::request::presented::Presented;
+use crate::session::request::state::Status;
+use crate::session::request::verdict::{Judgement, Verdict};
+use crate::session::reserved::{self, ADOPTED, DEFAULTS};
+use crate::session::sessions::{self, Sessions};
+use crate::session::timeouts::timeouts;
+use crate::store::record::{NewRecord, Record};
+use crate::store::{CreateOutcome, ErrorKind, SignInOutcome, StoreError};
+use crate::token::SessionToken;
+
+/// The timeout of the application's hook.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// The maximum number of former cookies of one request that the hook is asked about.
+const MAX_COOKIES: usize = 3;
+/// The maximum number of entries that are adopted: every store has room for ours beside them.
+const MAX_ENTRIES: usize = 1_000;
+
+const SHORT_ID: SessionError = SessionError::Usage {
+    detail: "`Adopted::new` needs the former session's random key, of at least 16 bytes",
+};
+
+/// The former system's cookies in a request, and the hook that can verify them.
+#[derive(Clone)]
+pub(crate) struct Adoptable {
+    adoption: Adoption,
+    cookies: Vec<String>,
+}
+
+impl fmt::Debug for Adoptable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Adoptable(..)")
+    }
+}
+
+/// The fate of the former system's cookie.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum FormerCookie {
+    /// There is none, or it may still be needed.
+    #[default]
+    Keep,
+    /// It has opened the session, so the client is sent this token.
+    Exchange(SessionToken),
+    /// Ours has come back, or it opens nothing.
+    Remove,
+}
+
+impl Presented {
+    /// Adds the values of the former system's cookie. The first three are tried, if no token is
+    /// accepted. The `Sessions` must [know of the hook](Sessions::note_adoption).
+    #[must_use]
+    pub fn with_adoptable<'a>(
+        mut self,
+        adoption: &Adoption,
+        texts: impl IntoIterator<Item = &'a [u8]>,
+    ) -> Self {
+        let texts = texts.into_iter().filter_map(|it| str::from_utf8(it).ok());
+        let cookies: Vec<_> = texts.take(MAX_COOKIES).map(str::to_owned).collect();
+        self.adoptable = (!cookies.is_empty()).then(|| {
+            let adoption = adoption.clone();
+            Box::new(Adoptable { adoption, cookies })
+        });
+        self
+    }
+}
+
+impl Sessions {
+    /// Judges the former system's cookie, after the request's own tokens got the judgement `own`.
+    pub(crate) async fn judge_adoptable(
+        &self,
+        adoptable: &Adoptable,
+        own: Judgement,
+        presented: &Presented,
+        arrival: Arrival,
+    ) -> Result<Judgement, SessionError> {
+        let with = |former_cookie, judgement| Judgement {
+            former_cookie,
+            ..judgement
+        };
+        match (own.verdict, &own.status) {
+            (Verdict::Accepted, _) => return Ok(with(FormerCookie::Remove, own)),
+            (Verdict::None | Verdict::Unknown, Status::Empty) => {}
+            // The client may have a good cookie of ours, which a new one would replace.
+            _ => return Ok(own),
+        }
+        let Some(adopted) = self.find_former(adoptable).await? else {
+            return Ok(with(FormerCookie::Remove, own));
+        };
+        let token = self.adopt(adopted, &adoptable.adoption, presented).await?;
+        let mut derived = presented.clone();
+        derived.tokens = vec![token.clone()];
+        derived.former.clear();
+        let mut judgement = self.judge_tokens(&derived, arrival).await?;
+        judgement.orphaned = judgement.orphaned.or(own.orphaned);
+        Ok(match judgement.verdict {
+            Verdict::Accepted => with(FormerCookie::Exchange(token), judgement),
+            Verdict::Unknown => with(FormerCookie::Remove, judgement),
+            _ => judgement,
+        })
+    }
+
+    /// Calls the hook.
+    async fn find_former(&self, adoptable: &Adoptable) -> Result<Option<Adopted>, StoreError> {
+        let Adoptable { adoption, cookies } = adoptable;
+        let find = async {
+            for cookie in cookies {
+                if let Some(adopted) = (adoption.find)(cookie.clone()).await? {
+                    return Ok(Some(adopted));
+                }
+            }
+            Ok(None)
+        };
+        let found = self.timeout(TIMEOUT, find).await;
+        let found = found.unwrap_or_else(|| Err("no result within the timeout".into()));
+        let found = found.map_err(|source: BoxError| {
+            let error = &*source as &dyn std::error::Error;
+            tracing::error!(target: TARGET, error, "the former session system failed");
+            StoreError::new("former session system", ErrorKind::Unavailable).because(source)
+        })?;
+        Ok(found.filter(|adopted| match adopted.expires_in {
+            Some(left) if left > adoption.lifetime => {
+                tracing::warn!(
+                    target: TARGET,
+                    "a former session was not adopted, because it would outlast the note of a \
+                     sign-out: give `Adoption::new` a longer lifetime"
+                );
+                false
+            }
+            left => left != Some(Duration::ZERO),
+        }))
+    }
+
+    /// Creates the session, unless that was done before or is no longer allowed. Returns its token
+    /// in any case.
+    async fn adopt(
+        &self,
+        adopted: Adopted,
+        adoption: &Adoption,
+        presented: &Presented,
+    ) -> Result<SessionToken, SessionError> {
+        self.require_key()?;
+        let user = adopted.user.as_ref().map(sessions::user).transpose()?;
+        let sharding = &self.store().facts().sharding;
+        let token = adopted.token(user.as_ref().map(|user| sharding.shard_of(user)));
+        let token = token.ok_or(SHORT_ID)?;
+        // Without the shard, so that the note holds whoever the hook says the user is.
+        let moved = Note::Session(adopted.token(None).ok_or(SHORT_ID)?.id);
+        if self.is_noted(&moved).await? {
+            return Ok(token);
+        }
+        let record = self.new_record(adopted, user.as_ref(), &token, adoption, presented)?;
+        if let Some(record) = self.create_once(&token, user.as_ref(), &record).await? {
+            self.report_for_record(EventKind::Adopted, token.id, &record);
+        }
+        // `end --all` writes its note and then scans. If its scan has missed the session, the note
+        // is seen here.
+        if self.is_noted(&Note::Everybody).await? {
+            self.end(token.id, EndCause::Staff, None).await?;
+        }
+        // After the session, so that a failure between the two signs nobody out; and before it is
+        // served, so that its client cannot sign out while the note is missing.
+        self.write_note(&moved, adoption.lifetime).await?;
+        Ok(token)
+    }
+
+    /// Returns the record if this call has created the session. An unknown outcome is an error:
+    /// the next request finds the session, or creates it.
+    async fn create_once(
+        &self,
+        token: &SessionToken,
+        user: Option<&Subject>,
+        record: &NewRecord,
+    ) -> Result<Option<Record>, SessionError> {
+        let store = self.store();
+        if self.is_noted(&Note::Everybody).await? {
+            return Ok(None);
+        }
+        let Some(user) = user else {
+            return Ok(match store.create(token.id, record).await? {
+                CreateOutcome::Created(record) => Some(record),
+                CreateOutcome::Exists => None,
+            });
+        };
+        // A sign-out writes its note and then revokes: it is either seen here, or voids the ticket.
+        let ticket = store.ticket(user).await?;
+        if self.is_noted(&Note::User(user)).await? {
+            return Ok(None);
+        }
+        // This sign-in is older than all others, so it evicts none of them.
+        let limit = self.shared.limit.map(|limit| SignInLimit {
+            policy: LimitPolicy::Refuse,
+            ..limit
+        });
+        Ok(
+            match store.sign_in(&ticket, token.id, record, limit).await? {
+                SignInOutcome::Admitted { record, ended } => {
+                    self.report_evicted(ended, user);
+                    Some(record)
+                }
+                SignInOutcome::Exists | SignInOutcome::Revoked | SignInOutcome::LimitReached => {
+                    None
+                }
+            },
+        )
+    }
+
+    fn new_record(
+        &self,
+        adopted: Adopted,
+        user: Option<&Subject>,
+        token: &SessionToken,
+        adoption: &Adoption,
+        presented: &Presented,
+    ) -> Result<NewRecord, SessionError> {
+        let remembered = Timeouts::new(adoption.lifetime).without_idle();
+        let chosen = (adopted.timeouts).or(adopted.is_remembered.then_some(remembered));
+        let (mut own, usual, max) = match user {
+            Some(user) => {
+                let labels = [("device".to_owned(), self.client().device())].into();
+                let (secret, is_remembered) = (&token.secret, adopted.is_remembered);
+                let mut own =
+                    reserved::of_sign_in(user, secret, presented, &labels, is_remembered)?;
+                if chosen.is_none() {
+                    own.push(reserved::entry(DEFAULTS, &self.defaults(presented))?);
+                }
+                (
+                    own,
+                    self.timeouts(),
+                    self.store().facts().bounds.value_bytes,
+                )
+            }
+            None => {
+                let own = reserved::of_anonymous(&token.secret, presented, None)?;
+                (own, self.shared.visitor_timeouts, self.shared.visitor_bytes)
+            }
+        };
+        own.push(reserved::entry(ADOPTED, &true)?);
+
+        let offered = adopted.entries.len() + adopted.invalid;
+        let entries = fitting(adopted.entries.into_iter().take(MAX_ENTRIES).collect(), max);
+        if let left_out @ 1.. = offered - entries.len() {
+            tracing::warn!(
+                target: TARGET,
+                left_out,
+                "a former session has entries that are too large, or whose names are not allowed"
+            );
+        }
+        let limits = chosen.unwrap_or(usual);
+        let life = (limits.absolute()).min(adopted.expires_in.unwrap_or(Duration::MAX));
+        let timeouts = timeouts(life, limits.idle(), limits.renewal());
+        let record = NewRecord::new(token.secret.hash(), timeouts);
+        Ok(record.with_entries(entries).with_entries(own))
+    }
+}

@@ -1,0 +1,143 @@
+//! The [metadata] that keeps a sign-out final while the former system still has the session.
+//!
+//! A note says that something must not be adopted (again), and outlives every former session. The
+//! application also announces in the store that it adopts sessions, so that a process without the
+//! hook, such as the command `sessions`, writes notes too.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::runtime::Handle;
+
+use super::Adoption;
+use crate::id::SessionId;
+use crate::limits::Timeouts;
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::sessions::Sessions;
+use crate::store::StoreError;
+use crate::store::metadata::{self, Metadata};
+use crate::time::whole_millis;
+
+const ANNOUNCEMENTS: &str = "session:adoption";
+/// The time after which the announcement is written again.
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Only its expiry counts, which a process without the encryption key can read, too.
+#[derive(Serialize, Deserialize)]
+struct Announcement;
+
+impl Metadata for Announcement {
+    const ENTRY: &str = "session:adoption";
+}
+
+/// The former sessions that a note excludes from adoption.
+#[derive(Debug)]
+pub(super) enum Note<'a> {
+    Session(SessionId),
+    User(&'a Subject),
+    Everybody,
+}
+
+impl Note<'_> {
+    fn text(&self) -> String {
+        match self {
+            Self::Session(id) => format!("session:adopted session {id}"),
+            Self::User(user) => format!("session:adopted user {user}"),
+            Self::Everybody => "session:adopted everybody".to_owned(),
+        }
+    }
+}
+
+impl Sessions {
+    /// Notes that requests of these sessions are opened with this hook. For `session-http`.
+    #[doc(hidden)]
+    pub fn note_adoption(&self, adoption: &Adoption) {
+        let lifetime = whole_millis(adoption.lifetime);
+        (self.shared.former_lifetime).fetch_max(lifetime, Ordering::Relaxed);
+        // The cleanup repeats this, but its first round may be over.
+        if let Ok(runtime) = Handle::try_current() {
+            let sessions = self.clone();
+            runtime.spawn(async move { sessions.announce_adoption().await });
+        }
+    }
+
+    /// Refuses to adopt the former sessions of a user, or with `None` those of everybody. Returns
+    /// `false` if the application adopts none. For `session-admin`.
+    ///
+    /// # Errors
+    ///
+    /// The store's failure: calling again is safe.
+    #[doc(hidden)]
+    pub async fn refuse_adoption(&self, user: Option<&Subject>) -> Result<bool, StoreError> {
+        let Some(lifetime) = self.former_lifetime().await? else {
+            return Ok(false);
+        };
+        let note = user.map_or(Note::Everybody, Note::User);
+        self.write_note(&note, lifetime).await.map(|()| true)
+    }
+
+    /// Refuses to adopt the former sessions of a user who is signed out everywhere. Nearly no
+    /// application adopts any, so an announcement in an unreachable shard prevents no sign-out.
+    pub(crate) async fn refuse_adoption_of(&self, user: &Subject) -> Result<(), StoreError> {
+        match self.best_effort(self.former_lifetime()).await.flatten() {
+            Some(lifetime) => self.write_note(&Note::User(user), lifetime).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Announces that this application adopts sessions, if it does. Called by the cleanup.
+    pub(crate) async fn announce_adoption(&self) {
+        let Some(lifetime) = self.own_former_lifetime() else {
+            return;
+        };
+        let (store, life) = (
+            self.uninstrumented(),
+            (lifetime + DAY).min(Timeouts::MAX_ABSOLUTE),
+        );
+        let announce = async {
+            if self.announced().await? >= Some(life - DAY) {
+                return Ok(());
+            }
+            let ticket = metadata::ticket(store, ANNOUNCEMENTS).await?;
+            metadata::insert(store, &ticket, &Announcement, life).await
+        };
+        if let Err(error) = announce.await {
+            tracing::debug!(%error, "the adoption could not be announced; trying again");
+        }
+    }
+
+    pub(super) async fn is_noted(&self, note: &Note<'_>) -> Result<bool, SessionError> {
+        let subject = Subject::new(self.subject_and_id_of(&note.text()).0)?;
+        // Unlike a load, a list also has the notes that a process without the key has written.
+        Ok(!self.store().sessions_of(&subject).await?.is_empty())
+    }
+
+    pub(super) async fn write_note(
+        &self,
+        note: &Note<'_>,
+        life: Duration,
+    ) -> Result<(), StoreError> {
+        self.insert_use(&note.text(), life).await.map(drop)
+    }
+
+    /// The time after which no former session is left; `None` if none are adopted.
+    async fn former_lifetime(&self) -> Result<Option<Duration>, StoreError> {
+        match self.own_former_lifetime() {
+            None => self.announced().await,
+            own => Ok(own),
+        }
+    }
+
+    fn own_former_lifetime(&self) -> Option<Duration> {
+        let millis = self.shared.former_lifetime.load(Ordering::Relaxed);
+        (millis > 0).then(|| Duration::from_millis(millis))
+    }
+
+    async fn announced(&self) -> Result<Option<Duration>, StoreError> {
+        let listed = metadata::list::<Announcement>(self.uninstrumented(), ANNOUNCEMENTS).await?;
+        let last = listed.iter().map(|stored| stored.expires_at).max();
+        Ok(last.map(|last| last.since(self.now())))
+    }
+}
