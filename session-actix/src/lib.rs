@@ -37,6 +37,12 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod answered;
+#[cfg(any(
+    feature = "actix-session-0-10",
+    feature = "actix-session-0-11",
+    feature = "actix-session-0-12"
+))]
+pub mod bridge;
 mod extract;
 mod handlers;
 mod head;

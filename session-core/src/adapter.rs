@@ -20,3 +20,9 @@ pub use crate::session::{
 #[doc(hidden)]
 pub use crate::session::children_of;
 pub use crate::token::SessionToken;
+
+// For the bridges of `session-tower` and `session-actix`.
+#[doc(hidden)]
+pub mod bridge {
+    pub use crate::session::bridge::{Ending, Entries, Expiry, Mirror, Settings};
+}

@@ -28,6 +28,14 @@ pub struct SessionLayer {
 
 session_http::middleware_settings!(SessionLayer);
 
+#[cfg(any(feature = "tower-sessions-0-14", feature = "tower-sessions-0-15"))]
+impl SessionLayer {
+    pub(crate) fn with_default_same_site(self, same_site: session_http::SameSite) -> Self {
+        let cookie = self.transport.cookie().with_default_same_site(same_site);
+        self.with_cookie(cookie)
+    }
+}
+
 impl<S> Layer<S> for SessionLayer {
     type Service = SessionService<S>;
 

@@ -56,6 +56,8 @@
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+#[cfg(any(feature = "tower-sessions-0-14", feature = "tower-sessions-0-15"))]
+pub mod bridge;
 #[cfg(feature = "axum")]
 mod extract;
 #[cfg(all(doc, not(doctest)))] // Its examples need every store: the package `examples` tests them.

@@ -8,10 +8,12 @@
 //! | `auth/` | sign-in, sign-out, the current user, second factors, CSRF protection, devices |
 //! | `linked/` | impersonation, web views, identity providers, refresh token rotation |
 //! | `adoption/` | moving in from another session system |
+//! | `bridge/` | the session as tower-sessions and actix-session see it |
 //! | `observe/` | events, the log, metrics, health |
 
 mod adoption;
 mod auth;
+pub(crate) mod bridge;
 mod builder;
 mod cleanup;
 mod clock;

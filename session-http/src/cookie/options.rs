@@ -62,10 +62,36 @@ pub struct CookieOptions {
     pub(super) secure: bool,
     pub(super) http_only: bool,
     pub(super) same_site: SameSite,
+    pub(super) is_same_site_chosen: Chosen,
     pub(super) partitioned: bool,
     pub(super) lifetime: CookieLifetime,
     pub(super) rewritten_paths: bool,
     pub(super) former: Vec<PreviousCookie>,
+}
+
+/// Whether the application has set an option. Cookies that differ only in this are equal.
+#[derive(Clone, Copy, Debug, Eq)]
+pub(super) struct Chosen(bool);
+
+impl PartialEq for Chosen {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl SessionCookie {
+    /// Returns this cookie with `same_site`, unless the application has chosen a value. For the
+    /// bridge to tower-sessions, which has another default.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_default_same_site(&self, same_site: SameSite) -> Self {
+        let options = self.options();
+        if options.is_same_site_chosen.0 || options.partitioned {
+            return self.clone();
+        }
+        let cookie = options.clone().with_same_site(same_site).build();
+        cookie.unwrap_or_else(|_| self.clone())
+    }
 }
 
 impl Default for CookieOptions {
@@ -77,6 +103,7 @@ impl Default for CookieOptions {
             secure: true,
             http_only: true,
             same_site: SameSite::Lax,
+            is_same_site_chosen: Chosen(false),
             partitioned: false,
             lifetime: CookieLifetime::AsAsked,
             rewritten_paths: false,
@@ -153,6 +180,7 @@ impl CookieOptions {
     #[must_use]
     pub const fn with_same_site(mut self, same_site: SameSite) -> Self {
         self.same_site = same_site;
+        self.is_same_site_chosen = Chosen(true);
         self
     }
 

@@ -319,7 +319,8 @@ impl SessionHandle {
                     self.create(entries).await
                 }
             }
-            Status::NotLoaded | Status::Transient | Status::Superseded | Status::Ended => Ok(()),
+            Status::Ended => Err(SessionError::Ended),
+            Status::NotLoaded | Status::Transient | Status::Superseded => Ok(()),
         };
         if stored.is_err() {
             // The edits are pending again, ahead of those that were made since.
@@ -361,10 +362,12 @@ impl SessionHandle {
         let sessions = self.sessions();
         sessions.require_key()?;
         let orphaned = self.state(|state| state.orphaned.as_ref().map(|(id, _)| *id));
+        let timeouts = self.state(|state| state.visitor_timeouts);
+        let timeouts = timeouts.unwrap_or(sessions.shared.visitor_timeouts);
         let new = || {
             let secret = SessionSecret::generate();
             let reserved = reserved::of_anonymous(&secret, &self.inner.presented, orphaned)?;
-            let record = NewRecord::new(secret.hash(), sessions.shared.visitor_timeouts);
+            let record = NewRecord::new(secret.hash(), timeouts);
             let record = record.with_entries(entries.iter().cloned());
             Ok((secret, record.with_entries(reserved)))
         };

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::verdict::{Judgement, Verdict};
 use crate::id::SessionId;
+use crate::limits::Timeouts;
 use crate::name::{EntryName, Subject};
 use crate::session::adoption::adopt::FormerCookie;
 use crate::session::auth::current_user::Checked;
@@ -176,6 +177,8 @@ pub(crate) struct State {
     pub(crate) users_loaded_at: Option<Instant>,
     /// The session that was checked against these users, and the result.
     pub(crate) checked: Option<(SessionId, Checked)>,
+    /// The timeouts of a visitor's session that this request creates, if not the usual ones.
+    pub(crate) visitor_timeouts: Option<Timeouts>,
     /// `true` if no cookie can be sent back.
     gets_no_cookie: bool,
 }
@@ -198,6 +201,7 @@ impl State {
             users: BTreeMap::new(),
             users_loaded_at: None,
             checked: None,
+            visitor_timeouts: None,
             gets_no_cookie,
         }
     }

@@ -126,7 +126,7 @@ impl SessionHandle {
 
     /// The record as it is now, unless the session or its parent has ended, or the client's
     /// cookie was revoked.
-    async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, SessionError> {
+    pub(crate) async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, SessionError> {
         let sessions = self.sessions();
         let LoadOutcome::Live(record) = sessions
             .load(live.id, Freshness::Source, Some(&self.inner.presented))

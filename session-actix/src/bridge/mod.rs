@@ -1,0 +1,157 @@
+//! Runs code that was written for actix-session on this crate's sessions.
+//!
+//! A [`Bridge`] replaces the `SessionMiddleware` of actix-session. Handlers, actix-identity and
+//! other middleware find its `Session` as before, and this crate's extractors work beside them.
+//! Turn on the feature for each version of actix-session that your application uses:
+//!
+//! | feature | needed by |
+//! |---|---|
+//! | `actix-session-0-10` | actix-web-flash-messages 0.5 with `sessions`, actix-identity 0.8 |
+//! | `actix-session-0-11` | actix-identity 0.9 |
+//! | `actix-session-0-12` | code for the newest version, which needs Rust 1.89 |
+//!
+//! The guide "Coming from actix-session" says what changes, and what a bridge cannot give.
+
+mod peer;
+mod service;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_web::Error;
+use actix_web::body::MessageBody;
+use actix_web::dev::{Service, ServiceRequest, ServiceResponse, Transform};
+use session_core::adapter::bridge::{Expiry, Settings};
+
+pub use self::service::BridgeService;
+use crate::{SessionMiddleware, SessionService};
+
+/// The time for which actix-session keeps a session by default.
+const DEFAULT_LIFE: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// A [`SessionMiddleware`] that also gives each request the `Session` of actix-session.
+///
+/// Create it once, outside the closure that `HttpServer::new` calls for each worker.
+///
+/// ```
+/// use actix_identity::{Identity, IdentityMiddleware};
+/// use actix_web::{App, web};
+/// use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
+/// use store_memory::MemoryStore;
+///
+/// async fn greet(user: Identity) -> actix_web::Result<String> {
+///     Ok(format!("Hello, {}!", user.id()?))
+/// }
+///
+/// let sessions = Sessions::new(MemoryStore::new());
+/// let bridge = Bridge::new(SessionMiddleware::new(sessions)).actix_identity();
+/// let app = App::new()
+///     .route("/", web::get().to(greet))
+///     .wrap(IdentityMiddleware::default())
+///     .wrap(bridge);
+/// ```
+#[derive(Clone, Debug)]
+pub struct Bridge {
+    middleware: SessionMiddleware,
+    settings: Arc<Settings>,
+}
+
+impl Bridge {
+    /// Creates a bridge. Unless the [`Sessions`](crate::Sessions) were given timeouts, a sign-in
+    /// lasts until the browser is closed or has not been used for a day, as with actix-session.
+    #[must_use]
+    pub fn new(middleware: SessionMiddleware) -> Self {
+        Self {
+            middleware,
+            settings: Arc::new(Settings::new(Expiry::OnSessionEnd(DEFAULT_LIFE))),
+        }
+    }
+
+    /// Says where the application keeps the signed-in user: in `entry`, at the JSON pointer
+    /// `pointer` (RFC 6901), which is empty if the entry is the id itself. Writing an id there is a
+    /// sign-in, and removing it a sign-out.
+    ///
+    /// Without this, every session is a visitor's: no device list has it, no limit counts it, and
+    /// "sign out everywhere" misses it.
+    ///
+    /// ```
+    /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
+    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// // For `session.insert("user_id", 7)`.
+    /// let bridge = Bridge::new(middleware).user_at("user_id", "");
+    /// ```
+    #[must_use]
+    pub fn user_at(mut self, entry: &'static str, pointer: &str) -> Self {
+        Arc::make_mut(&mut self.settings).set_user_at(entry, pointer);
+        self
+    }
+
+    /// Sets [`user_at`](Self::user_at) to the entry in which actix-identity keeps the user by
+    /// default. [`Bridge`] has an example.
+    #[must_use]
+    pub fn actix_identity(self) -> Self {
+        self.user_at("actix_identity.user_id", "")
+    }
+
+    /// Replaces `BrowserSession::default().state_ttl(ttl)`: a new sign-in lasts until the browser
+    /// is closed, and a new session until it has not been used for `ttl`.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
+    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// let bridge = Bridge::new(middleware).browser_session(Duration::from_secs(3600));
+    /// ```
+    #[must_use]
+    pub fn browser_session(mut self, ttl: Duration) -> Self {
+        Arc::make_mut(&mut self.settings).expiry = Some(Expiry::OnSessionEnd(ttl));
+        self
+    }
+
+    /// Replaces `PersistentSession::default().session_ttl(ttl)`: a new session outlives the
+    /// browser, and lasts until it has not been used for `ttl`.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
+    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// let bridge = Bridge::new(middleware).persistent_session(Duration::from_secs(7 * 86_400));
+    /// ```
+    #[must_use]
+    pub fn persistent_session(mut self, ttl: Duration) -> Self {
+        Arc::make_mut(&mut self.settings).expiry = Some(Expiry::OnInactivity(ttl));
+        self
+    }
+
+    /// Refuses a sign-in that does not come from the application's own pages, with 403. This is off
+    /// by default, because it also refuses OAuth callbacks, and tests that send no `Origin`.
+    ///
+    /// ```
+    /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
+    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// let bridge = Bridge::new(middleware).actix_identity().with_same_origin_sign_in(true);
+    /// ```
+    #[must_use]
+    #[doc(alias = "CSRF")]
+    pub fn with_same_origin_sign_in(mut self, is_required: bool) -> Self {
+        Arc::make_mut(&mut self.settings).checks_origin = is_required;
+        self
+    }
+}
+
+impl<S, B> Transform<S, ServiceRequest> for Bridge
+where
+    S: Service<ServiceRequest, Response = ServiceResponse<B>, Error = Error> + 'static,
+    B: MessageBody + 'static,
+{
+    type Response = ServiceResponse;
+    type Error = Error;
+    type Transform = SessionService<BridgeService<S>>;
+    type InitError = ();
+    type Future = <SessionMiddleware as Transform<BridgeService<S>, ServiceRequest>>::Future;
+
+    fn new_transform(&self, inner: S) -> Self::Future {
+        let settings = Arc::clone(&self.settings);
+        (self.middleware).new_transform(BridgeService::new(inner, settings))
+    }
+}

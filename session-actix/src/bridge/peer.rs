@@ -1,0 +1,62 @@
+//! The `Session` of actix-session, written once for all its versions.
+
+use actix_web::dev::ServiceRequest;
+use serde_json::value::RawValue;
+use session_core::adapter::bridge::{Ending, Entries};
+
+/// The `Session` of one request, whatever the version.
+pub(super) trait PeerSession {
+    /// Adds an entry as it is stored. Returns `false` if this version cannot hold the value.
+    fn fill(&self, name: &str, value: &RawValue) -> bool;
+
+    /// Returns all entries. `Session::update` leaves the status alone, so only they show a change.
+    fn all(&self) -> Entries;
+
+    fn ending(&self) -> Option<Ending>;
+}
+
+/// Returns the `Session` that the extractors and middleware of a request share.
+type Open = fn(&ServiceRequest) -> Box<dyn PeerSession>;
+
+pub(super) const VERSIONS: &[Open] = &[
+    #[cfg(feature = "actix-session-0-12")]
+    |request| Box::new(actix_session_0_12::SessionExt::get_session(request)),
+    #[cfg(feature = "actix-session-0-11")]
+    |request| Box::new(actix_session_0_11::SessionExt::get_session(request)),
+    #[cfg(feature = "actix-session-0-10")]
+    |request| Box::new(actix_session_0_10::SessionExt::get_session(request)),
+];
+
+macro_rules! version {
+    ($peer:ident) => {
+        impl PeerSession for $peer::Session {
+            fn fill(&self, name: &str, value: &RawValue) -> bool {
+                self.insert(name, value).is_ok()
+            }
+
+            fn all(&self) -> Entries {
+                // A value is its JSON text up to 0.11, and since then a `Value`, which displays so.
+                let entries = self.entries();
+                let texts = entries
+                    .iter()
+                    .map(|(name, it)| (name.clone(), it.to_string()));
+                texts.collect()
+            }
+
+            fn ending(&self) -> Option<Ending> {
+                match self.status() {
+                    $peer::SessionStatus::Purged => Some(Ending::SignOut),
+                    $peer::SessionStatus::Renewed => Some(Ending::Renew),
+                    $peer::SessionStatus::Changed | $peer::SessionStatus::Unchanged => None,
+                }
+            }
+        }
+    };
+}
+
+#[cfg(feature = "actix-session-0-12")]
+version!(actix_session_0_12);
+#[cfg(feature = "actix-session-0-11")]
+version!(actix_session_0_11);
+#[cfg(feature = "actix-session-0-10")]
+version!(actix_session_0_10);

@@ -1,0 +1,125 @@
+//! The service between the session middleware and code that was written for actix-session.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use actix_web::body::MessageBody;
+use actix_web::dev::{Service, ServiceRequest, ServiceResponse, forward_ready};
+use actix_web::{Error, FromRequest};
+use futures_util::future::LocalBoxFuture;
+use session_core::adapter::bridge::{Ending, Mirror, Settings};
+use session_core::{SessionError, SessionHandle};
+use session_http::Problem;
+
+use super::peer::{PeerSession, VERSIONS};
+use crate::{Session, SessionRejection};
+
+/// The service that a [`Bridge`](super::Bridge) puts around the inner one.
+#[derive(Debug)]
+pub struct BridgeService<S> {
+    inner: Rc<S>,
+    settings: Arc<Settings>,
+}
+
+impl<S> BridgeService<S> {
+    pub(super) fn new(inner: S, settings: Arc<Settings>) -> Self {
+        let inner = Rc::new(inner);
+        Self { inner, settings }
+    }
+}
+
+impl<S, B> Service<ServiceRequest> for BridgeService<S>
+where
+    S: Service<ServiceRequest, Response = ServiceResponse<B>, Error = Error> + 'static,
+    B: MessageBody + 'static,
+{
+    type Response = ServiceResponse;
+    type Error = Error;
+    type Future = LocalBoxFuture<'static, Result<Self::Response, Self::Error>>;
+
+    forward_ready!(inner);
+
+    fn call(&self, request: ServiceRequest) -> Self::Future {
+        let (inner, settings) = (Rc::clone(&self.inner), Arc::clone(&self.settings));
+        Box::pin(async move {
+            let Session(session) = Session::extract(request.request()).await?;
+            let peers = match Peers::open(&session, &settings, &request).await {
+                Ok(peers) => peers,
+                Err(rejection) => return Ok(request.error_response(rejection)),
+            };
+            let result = inner.call(request).await;
+            let status = match &result {
+                Ok(response) => response.status(),
+                Err(error) => error.as_response_error().status_code(),
+            };
+            if status.is_server_error() {
+                return result.map(ServiceResponse::map_into_boxed_body);
+            }
+            match (peers.finish().await, result) {
+                (Ok(()), result) => result.map(ServiceResponse::map_into_boxed_body),
+                (Err(error), Ok(response)) => {
+                    Ok(response.error_response(SessionRejection::from(error)))
+                }
+                (Err(error), Err(_)) => Err(SessionRejection::from(error).into()),
+            }
+        })
+    }
+}
+
+/// The `Session`s of one request, one for each version of actix-session. Dropping them settles a
+/// `purge`, a logout or a `renew` of a handler that has failed, has panicked or was dropped.
+struct Peers(Vec<(Box<dyn PeerSession>, Mirror)>);
+
+impl Peers {
+    async fn open(
+        session: &SessionHandle,
+        settings: &Arc<Settings>,
+        request: &ServiceRequest,
+    ) -> Result<Self, SessionRejection> {
+        let mut peers = Vec::with_capacity(VERSIONS.len());
+        for open in VERSIONS {
+            let mirror = Mirror::open(session.clone(), Arc::clone(settings)).await?;
+            let peer = open(request);
+            for (name, text) in &*mirror.snapshot() {
+                // An entry that is left out would be removed after the handler.
+                if !serde_json::from_str(text).is_ok_and(|value| peer.fill(name, value)) {
+                    tracing::error!(entry = name, "actix-session cannot hold a session's entry");
+                    return Err(Problem::INTERNAL.into());
+                }
+            }
+            peers.push((peer, mirror));
+        }
+        Ok(Self(peers))
+    }
+
+    /// Passes on what the handler has changed. An error replaces its response.
+    async fn finish(mut self) -> Result<(), SessionError> {
+        // Sign-outs first: they drop the edits before them, also those of another version.
+        let mut peers = std::mem::take(&mut self.0);
+        peers.sort_by_key(|(peer, _)| peer.ending() != Some(Ending::SignOut));
+        for (peer, mirror) in &peers {
+            let result = match peer.ending() {
+                Some(Ending::SignOut) => mirror.sign_out().await,
+                Some(Ending::Renew) => {
+                    mirror.note(Ending::Renew);
+                    mirror.write(peer.all(), None).await
+                }
+                None => mirror.write(peer.all(), None).await,
+            };
+            result.inspect_err(|_| mirror.discard())?;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Peers {
+    fn drop(&mut self) {
+        for (peer, mirror) in &self.0 {
+            let logout = mirror.has_lost_user(&peer.all()).then_some(Ending::SignOut);
+            if let Some(ending) = logout.or(peer.ending()) {
+                mirror.note(ending);
+                mirror.settle();
+            }
+        }
+    }
+}

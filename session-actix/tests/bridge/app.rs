@@ -1,0 +1,227 @@
+//! The application, its two setups, and a browser.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use actix_identity::{Identity, IdentityMiddleware};
+use actix_session_0_11::storage::{
+    LoadError, SaveError, SessionKey, SessionStore, UpdateError, generate_session_key,
+};
+use actix_session_0_11::{Session, SessionExt};
+use actix_web::body::MessageBody;
+use actix_web::cookie::Key;
+use actix_web::cookie::time::Duration;
+use actix_web::dev::{Service, ServiceResponse};
+use actix_web::error::{ErrorInternalServerError, ErrorNotFound};
+use actix_web::http::header::{COOKIE, SET_COOKIE};
+use actix_web::test::{TestRequest, init_service};
+use actix_web::{App, Error, FromRequest, HttpMessage, HttpRequest, HttpResponse, web};
+use futures_util::FutureExt;
+use futures_util::future::LocalBoxFuture;
+use session_actix::bridge::Bridge;
+use session_actix::{BoxError, Current, SessionMiddleware, Sessions, Subject, Users};
+use store_memory::MemoryStore;
+use tokio::sync::Barrier;
+
+/// Knows every user.
+pub(crate) struct Everybody;
+
+impl Users for Everybody {
+    type User = String;
+
+    async fn load(&self, id: &Subject) -> Result<Option<String>, BoxError> {
+        Ok(Some(id.as_str().to_owned()))
+    }
+
+    fn id(user: &String) -> String {
+        user.clone()
+    }
+
+    fn stamp(_: &String) -> impl AsRef<[u8]> {
+        "hash"
+    }
+}
+
+/// Runs the steps in the path, such as `/login:alice,get:cart`, and answers with what they read.
+async fn steps(steps: web::Path<String>, request: HttpRequest) -> Result<String, Error> {
+    let session: Session = request.get_session();
+    let older = actix_session_0_10::SessionExt::get_session(&request);
+    let newer = actix_session_0_12::SessionExt::get_session(&request);
+    let identity = || Identity::extract(&request).into_inner();
+    let mut read = Vec::new();
+    for step in steps.split(',') {
+        match step.split_once(':').unwrap_or((step, "")) {
+            ("login", name) => drop(Identity::login(&request.extensions(), name.into())?),
+            ("logout", _) => identity()?.logout(),
+            ("user", _) => read.extend(identity().ok().map(|user| user.id().unwrap())),
+            ("set", name) => session.insert(name, name)?,
+            ("get", name) => read.extend(session.get::<String>(name)?),
+            ("update", name) => session.update(name, |text: String| text + "!")?,
+            ("remove", name) => drop(session.remove(name)),
+            ("renew", _) => session.renew(),
+            ("set10", name) => older.insert(name, name)?,
+            ("get10", name) => read.extend(older.get::<String>(name)?),
+            ("set12", name) => newer.insert(name, name)?,
+            ("get12", name) => read.extend(newer.get::<String>(name)?),
+            ("large", name) => session.insert(name, u128::MAX)?,
+            ("number", name) => read.extend(session.get::<u128>(name)?.map(|it| it.to_string())),
+            ("current", _) => read.push(String::clone(&*Current::extract(&request).await?)),
+            ("wait", _) => {
+                let barrier = request.extensions().get::<Arc<Barrier>>().cloned();
+                barrier.unwrap().wait().await;
+            }
+            ("fail", _) => return Err(ErrorInternalServerError("as asked")),
+            ("panic", _) => std::panic::resume_unwind(Box::new("as asked")),
+            _ => return Err(ErrorNotFound("no such step")),
+        }
+    }
+    Ok(read.join(","))
+}
+
+type State = HashMap<String, String>;
+
+/// A store of actix-session 0.11, which has none in memory. Like its Redis store, it saves a
+/// session that is gone under a new key.
+#[derive(Clone, Default)]
+pub(crate) struct TheirStore(Rc<RefCell<HashMap<String, State>>>);
+
+impl SessionStore for TheirStore {
+    async fn load(&self, key: &SessionKey) -> Result<Option<State>, LoadError> {
+        Ok(self.0.borrow().get(key.as_ref()).cloned())
+    }
+
+    async fn save(&self, state: State, _: &Duration) -> Result<SessionKey, SaveError> {
+        let key = generate_session_key();
+        self.0.borrow_mut().insert(key.as_ref().to_owned(), state);
+        Ok(key)
+    }
+
+    async fn update(
+        &self,
+        key: SessionKey,
+        state: State,
+        _: &Duration,
+    ) -> Result<SessionKey, UpdateError> {
+        let exists = self.0.borrow().contains_key(key.as_ref());
+        let key = if exists { key } else { generate_session_key() };
+        self.0.borrow_mut().insert(key.as_ref().to_owned(), state);
+        Ok(key)
+    }
+
+    async fn update_ttl(&self, _: &SessionKey, _: &Duration) -> anyhow::Result<()> {
+        Ok(())
+    }
+
+    async fn delete(&self, key: &SessionKey) -> anyhow::Result<()> {
+        self.0.borrow_mut().remove(key.as_ref());
+        Ok(())
+    }
+}
+
+pub(crate) type Server = Rc<dyn Fn(TestRequest, Arc<Barrier>) -> Answer>;
+type Answer = LocalBoxFuture<'static, HttpResponse>;
+
+/// The application behind a session middleware.
+macro_rules! server {
+    ($middleware:expr) => {{
+        let app = App::new()
+            .route("/{steps}", web::get().to(steps))
+            .wrap(IdentityMiddleware::default())
+            .wrap($middleware);
+        let app = init_service(app).await;
+        Rc::new(move |request: TestRequest, barrier| {
+            let request = request.to_request();
+            request.extensions_mut().insert(barrier);
+            app.call(request).map(response_of).boxed_local()
+        })
+    }};
+}
+
+fn response_of(result: Result<ServiceResponse, Error>) -> HttpResponse {
+    result.map_or_else(|error| error.error_response(), HttpResponse::from)
+}
+
+pub(crate) fn key() -> Key {
+    Key::from(&[7; 64])
+}
+
+pub(crate) async fn unbridged(
+    middleware: actix_session_0_11::SessionMiddleware<TheirStore>,
+) -> Server {
+    server!(middleware)
+}
+
+pub(crate) async fn bridged(bridge: Bridge) -> Server {
+    server!(bridge.actix_identity())
+}
+
+pub(crate) async fn on(sessions: &Sessions) -> Server {
+    bridged(Bridge::new(SessionMiddleware::new(sessions.clone()))).await
+}
+
+/// Two servers on the middleware of actix-session, with one store.
+pub(crate) async fn theirs() -> [Server; 2] {
+    let store = TheirStore::default();
+    let middleware = || actix_session_0_11::SessionMiddleware::new(store.clone(), key());
+    [unbridged(middleware()).await, unbridged(middleware()).await]
+}
+
+/// Two servers on the bridge, with one store.
+pub(crate) async fn ours() -> [Server; 2] {
+    let store = MemoryStore::new();
+    let sessions = || Sessions::new(store.clone());
+    [on(&sessions()).await, on(&sessions()).await]
+}
+
+/// A browser. A clone has a copy of its cookies.
+#[derive(Clone)]
+pub(crate) struct Browser {
+    server: Server,
+    pub(crate) cookies: Vec<String>,
+    /// Where the step `wait` waits.
+    pub(crate) barrier: Arc<Barrier>,
+}
+
+impl Browser {
+    pub(crate) fn new(server: &Server) -> Self {
+        Self {
+            server: Rc::clone(server),
+            cookies: Vec::new(),
+            barrier: Arc::new(Barrier::new(2)),
+        }
+    }
+
+    /// A copy of this browser, whose requests reach another server.
+    pub(crate) fn at(&self, server: &Server) -> Self {
+        Self {
+            server: Rc::clone(server),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) async fn send(&mut self, steps: &str) -> HttpResponse {
+        let request = TestRequest::with_uri(&format!("/{steps}"));
+        let request = request.insert_header((COOKIE, self.cookies.join("; ")));
+        let response = (self.server)(request, Arc::clone(&self.barrier)).await;
+        for header in response.headers().get_all(SET_COOKIE) {
+            let (cookie, _) = header.to_str().unwrap().split_once(';').unwrap();
+            let (name, value) = cookie.split_once('=').unwrap();
+            (self.cookies).retain(|it| !it.starts_with(&format!("{name}=")));
+            (self.cookies).extend((!value.is_empty()).then(|| cookie.to_owned()));
+        }
+        response
+    }
+
+    pub(crate) async fn status(&mut self, steps: &str) -> u16 {
+        self.send(steps).await.status().as_u16()
+    }
+
+    /// Returns the body of a request that must succeed.
+    pub(crate) async fn run(&mut self, steps: &str) -> String {
+        let response = self.send(steps).await;
+        assert_eq!(response.status(), 200, "{steps}");
+        String::from_utf8(response.into_body().try_into_bytes().unwrap().into()).unwrap()
+    }
+}

@@ -1,0 +1,120 @@
+//! Both middlewares: alike where actix-session is right, and different where it is not.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use tokio::sync::Barrier;
+
+use crate::app::{Browser, Server, ours, theirs};
+
+async fn alice(server: &Server) -> Browser {
+    let mut browser = Browser::new(server);
+    browser.run("set:cart,login:alice").await;
+    browser
+}
+
+#[actix_web::test]
+async fn both_keep_the_cart_at_a_sign_in_and_drop_it_at_a_sign_out() {
+    for [server, other] in [theirs().await, ours().await] {
+        let mut browser = Browser::new(&server);
+        assert_eq!(browser.status("logout").await, 401);
+        assert!(browser.cookies.is_empty());
+        browser.run("set:cart").await;
+        let mut planted = browser.clone();
+        browser.run("login:alice").await;
+        assert_eq!(planted.run("user").await, "");
+        assert_eq!(browser.at(&other).run("user,get:cart").await, "alice,cart");
+
+        let mut copy = browser.clone();
+        browser.run("logout").await;
+        assert!(browser.cookies.is_empty());
+        assert_eq!(copy.run("user,get:cart").await, "");
+    }
+}
+
+#[actix_web::test]
+async fn both_leave_the_same_session_after_these_steps() {
+    for (steps, left, is_old_cookie_valid) in [
+        ("set:note,remove:cart", "alice,note", true),
+        ("renew,set:note", "alice,cart,note", false),
+        ("login:alice", "alice,cart", false),
+        ("set:note,login:bob", "bob,cart,note", false),
+        ("set:note,remove:actix_identity.user_id", "cart,note", false),
+        ("logout,set:note", "", false),
+    ] {
+        for [server, _] in [theirs().await, ours().await] {
+            let mut browser = alice(&server).await;
+            let mut copy = browser.clone();
+            browser.run(steps).await;
+            assert_eq!(browser.run("user,get:cart,get:note").await, left, "{steps}");
+            let is_valid = !copy.run("user").await.is_empty();
+            assert_eq!(is_valid, is_old_cookie_valid, "{steps}");
+        }
+    }
+}
+
+#[actix_web::test]
+async fn both_keep_every_digit_of_a_large_number() {
+    for [server, _] in [theirs().await, ours().await] {
+        let mut browser = Browser::new(&server);
+        browser.run("large:n").await;
+        browser.run("set:note,set12:other").await;
+        assert_eq!(browser.run("number:n").await, u128::MAX.to_string());
+    }
+}
+
+#[actix_web::test]
+async fn only_the_bridge_completes_a_sign_out_however_the_handler_ends() {
+    for steps in ["logout", "remove:actix_identity.user_id", "renew"] {
+        for (end, on_theirs) in [("fail", ""), ("panic", "alice"), ("wait", "alice")] {
+            for ([server, _], user) in [(theirs().await, on_theirs), (ours().await, "")] {
+                let mut browser = alice(&server).await;
+                let (mut copy, steps) = (browser.clone(), format!("{steps},{end}"));
+                // Neither store ever waits, so one poll reaches the end, or the step `wait`.
+                let request = AssertUnwindSafe(copy.send(&steps)).catch_unwind();
+                tokio::task::coop::unconstrained(request).now_or_never();
+                assert_eq!(browser.run("user").await, user, "{steps}");
+            }
+        }
+    }
+}
+
+#[actix_web::test]
+async fn only_the_bridge_keeps_fifty_concurrent_writes() {
+    for (servers, kept) in [(theirs().await, 1), (ours().await, 50)] {
+        let mut browser = alice(&servers[0]).await;
+        browser.barrier = Arc::new(Barrier::new(50));
+        let tabs = servers.iter().cycle().map(|server| browser.at(server));
+        let write = async |(n, mut tab): (_, Browser)| tab.run(&format!("set:{n},wait")).await;
+        join_all((0..50).zip(tabs).map(write)).await;
+        let reads: Vec<_> = (0..50).map(|n| format!("get:{n}")).collect();
+        assert_eq!(browser.run(&reads.join(",")).await.split(',').count(), kept);
+    }
+}
+
+#[actix_web::test]
+async fn only_the_bridge_keeps_an_update() {
+    for ([server, _], cart) in [(theirs().await, "cart"), (ours().await, "cart!")] {
+        let mut browser = alice(&server).await;
+        browser.run("update:cart").await;
+        assert_eq!(browser.run("get:cart").await, cart);
+    }
+}
+
+#[actix_web::test]
+async fn only_on_the_bridge_a_slow_request_does_not_undo_a_sign_out() {
+    for steps in ["wait,wait,set:note", "wait,wait,renew"] {
+        for ([server, other], user) in [(theirs().await, "alice"), (ours().await, "")] {
+            let mut browser = alice(&server).await;
+            let mut slow = browser.at(&other);
+            tokio::join!(slow.send(steps), async {
+                browser.barrier.wait().await;
+                browser.run("logout").await;
+                browser.barrier.wait().await;
+            });
+            assert_eq!(slow.run("user").await, user, "{steps}");
+        }
+    }
+}

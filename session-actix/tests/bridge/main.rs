@@ -1,0 +1,11 @@
+//! One application, written for actix-session and actix-identity, on the middleware of
+//! actix-session and on the bridge.
+
+#![allow(
+    clippy::unwrap_used,
+    reason = "a test stops where something is not as it must be"
+)]
+
+mod app;
+mod compared;
+mod ours;

@@ -1,0 +1,97 @@
+//! What unchanged code gains on the bridge, and the bridge's settings.
+
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use actix_web::http::header::SET_COOKIE;
+use session_actix::bridge::Bridge;
+use session_actix::{
+    LimitPolicy, ManualClock, SessionMiddleware, Sessions, SignInLimit, Timestamp,
+};
+use store_memory::MemoryStore;
+use test_intercept::{Fault, Intercept, Script, Verb};
+
+use crate::app::{Browser, Everybody, bridged, on};
+
+#[actix_web::test]
+async fn a_login_is_a_device_that_our_extractors_know_and_that_can_be_signed_out() {
+    let sessions = Sessions::builder(MemoryStore::new()).users(Everybody);
+    let sessions = sessions.build();
+    let mut browser = Browser::new(&on(&sessions).await);
+    browser.run("login:alice").await;
+    assert_eq!(browser.run("current,user").await, "alice,alice");
+    assert_eq!(sessions.devices_of("alice").await.unwrap().len(), 1);
+    assert_eq!(sessions.sign_out("alice").await.unwrap(), 1);
+    assert_eq!(browser.run("user").await, "");
+}
+
+#[actix_web::test]
+async fn three_versions_share_a_session_through_a_sign_in_and_a_sign_out() {
+    let mut browser = Browser::new(&on(&Sessions::new(MemoryStore::new())).await);
+    browser.run("set10:a,set12:b,login:alice").await;
+    assert_eq!(browser.run("user,get12:a,get10:b").await, "alice,a,b");
+    browser.run("set10:c,set12:d,logout").await;
+    assert_eq!(browser.run("user,get:a,get:b,get:c,get:d").await, "c,d");
+}
+
+#[actix_web::test]
+async fn an_outage_is_a_503_and_signs_nobody_out() {
+    let store = Intercept::new(MemoryStore::new(), Script::default());
+    let mut browser = Browser::new(&on(&Sessions::new(store.clone())).await);
+    browser.run("login:alice").await;
+    for (verbs, steps) in [
+        (&Verb::ALL[..], "user"),
+        (&Verb::WRITES, "set:note"),
+        (&Verb::WRITES, "renew"),
+    ] {
+        store.fail_all(verbs, Fault::Refused);
+        assert_eq!(browser.status(steps).await, 503);
+        store.heal();
+        assert_eq!(browser.run("user,get:note").await, "alice", "{steps}");
+    }
+    store.fail_all(&Verb::WRITES, Fault::Refused);
+    assert_eq!(browser.status("logout").await, 503);
+}
+
+#[actix_web::test]
+async fn a_refused_sign_in_replaces_the_response_and_stores_nothing() {
+    let limit = SignInLimit {
+        max: NonZeroUsize::MIN,
+        policy: LimitPolicy::Refuse,
+    };
+    let sessions = Sessions::builder(MemoryStore::new()).limit(Some(limit));
+    let bridge = Bridge::new(SessionMiddleware::new(sessions.build()));
+    let server = bridged(bridge.clone()).await;
+    Browser::new(&server).run("login:alice").await;
+    let guarded = bridged(bridge.with_same_origin_sign_in(true)).await;
+    for (server, user, status) in [(server, "alice", 409), (guarded, "bob", 403)] {
+        let mut browser = Browser::new(&server);
+        browser.run("set:cart").await;
+        let steps = format!("set12:note,login:{user}");
+        assert_eq!(browser.status(&steps).await, status);
+        assert_eq!(browser.run("user,get:cart,get:note").await, "cart");
+    }
+}
+
+#[actix_web::test]
+async fn a_sign_in_lasts_for_a_day_or_as_the_bridge_says() {
+    const HOUR: Duration = Duration::from_secs(60 * 60);
+    let clock = ManualClock::at(Timestamp::from_millis(1_800_000_000_000));
+    let sessions = Sessions::new(MemoryStore::builder().clock(clock.clone()).build());
+    let bridge = Bridge::new(SessionMiddleware::new(sessions));
+    for (bridge, hours, outlives_browser) in [
+        (bridge.clone(), 24, false),
+        (bridge.clone().browser_session(HOUR * 5), 5, false),
+        (bridge.persistent_session(HOUR * 90), 90, true),
+    ] {
+        let mut browser = Browser::new(&bridged(bridge).await);
+        let response = browser.send("login:alice").await;
+        let cookie = response.headers().get(SET_COOKIE).unwrap();
+        let has_max_age = cookie.to_str().unwrap().contains("Max-Age");
+        assert_eq!(has_max_age, outlives_browser);
+        clock.advance(HOUR * (hours - 1));
+        assert_eq!(browser.run("user").await, "alice");
+        clock.advance(HOUR * (hours + 1));
+        assert_eq!(browser.run("user").await, "");
+    }
+}

@@ -1,0 +1,85 @@
+//! The settings of a bridge: where the peer keeps the user, and how long its sessions last.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::entries::Entries;
+use crate::limits::Timeouts;
+use crate::session::sessions::Sessions;
+use crate::time::Timestamp;
+
+/// The life of a session, in the terms of the peers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expiry {
+    /// Until the browser is closed, or the session has not been used for this long.
+    OnSessionEnd(Duration),
+    /// Until the session has not been used for this long.
+    OnInactivity(Duration),
+    /// Until this time.
+    At(Timestamp),
+}
+
+impl Expiry {
+    /// The timeouts of a session that begins now.
+    pub(super) fn timeouts(self, sessions: &Sessions) -> Timeouts {
+        let (life, idle) = match self {
+            Self::OnSessionEnd(idle) | Self::OnInactivity(idle) => {
+                (Timeouts::MAX_ABSOLUTE, Some(idle))
+            }
+            Self::At(deadline) => (deadline.since(sessions.now()), None),
+        };
+        crate::session::timeouts::timeouts(life, idle, sessions.timeouts().renewal())
+    }
+}
+
+/// The settings that all bridges have.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The entry that names the user, and the JSON pointer to their id in it.
+    user: Option<(&'static str, String)>,
+    /// `true` if a sign-in has to pass the CSRF check.
+    pub checks_origin: bool,
+    /// The life of sessions, if the application has given it to the bridge.
+    pub expiry: Option<Expiry>,
+    /// The life of a sign-in if neither the bridge nor the [`Sessions`] were given one.
+    pub(super) default_expiry: Expiry,
+}
+
+impl Settings {
+    /// Creates the settings for a peer whose sessions last for `default_expiry`.
+    #[must_use]
+    pub const fn new(default_expiry: Expiry) -> Self {
+        Self {
+            user: None,
+            checks_origin: false,
+            expiry: None,
+            default_expiry,
+        }
+    }
+
+    /// Sets the place of the user's id. The pointer may lack its first slash.
+    pub fn set_user_at(&mut self, entry: &'static str, pointer: &str) {
+        let is_complete = pointer.is_empty() || pointer.starts_with('/');
+        let slash = if is_complete { "" } else { "/" };
+        self.user = Some((entry, format!("{slash}{pointer}")));
+    }
+
+    /// Returns the name of the entry that names the user.
+    #[must_use]
+    pub fn user_entry(&self) -> Option<&'static str> {
+        self.user.as_ref().map(|(entry, _)| *entry)
+    }
+
+    /// Returns the user whom these entries name: a string as it is, any other id as its JSON.
+    #[must_use]
+    pub fn user_of(&self, entries: &Entries) -> Option<String> {
+        let (entry, pointer) = self.user.as_ref()?;
+        let mut value: Value = serde_json::from_str(entries.get(*entry)?).ok()?;
+        match value.pointer_mut(pointer)?.take() {
+            Value::Null => None,
+            Value::String(id) => Some(id),
+            id => Some(id.to_string()),
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Runs code that was written for tower-sessions on this crate's sessions.
+//!
+//! A [`Bridge`] replaces `SessionManagerLayer`. Handlers, axum-login, axum-messages and other
+//! middleware find the `Session` of tower-sessions as before, and this crate's extractors work
+//! beside them. Turn on the feature for each version of tower-sessions that your application uses:
+//! `tower-sessions-0-15`, `tower-sessions-0-14`, or both.
+//!
+//! [The guide](crate::guide::from_tower_sessions) says what changes, and what a bridge cannot give.
+
+mod peer;
+mod service;
+
+use std::sync::Arc;
+
+use session_core::adapter::bridge::{Expiry, Settings};
+use session_http::SameSite;
+use tower_layer::Layer;
+
+pub use self::peer::PeerExpiry;
+pub use self::service::BridgeService;
+use crate::SessionLayer;
+use crate::service::SessionService;
+
+/// The entry in which axum-login keeps the user by default.
+const AXUM_LOGIN_ENTRY: &str = "axum-login.data";
+
+/// A [`SessionLayer`] that also gives each request the `Session` of tower-sessions.
+///
+/// ```
+/// # #[cfg(all(feature = "axum", feature = "tower-sessions-0-15"))] {
+/// use axum::{Router, routing::get};
+/// use session_tower::{SessionLayer, Sessions, bridge::Bridge};
+/// use store_memory::MemoryStore;
+///
+/// async fn greet(session: tower_sessions::Session) -> String {
+///     let name = session.get::<String>("name").await.ok().flatten();
+///     format!("Hello, {}!", name.as_deref().unwrap_or("visitor"))
+/// }
+///
+/// let bridge = Bridge::new(SessionLayer::new(Sessions::new(MemoryStore::new())));
+/// let app: Router = Router::new().route("/", get(greet)).layer(bridge);
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Bridge {
+    layer: SessionLayer,
+    settings: Arc<Settings>,
+}
+
+impl Bridge {
+    /// Creates a bridge with the defaults of tower-sessions, where the application has chosen
+    /// nothing else: the cookie is `SameSite=Strict`, and a sign-in lasts until the browser is
+    /// closed or has not been used for two weeks.
+    #[must_use]
+    pub fn new(layer: SessionLayer) -> Self {
+        Self {
+            layer: layer.with_default_same_site(SameSite::Strict),
+            settings: Arc::new(Settings::new(Expiry::OnSessionEnd(peer::DEFAULT_LIFE))),
+        }
+    }
+
+    /// Says where the application keeps the signed-in user: in `entry`, at the JSON pointer
+    /// `pointer` (RFC 6901), which is empty if the entry is the id itself. Writing an id there is a
+    /// sign-in, and removing it a sign-out.
+    ///
+    /// Without this, every session is a visitor's: no device list has it, no limit counts it, and
+    /// "sign out everywhere" misses it.
+    ///
+    /// ```
+    /// # use session_tower::{SessionLayer, Sessions, bridge::Bridge};
+    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// // For `session.insert("user", json!({ "id": 7, "name": "Alice" }))`.
+    /// let bridge = Bridge::new(layer).user_at("user", "/id");
+    /// ```
+    #[must_use]
+    pub fn user_at(mut self, entry: &'static str, pointer: &str) -> Self {
+        Arc::make_mut(&mut self.settings).set_user_at(entry, pointer);
+        self
+    }
+
+    /// Sets the life of new sessions by an `Expiry` of tower-sessions, instead of the timeouts of
+    /// the [`Sessions`](crate::Sessions).
+    ///
+    /// ```
+    /// # #[cfg(feature = "tower-sessions-0-15")] {
+    /// # use session_tower::{SessionLayer, Sessions, bridge::Bridge};
+    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// use tower_sessions::Expiry;
+    ///
+    /// let bridge = Bridge::new(layer).with_expiry(Expiry::OnInactivity(time::Duration::days(1)));
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn with_expiry(mut self, expiry: impl PeerExpiry) -> Self {
+        Arc::make_mut(&mut self.settings).expiry = Some(expiry.into_expiry());
+        self
+    }
+
+    /// Refuses a sign-in that does not come from the application's own pages, with 403. This is off
+    /// by default, because it also refuses OAuth callbacks, and tests that send no `Origin`.
+    ///
+    /// ```
+    /// # use session_tower::{SessionLayer, Sessions, bridge::Bridge};
+    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// let bridge = Bridge::new(layer).user_at("user", "").with_same_origin_sign_in(true);
+    /// ```
+    #[must_use]
+    #[doc(alias = "CSRF")]
+    pub fn with_same_origin_sign_in(mut self, is_required: bool) -> Self {
+        Arc::make_mut(&mut self.settings).checks_origin = is_required;
+        self
+    }
+
+    /// Returns the layer that replaces axum-login's `AuthManagerLayer`. `manager` is
+    /// `AuthManager::new`, of version 0.18 or 0.19.
+    ///
+    /// It sets [`user_at`](Self::user_at) to axum-login's default. For another data key, call
+    /// `user_at(key, "/user_id")` first.
+    ///
+    /// ```
+    /// # #[cfg(feature = "axum")] {
+    /// use axum::Router;
+    /// use axum_login::{AuthManager, AuthnBackend};
+    /// use session_tower::{SessionLayer, Sessions, bridge::Bridge};
+    ///
+    /// fn app(routes: Router, sessions: Sessions, backend: impl AuthnBackend + 'static) -> Router {
+    ///     let bridge = Bridge::new(SessionLayer::new(sessions));
+    ///     routes.layer(bridge.axum_login(backend, AuthManager::new))
+    /// }
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn axum_login<B, F>(self, backend: B, manager: F) -> AxumLogin<B, F> {
+        let (entry, bridge) = match self.settings.user_entry() {
+            Some(entry) => (entry, self),
+            None => (AXUM_LOGIN_ENTRY, self.user_at(AXUM_LOGIN_ENTRY, "/user_id")),
+        };
+        AxumLogin {
+            bridge,
+            entry,
+            backend,
+            manager,
+        }
+    }
+}
+
+impl<S> Layer<S> for Bridge {
+    type Service = SessionService<BridgeService<S>>;
+
+    fn layer(&self, inner: S) -> Self::Service {
+        let settings = Arc::clone(&self.settings);
+        self.layer.layer(BridgeService::new(inner, settings))
+    }
+}
+
+/// A [`Bridge`] around axum-login's `AuthManager`, as [`Bridge::axum_login`] makes it.
+#[derive(Clone, Debug)]
+pub struct AxumLogin<B, F> {
+    bridge: Bridge,
+    entry: &'static str,
+    backend: B,
+    manager: F,
+}
+
+impl<S, B, F, Manager> Layer<S> for AxumLogin<B, F>
+where
+    B: Clone,
+    F: Fn(S, B, &'static str) -> Manager,
+{
+    type Service = SessionService<BridgeService<Manager>>;
+
+    fn layer(&self, inner: S) -> Self::Service {
+        let manager = (self.manager)(inner, self.backend.clone(), self.entry);
+        self.bridge.layer(manager)
+    }
+}

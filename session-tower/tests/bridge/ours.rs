@@ -1,0 +1,181 @@
+//! What unchanged code gains on the bridge, and the bridge's settings.
+
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use axum::Router;
+use axum::routing::get;
+use http::header::SET_COOKIE;
+use session_tower::bridge::Bridge;
+use session_tower::{
+    CookieOptions, LimitPolicy, ManualClock, SameSite, SessionLayer, Sessions, SignInLimit,
+    Timeouts, Timestamp,
+};
+use store_memory::MemoryStore;
+use test_intercept::{Fault, Intercept, Script, Verb};
+use tower_sessions::{Expiry, Session};
+
+use crate::app::{Backend, Browser, bridged, on};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+#[tokio::test]
+async fn a_login_is_a_device_that_can_be_signed_out() {
+    let sessions = Sessions::new(MemoryStore::new());
+    let mut browser = Browser::new(&on(&sessions));
+    browser.run("login:alice").await;
+    assert_eq!(sessions.devices_of("alice").await.unwrap().len(), 1);
+
+    browser.run("login:bob").await;
+    assert!(sessions.devices_of("alice").await.unwrap().is_empty());
+    assert_eq!(sessions.sign_out("bob").await.unwrap(), 1);
+    assert_eq!(browser.status("/protected").await, 401);
+}
+
+#[tokio::test]
+async fn our_extractors_work_beside_theirs() {
+    let sessions = Sessions::builder(MemoryStore::new()).users(Backend).build();
+    let mut browser = Browser::new(&on(&sessions));
+    assert_eq!(browser.status("/mixed").await, 401);
+    browser.run("login:alice").await;
+    assert_eq!(browser.text("/mixed").await, "alice");
+    assert_eq!(browser.run("get:ours,get:theirs").await, "ours,theirs");
+}
+
+#[tokio::test]
+async fn a_real_id_with_a_wrong_secret_has_no_id() {
+    let mut browser = Browser::new(&on(&Sessions::new(MemoryStore::new())));
+    browser.run("login:alice").await;
+    let mut outdated = browser.clone();
+    browser.run("cycle").await;
+    assert_ne!(browser.run("id").await, "");
+    assert_eq!(outdated.run("id,user").await, "");
+}
+
+#[tokio::test]
+async fn an_outage_is_a_503_and_signs_nobody_out() {
+    let store = Intercept::new(MemoryStore::new(), Script::default());
+    let mut browser = Browser::new(&on(&Sessions::new(store.clone())));
+    browser.run("login:alice").await;
+    for (verbs, steps) in [
+        (&Verb::ALL[..], "user"),
+        (&Verb::WRITES, "set:note"),
+        (&Verb::WRITES, "set:note,save"),
+        (&Verb::WRITES, "cycle"),
+    ] {
+        store.fail_all(verbs, Fault::Refused);
+        assert_eq!(browser.status(&format!("/do/{steps}")).await, 503);
+        store.heal();
+        assert_eq!(browser.run("user,get:note").await, "alice", "{steps}");
+    }
+    store.fail_all(&Verb::WRITES, Fault::Refused);
+    assert_eq!(browser.status("/do/logout").await, 503);
+}
+
+#[tokio::test]
+async fn a_refused_sign_in_replaces_the_response_and_stores_nothing() {
+    let limit = SignInLimit {
+        max: NonZeroUsize::MIN,
+        policy: LimitPolicy::Refuse,
+    };
+    let sessions = Sessions::builder(MemoryStore::new()).limit(Some(limit));
+    let layer = SessionLayer::new(sessions.build());
+    let bridge = Bridge::new(layer);
+    let app = bridged(bridge.clone());
+    Browser::new(&app).run("login:alice").await;
+    let guarded = bridged(bridge.with_same_origin_sign_in(true));
+    for (app, user, status) in [(app, "alice", 409), (guarded, "bob", 403)] {
+        let mut browser = Browser::new(&app);
+        browser.run("set:cart").await;
+        let path = format!("/do/set:note,login:{user}");
+        assert_eq!(browser.status(&path).await, status);
+        assert_eq!(browser.run("user,get:cart,get:note").await, "cart");
+    }
+}
+
+#[tokio::test]
+async fn a_user_entry_without_a_sign_in_signs_nobody_in() {
+    let sessions = Sessions::new(MemoryStore::new());
+    let plant = async |session: session_tower::Session| {
+        let data = serde_json::json!({ "user_id": "alice", "auth_hash": b"hash" });
+        session.insert("axum-login.data", &data).await.unwrap();
+    };
+    let other = Router::new().route("/", get(plant));
+    let mut browser = Browser::new(&other.layer(SessionLayer::new(sessions.clone())));
+    browser.text("/").await;
+    assert_eq!(browser.at(&on(&sessions)).run("user").await, "");
+}
+
+#[tokio::test]
+async fn a_socket_saves_and_signs_out_at_once_and_notices_a_sign_out() {
+    let mut browser = Browser::new(&on(&Sessions::new(MemoryStore::new())));
+    browser.run("set:cart,login:alice").await;
+    let mut open = async || {
+        let mut response = browser.send("/socket").await;
+        response.extensions_mut().remove::<Session>().unwrap()
+    };
+    let (socket, other) = (open().await, open().await);
+    socket.insert("note", "note").await.unwrap();
+    socket.save().await.unwrap();
+    assert_eq!(browser.run("get:note").await, "note");
+
+    socket.flush().await.unwrap();
+    assert_eq!(browser.run("user").await, "");
+    other.load().await.unwrap();
+    assert_eq!(other.get_value("cart").await.unwrap(), None);
+    for session in [socket, other] {
+        session.insert("note", "late").await.unwrap();
+        assert!(session.save().await.is_err());
+    }
+}
+
+#[tokio::test]
+async fn the_cookie_is_strict_unless_the_application_has_chosen() {
+    let layer = SessionLayer::new(Sessions::new(MemoryStore::new()));
+    let lax = CookieOptions::new().with_same_site(SameSite::Lax);
+    let lax = layer.clone().with_cookie(lax.build().unwrap());
+    for (layer, attribute) in [(layer, "SameSite=Strict"), (lax, "SameSite=Lax")] {
+        let mut browser = Browser::new(&bridged(Bridge::new(layer)));
+        let response = browser.send("/do/login:alice").await;
+        let cookie = response.headers()[SET_COOKIE].to_str().unwrap();
+        assert!(cookie.contains(attribute), "{cookie}");
+    }
+}
+
+#[tokio::test]
+async fn a_session_lasts_as_the_handler_the_bridge_or_the_sessions_say() {
+    // The days of the `Sessions` and of the bridge; two requests; the days that the session lasts.
+    for (own, expiry, first, second, days, outlives_browser) in [
+        (None, None, "login:alice", "id", 14, false),
+        (Some(2), None, "login:alice", "id", 2, false),
+        (Some(2), Some(3), "login:alice", "id", 3, true),
+        (None, Some(3), "id", "id", 3, true),
+        (None, Some(3), "login:alice,days:30", "id", 30, true),
+        (None, None, "login:alice", "days:2", 2, false),
+        (None, None, "login:alice", "days:30", 14, false),
+    ] {
+        let clock = ManualClock::at(Timestamp::from_millis(1_800_000_000_000));
+        let store = MemoryStore::builder().clock(clock.clone()).build();
+        let mut sessions = Sessions::builder(store);
+        if let Some(days) = own {
+            sessions = sessions.timeouts(Timeouts::new(DAY * days).without_idle());
+        }
+        let mut bridge = Bridge::new(SessionLayer::new(sessions.build()));
+        if let Some(days) = expiry {
+            bridge = bridge.with_expiry(Expiry::OnInactivity(time::Duration::days(days)));
+        }
+        let (app, case) = (bridged(bridge), (own, expiry, first, second));
+        let mut browsers = [Browser::new(&app), Browser::new(&app)];
+        for browser in &mut browsers {
+            let response = browser.send(&format!("/do/set:cart,{first}")).await;
+            let cookie = response.headers()[SET_COOKIE].to_str().unwrap();
+            assert_eq!(cookie.contains("Max-Age"), outlives_browser, "{case:?}");
+            browser.run(second).await;
+        }
+        let ([early, late], hour) = (&mut browsers, DAY / 24);
+        clock.advance(DAY * days - hour);
+        assert_eq!(early.run("get:cart").await, "cart", "{case:?}");
+        clock.advance(hour * 2);
+        assert_eq!(late.run("get:cart").await, "", "{case:?}");
+    }
+}
