@@ -6,7 +6,7 @@
 //!
 //! | feature | needed by |
 //! |---|---|
-//! | `actix-session-0-10` | actix-web-flash-messages 0.5 with `sessions`, actix-identity 0.8 |
+//! | `actix-session-0-10` | actix-web-flash-messages 0.5 with `sessions` |
 //! | `actix-session-0-11` | actix-identity 0.9 |
 //! | `actix-session-0-12` | code for the newest version, which needs Rust 1.89 |
 //!
