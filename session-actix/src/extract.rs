@@ -22,7 +22,6 @@ pub(crate) struct Opened {
     pub(crate) transport: Arc<Transport>,
     /// Shared with the middleware: a clone of the handle would outlive every commit.
     pub(crate) session: Rc<SessionHandle>,
-    pub(crate) tokens: Option<session_token::Tokens>,
     pub(crate) credential: Option<Credential>,
     /// Sends the response before any handler is called. actix-web turns each error of an extractor
     /// into `None` if a handler takes an `Option`, and an unreachable store must not look

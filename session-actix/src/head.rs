@@ -1,15 +1,39 @@
 //! The heads of requests and responses: actix-web uses version 0.2 of `http`, session-http
 //! version 1.
 
+use std::sync::Arc;
+
 use actix_web::body::BoxBody;
 use actix_web::http::header as old;
 use actix_web::{HttpRequest, HttpResponse};
 use http::header::{HeaderMap, HeaderName, HeaderValue};
 use http::{Method, Response, StatusCode};
-use session_http::{Problem, RequestHead};
+use session_core::{SessionHandle, Sessions};
+use session_http::{Exchange, Problem, RequestHead, Transport};
+
+/// Takes note of a request without converting its headers, and returns its session.
+pub(crate) fn open<'t>(
+    transport: &'t Arc<Transport>,
+    sessions: Sessions,
+    request: &HttpRequest,
+) -> (Exchange<'t>, SessionHandle) {
+    with_headers(request, &HeaderMap::new(), |head| {
+        let headers = request.headers().iter();
+        let headers = headers.map(|(name, value)| (name.as_str(), value.as_bytes()));
+        transport.open(sessions, head, headers)
+    })
+}
 
 /// Calls `read` with the head of a request.
 pub(crate) fn read<T>(request: &HttpRequest, read: impl FnOnce(RequestHead<'_>) -> T) -> T {
+    with_headers(request, &new_headers(request.headers()), read)
+}
+
+fn with_headers<T>(
+    request: &HttpRequest,
+    headers: &HeaderMap,
+    read: impl FnOnce(RequestHead<'_>) -> T,
+) -> T {
     let uri = request.uri();
     // Both versions accept the same methods. One that was not accepted would count as unsafe.
     let method = Method::from_bytes(request.method().as_str().as_bytes());
@@ -17,7 +41,7 @@ pub(crate) fn read<T>(request: &HttpRequest, read: impl FnOnce(RequestHead<'_>) 
         method: &method.unwrap_or(Method::POST),
         authority: uri.authority().map(|authority| authority.as_str()),
         path: uri.path(),
-        headers: &new_headers(request.headers()),
+        headers,
     })
 }
 

@@ -13,7 +13,7 @@ use actix_web::{Error, HttpMessage, HttpResponse};
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use session_core::{Client, SessionHandle, Sessions};
-use session_http::{Exchange, Inside, Problem, RequestHead, Transport};
+use session_http::{Exchange, Inside, Problem, Transport};
 use tokio::sync::oneshot;
 
 use crate::extract::Opened;
@@ -91,8 +91,7 @@ where
         Box::pin(async move {
             let peer = request.peer_addr().map(|peer| peer.ip());
             let sessions = of.sessions.for_client(Client::new(peer, None));
-            let read = |head: RequestHead<'_>| of.transport.read(&sessions, head);
-            let (exchange, session) = head::read(request.request(), read);
+            let (exchange, session) = head::open(&of.transport, sessions, request.request());
             if let Some((Inside::Guard, session)) = outer {
                 return match exchange.guard(&session).await {
                     Ok(()) => Ok(inner.call(request).await?.map_into_boxed_body()),
@@ -128,8 +127,6 @@ where
     let outer = request.extensions_mut().insert(Opened {
         transport: Arc::clone(transport),
         session: Rc::clone(session),
-        tokens: (exchange.tokens())
-            .map(|tokens| tokens.for_client(session.sessions().client().clone())),
         credential: exchange.credential().cloned(),
         interrupt: Cell::new(Some(interrupt)),
     });

@@ -94,7 +94,10 @@ impl FromRequest for Tokens {
     type Future = Ready<Result<Self, Self::Error>>;
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        let tokens = opened(request).and_then(|opened| opened.tokens.clone());
+        let tokens = opened(request).and_then(|opened| {
+            let tokens = opened.transport.tokens()?;
+            Some(tokens.for_client(opened.session.sessions().client().clone()))
+        });
         ready(match tokens.or_else(|| shared(request)) {
             Some(tokens) => Ok(Self(tokens)),
             None => {

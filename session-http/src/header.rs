@@ -2,6 +2,8 @@
 
 use http::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 
+use crate::request::head::{Head, Name};
+
 /// A header that carries the session token instead of a cookie: `Authorization: Bearer …`, or a
 /// header of its own.
 ///
@@ -60,18 +62,10 @@ impl HeaderCarrier {
         &self.response
     }
 
-    /// Returns the tokens that a request presents, or `None` if it does not use the header.
-    pub(crate) fn read<'a>(&self, headers: &'a HeaderMap) -> Option<Vec<&'a [u8]>> {
-        let values = headers.get_all(&self.request).into_iter();
-        let tokens: Vec<_> = values
-            .filter_map(|value| self.token_in(value.as_bytes()))
-            .collect();
-        (!tokens.is_empty()).then(|| {
-            tokens
-                .into_iter()
-                .filter(|token| !token.is_empty())
-                .collect()
-        })
+    /// Returns the tokens in a request's headers of this name. Some may be empty.
+    pub(crate) fn read<'a>(&'a self, head: &'a Head) -> impl Iterator<Item = &'a [u8]> {
+        let values = head.all(Name::Carrier);
+        values.filter_map(|value| self.token_in(value))
     }
 
     fn token_in<'a>(&self, value: &'a [u8]) -> Option<&'a [u8]> {

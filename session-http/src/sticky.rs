@@ -1,10 +1,11 @@
 //! The cookie by which a load balancer finds the server that has the client's session.
 
-use http::{HeaderMap, HeaderValue};
+use http::HeaderValue;
 use session_core::Timestamp;
 use session_core::adapter::{Commit, CookieAction};
 
 use crate::cookie::{InvalidCookie, SessionCookie, values};
+use crate::request::head::Head;
 
 /// The longest label, and the longest name of the cookie.
 const MAX: usize = 32;
@@ -65,8 +66,8 @@ impl Sticky {
     }
 
     /// Returns `true` if a request has the cookie once, with the label of this server.
-    pub(crate) fn names_this_server(&self, headers: &HeaderMap) -> bool {
-        let mut labels = values(headers, |name| name == self.name.as_bytes());
+    pub(crate) fn names_this_server(&self, head: &Head) -> bool {
+        let mut labels = values(head, &self.name);
         labels.next() == Some(self.label.as_bytes()) && labels.next().is_none()
     }
 

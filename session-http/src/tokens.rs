@@ -10,7 +10,9 @@ use session_core::adapter::{Commit, CookieAction, Presented};
 use session_core::{Clock, SystemClock};
 use session_token::{AccessToken, FormAnswer, InvalidToken, TokenResponse, Tokens, Verifier};
 
-use crate::exchange::{Carrier, Exchange};
+use crate::exchange::Exchange;
+use crate::request::head::{Head, Name};
+use crate::request::open::Carrier;
 use crate::response::problem::Problem;
 
 /// The challenge to a request without a token (RFC 6750, 3).
@@ -28,10 +30,8 @@ pub type Credential = Result<AccessToken, InvalidToken>;
 
 /// Returns the text of the token. It is empty if it is not a text, or one of several. Returns
 /// `None` if the request carries no token.
-fn text(headers: &HeaderMap) -> Option<&str> {
-    let mut values = headers.get_all(AUTHORIZATION).into_iter();
-    let first = values.next()?.as_bytes();
-    let (scheme, token) = first.split_at_checked("bearer".len())?;
+fn text<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> Option<&'a str> {
+    let (scheme, token) = values.next()?.split_at_checked("bearer".len())?;
     if !scheme.eq_ignore_ascii_case(b"bearer") || !matches!(token.first(), None | Some(b' ')) {
         return None;
     }
@@ -43,11 +43,8 @@ fn text(headers: &HeaderMap) -> Option<&str> {
 /// Reads the token of a request, and what it presents to the sessions. One of ours that is refused
 /// opens no session, whatever cookie comes with it. A token of another issuer presents nothing: the
 /// cookie counts.
-pub(crate) fn read(
-    tokens: &Tokens,
-    headers: &HeaderMap,
-) -> Option<(Credential, Option<Presented>)> {
-    Some(match tokens.read(text(headers)?) {
+pub(crate) fn read(tokens: &Tokens, head: &Head) -> Option<(Credential, Option<Presented>)> {
+    Some(match tokens.read(text(head.all(Name::Authorization))?) {
         Ok((token, presented)) => (Ok(token), Some(presented)),
         Err(reason) => {
             tracing::debug!(%reason, "an access token is refused");
@@ -85,7 +82,8 @@ pub fn stateless(
     if credential.is_some() {
         return required(credential).cloned();
     }
-    let text = text(headers).ok_or(Problem::TOKEN_MISSING)?;
+    let values = headers.get_all(AUTHORIZATION).into_iter();
+    let text = text(values.map(HeaderValue::as_bytes)).ok_or(Problem::TOKEN_MISSING)?;
     let Some(verifier) = verifier else {
         tracing::error!("a handler takes an access token, but there is no `Verifier` to check it");
         return Err(Problem::INTERNAL);
@@ -112,7 +110,7 @@ impl Exchange<'_> {
         if self.tokens().is_none() || status != StatusCode::UNAUTHORIZED {
             return;
         }
-        let is_by_token = matches!(self.carrier, Carrier::AccessToken);
+        let is_by_token = self.request.carrier == Carrier::AccessToken;
         if self.credential().is_none() || !is_by_token && commit.is_signed_in {
             let mut challenges = headers.get_all(WWW_AUTHENTICATE).into_iter();
             if !challenges.any(|challenge| challenge.as_bytes().starts_with(MISSING.as_bytes())) {
@@ -131,7 +129,7 @@ impl Exchange<'_> {
     /// Returns the problem of a sign-in that would be lost: a request with an access
     /// token gets no cookie, and the response has no tokens either.
     pub(crate) fn lost_sign_in(&self, commit: &Commit) -> Option<Problem> {
-        let gets_cookie = !matches!(self.carrier, Carrier::AccessToken);
+        let gets_cookie = self.request.carrier != Carrier::AccessToken;
         if gets_cookie || commit.has_token || !matches!(commit.cookie, CookieAction::Set { .. }) {
             return None;
         }

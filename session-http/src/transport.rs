@@ -7,21 +7,15 @@ use session_core::adapter::CommitOutcome;
 use session_core::{SessionHandle, Sessions};
 use session_token::Tokens;
 
-use crate::cookie::{Marker, SessionCookie};
-use crate::exchange::{Carrier, Exchange};
+use crate::cookie::SessionCookie;
 use crate::header::HeaderCarrier;
 use crate::request::base_path;
-use crate::request::head::{Head, KnownHeader, RequestHead};
-use crate::request::origin::{CrossOrigin, OriginVerdict, SameOrigin};
+use crate::request::head::Head;
+use crate::request::origin::SameOrigin;
 use crate::response::error_page::ErrorPage;
 use crate::response::problem::Problem;
 use crate::settings::Function;
 use crate::sticky::Sticky;
-use crate::tokens;
-
-/// The header of a request that does not reset the idle timeout, whatever its value: a script that
-/// polls sends it.
-static X_SESSION_IDLE: KnownHeader = KnownHeader::new("x-session-idle");
 
 /// The response to a client whose session ended while its request was in progress, so that the
 /// request's writes were refused.
@@ -66,8 +60,8 @@ pub enum Inside {
 /// The settings for sessions over HTTP: the cookie or header, CSRF protection, and
 /// the responses.
 ///
-/// `Transport` holds no state. For each request, an adapter calls [`Transport::read`], and then
-/// uses the returned [`Exchange`] for the response.
+/// `Transport` holds no state. For each request, an adapter calls [`Transport::open`] or
+/// [`Transport::read`], and uses the returned [`Exchange`](crate::Exchange) for the response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Transport {
     pub(crate) cookie: SessionCookie,
@@ -238,87 +232,14 @@ impl Transport {
 
     /// Returns `true` if the browser may have a cookie that it did not send because of the
     /// request's origin.
-    pub(crate) fn withholds_cookie(&self, head: Head<'_>) -> bool {
+    pub(crate) fn withholds_cookie(&self, head: &Head) -> bool {
         self.same_origin.is_cross_site(head) && self.cookie.is_withheld_across_sites(head)
     }
 
     /// Returns `true` if the request is for a path for which browsers do not send the cookie.
-    pub(crate) fn is_outside_cookie(&self, head: Head<'_>) -> bool {
+    pub(crate) fn is_outside_cookie(&self, head: &Head) -> bool {
         !self
             .cookie
-            .covers(&base_path::in_browser(&self.base_path(head), head.path))
-    }
-
-    /// Reads a request: the tokens that it presents, the way to return new ones, and the origin of
-    /// the request. Returns the exchange and the session, for which the store is not queried yet.
-    ///
-    /// A request with the header `X-Session-Idle` [leaves the session
-    /// idle](SessionHandle::leave_idle).
-    #[must_use]
-    pub fn read(
-        &self,
-        sessions: &Sessions,
-        head: RequestHead<'_>,
-    ) -> (Exchange<'_>, SessionHandle) {
-        let head = Head::from(head);
-        let sessions = &self.for_client(sessions, head);
-        let leaves_idle = head.has(&X_SESSION_IDLE);
-        let tokens = self.tokens.as_ref();
-        let token = tokens.and_then(|tokens| tokens::read(tokens, head.headers));
-        let (credential, by_token) = token.unzip();
-        if let Some(presented) = by_token.flatten() {
-            // No other site can have sent the request: a browser adds no such token by itself.
-            let presented = presented
-                .leaving_idle(leaves_idle)
-                .with_safe_method(head.method.is_safe());
-            let (carrier, verdict) = (Carrier::AccessToken, OriginVerdict::Allowed);
-            let mut exchange = Exchange::new(self, carrier, &presented, verdict, head);
-            exchange.credential = credential;
-            return (exchange, sessions.open(presented));
-        }
-        let by_header = self.header.as_ref().and_then(|header| {
-            let texts = header.read(head.headers)?;
-            Some((Carrier::Header(header), sessions.read(texts)))
-        });
-        let (carrier, presented) = by_header.unwrap_or_else(|| {
-            let presented = sessions.read(self.cookie.values(head.headers));
-            let presented = match self.cookie.former_values(head.headers) {
-                Some(texts) => sessions.read_former(presented, texts),
-                None => presented,
-            };
-            // The browser may have a cookie that it did not send, which a new one would replace. A
-            // browser that sends the cookie is inside its path, whatever the path looks like here.
-            let may_be_withheld = presented.is_empty()
-                && (self.is_outside_cookie(head) || self.withholds_cookie(head));
-            // Clients must see their own changes, even if they made them through another server and
-            // our copy is stale.
-            let has_copies = sessions.store().facts().copies.is_some();
-            let presented = presented
-                .past_copies(has_copies && self.cookie.has_marker(Marker::Changed, head.headers))
-                .without_answer(may_be_withheld);
-            (Carrier::Cookie, presented)
-        });
-        let verdict = match carrier {
-            Carrier::Header(_) | Carrier::AccessToken => OriginVerdict::Allowed,
-            Carrier::Cookie => self.same_origin.verdict(head),
-        };
-        let (origin, detail) = verdict.origin(head);
-        // Frameworks serve `HEAD` with the handler of `GET`, and nobody sees that page either.
-        let is_prefetch = head.is_prefetch() || head.method == Method::HEAD;
-        let presented = presented
-            .of_cookie(self.cookie.names())
-            .as_prefetch(is_prefetch)
-            .leaving_idle(leaves_idle)
-            .with_safe_method(head.method.is_safe())
-            .with_origin(origin, detail);
-        let presented = match verdict {
-            OriginVerdict::Refused(CrossOrigin::Origin) => {
-                presented.with_compared(self.same_origin.compared(head))
-            }
-            _ => presented,
-        };
-        let mut exchange = Exchange::new(self, carrier, &presented, verdict, head);
-        exchange.credential = credential;
-        (exchange, sessions.open(presented))
+            .covers(&base_path::in_browser(&self.base_path(head), head.path()))
     }
 }

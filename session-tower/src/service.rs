@@ -1,6 +1,8 @@
 //! The types behind [`SessionLayer`](crate::SessionLayer) and
 //! [`require_sign_in`](crate::require_sign_in), for code that has to name them.
 
+use std::iter::empty;
+use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -73,11 +75,11 @@ where
         if let Some((Inside::Nothing, _)) = outer {
             return Box::pin(async move { inner.call(request).await });
         }
-        let client = Client::new(head::peer(&request), None);
-        let sessions = self.sessions.for_client(client);
+        let peer = head::peer(&request);
+        let sessions = self.sessions.for_client(Client::new(peer, None));
         let transport = Arc::clone(&self.transport);
         Box::pin(async move {
-            let (exchange, session) = transport.read(&sessions, head::read(&request));
+            let (exchange, session) = transport.open(sessions, head::read(&request), empty());
             // The outer layer has the same session, and commits it.
             if let Some((Inside::Guard, session)) = outer {
                 return match exchange.guard(&session).await {
@@ -92,7 +94,13 @@ where
             }
             let response = match exchange.guard(&session).await {
                 Ok(()) => {
-                    open(request.extensions_mut(), &transport, &exchange, &session);
+                    open(
+                        request.extensions_mut(),
+                        &transport,
+                        &exchange,
+                        &session,
+                        peer,
+                    );
                     // Called on its first poll, where a panic is caught. What is passed on to
                     // another function would take room in this future twice.
                     let response = lazy(|_| inner.call(request)).flatten();
@@ -132,6 +140,7 @@ fn open(
     transport: &Arc<Transport>,
     exchange: &Exchange<'_>,
     session: &SessionHandle,
+    peer: Option<IpAddr>,
 ) {
     if let Some(outer) = extensions.insert(Arc::clone(transport)) {
         // Those of the layer around this one are for its own routes. Others come from the
@@ -143,7 +152,7 @@ fn open(
     }
     extensions.insert(session.clone());
     if let Some(tokens) = exchange.tokens() {
-        extensions.insert(tokens.for_client(session.sessions().client().clone()));
+        extensions.insert(tokens.for_client(exchange.client(peer)));
     }
     if let Some(credential) = exchange.credential() {
         extensions.insert(credential.clone());

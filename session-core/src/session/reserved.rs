@@ -91,7 +91,9 @@ pub(crate) fn orphaned(record: &Record) -> Option<SessionId> {
 /// first releases.
 pub(crate) fn is_of_cookie(record: &Record, presented: &Presented) -> bool {
     let own = record.get(COOKIE).filter(|_| !presented.cookies.is_empty());
-    let own = own.and_then(|text| serde_json::from_str::<&str>(text).ok());
+    // No JSON parser is needed: a text with an escape names no cookie.
+    let own = own.and_then(|text| text.strip_prefix('"')?.strip_suffix('"'));
+    let own = own.filter(|name| !name.as_bytes().contains(&b'\\'));
     own.is_none_or(|own| presented.cookies.iter().any(|name| **name == *own))
 }
 

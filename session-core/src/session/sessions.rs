@@ -194,8 +194,8 @@ impl Sessions {
     /// ```
     #[must_use]
     pub fn open(&self, presented: Presented) -> SessionHandle {
-        self.start_cleanup();
-        SessionHandle::open(self.clone(), presented)
+        let read = move |sessions: &Self| (sessions.client.clone(), presented.clone());
+        self.clone().open_lazily(read)
     }
 
     /// Returns these sessions for a request of `client`: [events](Event) that it causes name the

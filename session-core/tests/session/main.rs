@@ -21,6 +21,7 @@ mod current_user;
 mod everyday;
 mod factors;
 mod failing_store;
+mod first_use;
 mod group_commit;
 mod impersonation;
 mod interleavings;

@@ -19,6 +19,7 @@ use crate::request::head::{DropReason, Head};
 pub use error::InvalidCookie;
 pub use former::PreviousCookie;
 pub use options::{CookieLifetime, CookieOptions, SameSite};
+pub(crate) use read::values;
 
 /// A cookie whose name and attributes have been checked. [`CookieOptions::build`] creates it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,29 +106,14 @@ impl SessionCookie {
         &self.attributes
     }
 
-    /// Returns the values of all cookies of this name in a request's `Cookie` headers.
-    pub(crate) fn values<'a>(
-        &'a self,
-        headers: &'a HeaderMap,
-    ) -> impl Iterator<Item = &'a [u8]> + 'a {
-        values(headers, |name| name == self.options.name.as_bytes())
-    }
-
-    /// Returns the values of all cookies with a former name, if the cookie ever had one.
-    pub(crate) fn former_values<'a>(
-        &'a self,
-        headers: &'a HeaderMap,
-    ) -> Option<impl Iterator<Item = &'a [u8]> + 'a> {
-        let former = &self.options.former;
-        let is_former = move |name: &[u8]| {
-            name != self.options.name.as_bytes()
-                && former.iter().any(|former| name == former.name.as_bytes())
-        };
-        (!former.is_empty()).then(|| values(headers, is_former))
+    /// Returns the values of all cookies with a former name.
+    pub(crate) fn former_values<'a>(&'a self, head: &'a Head) -> impl Iterator<Item = &'a [u8]> {
+        let former = self.names.iter().filter(|name| ***name != *self.name());
+        former.flat_map(|name| values(head, name))
     }
 
     /// Returns the reason why the client will drop the cookie, if it is a browser that will.
-    pub(crate) fn drop_reason(&self, head: Head<'_>) -> Option<DropReason> {
+    pub(crate) fn drop_reason(&self, head: &Head) -> Option<DropReason> {
         if let Some(domain) = &self.options.domain
             && let Some(host) = head.browser_host()
             && !rules::is_kept_on(domain, &host.to_ascii_lowercase())
@@ -157,7 +143,7 @@ impl SessionCookie {
 
     /// Returns `true` if a browser does not send the cookie with this request, which a page of
     /// another site caused (RFC 6265bis, 5.8.3).
-    pub(crate) fn is_withheld_across_sites(&self, head: Head<'_>) -> bool {
+    pub(crate) fn is_withheld_across_sites(&self, head: &Head) -> bool {
         match self.options.same_site {
             SameSite::Strict => true,
             SameSite::Lax => !head.method.is_safe() || !head.may_be_top_level(),
@@ -184,12 +170,10 @@ impl SessionCookie {
     }
 
     /// Returns `true` if the request has this marker cookie.
-    pub(crate) fn has_marker(&self, marker: Marker, headers: &HeaderMap) -> bool {
-        let is_it = |name: &[u8]| {
-            name.strip_suffix(marker.suffix().as_bytes())
-                .is_some_and(|name| name == self.options.name.as_bytes())
-        };
-        values(headers, is_it).next().is_some()
+    pub(crate) fn has_marker(&self, marker: Marker, head: &Head) -> bool {
+        read::cookies(head)
+            .filter_map(|cookie| cookie.strip_prefix(self.name().as_bytes()))
+            .any(|rest| read::value(rest, marker.suffix()).is_some())
     }
 
     /// Returns the `Set-Cookie` headers that set `token`: one for the cookie itself, and one to
@@ -271,19 +255,6 @@ impl Marker {
             Self::SentToSignIn => "-again",
         }
     }
-}
-
-/// Returns the values of the cookies in a request's `Cookie` headers whose names `is_name` accepts.
-pub(crate) fn values<'a>(
-    headers: &'a HeaderMap,
-    is_name: impl Fn(&[u8]) -> bool + 'a,
-) -> impl Iterator<Item = &'a [u8]> + 'a {
-    headers
-        .get_all(http::header::COOKIE)
-        .into_iter()
-        .flat_map(|header| read::pairs(header.as_bytes()))
-        .filter(move |(name, _)| is_name(name))
-        .map(|(_, value)| value)
 }
 
 /// Marks a value as sensitive, to keep it out of `Debug` output and of HPACK's table.

@@ -1,66 +1,58 @@
 //! Parses `Cookie` headers, whatever bytes they hold.
 
-use memchr::{memchr, memchr_iter};
+use crate::request::head::{Head, Name};
 
-/// Returns the names and values in one `Cookie` header. Pairs are split at `;`, and surrounding
-/// white space and one pair of quotes around the value are removed. A piece without `=` is skipped.
-pub(super) fn pairs(header: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
-    let ends = memchr_iter(b';', header).chain([header.len()]);
-    let pieces = ends.scan(0, |start, end| {
-        header.get(std::mem::replace(start, end + 1)..end)
-    });
-    pieces.filter_map(|piece| {
-        let (name, value) = piece.split_at_checked(memchr(b'=', piece)?)?;
-        let value = value.get(1..)?;
-        Some((name.trim_ascii(), unquote(value.trim_ascii())))
+/// Returns the values of all cookies of this name.
+pub(crate) fn values<'a>(head: &'a Head, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
+    cookies(head).filter_map(move |cookie| value(cookie, name))
+}
+
+/// Returns each cookie of a request, from the beginning of its name to the next `;`.
+pub(super) fn cookies(head: &Head) -> impl Iterator<Item = &[u8]> {
+    let (mut headers, mut rest) = (head.all(Name::Cookie), None);
+    std::iter::from_fn(move || {
+        let text: &[u8] = rest.or_else(|| headers.next())?;
+        let end = memchr::memchr(b';', text).unwrap_or(text.len());
+        rest = text.get(end + 1..);
+        Some(text.get(..end)?.trim_ascii_start())
     })
 }
 
-fn unquote(text: &[u8]) -> &[u8] {
-    match text {
-        [b'"', inner @ .., b'"'] => inner,
-        text => text,
+/// Returns the value of a cookie if it has this name, without the white space and one pair of
+/// quotes around it. Of other cookies, only the beginning is read.
+pub(super) fn value<'a>(cookie: &'a [u8], name: &str) -> Option<&'a [u8]> {
+    let rest = cookie.strip_prefix(name.as_bytes())?.trim_ascii_start();
+    match rest.strip_prefix(b"=")?.trim_ascii() {
+        [b'"', inner @ .., b'"'] => Some(inner),
+        text => Some(text),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::pairs;
+    use crate::RequestHead;
 
-    fn read(header: &[u8]) -> Vec<(&[u8], &[u8])> {
-        pairs(header).collect()
+    fn read(header: &[u8], name: &str) -> Vec<String> {
+        let request = http::Request::get("/").header("cookie", header);
+        let head = RequestHead::from(&request.body(()).unwrap()).into();
+        let values = super::values(&head, name).map(String::from_utf8_lossy);
+        values.map(String::from).collect()
     }
 
     #[test]
     fn pairs_are_split_at_semicolons_and_the_first_equals_sign() {
-        assert_eq!(
-            read(b"a=1; b=2=3;c=;=d; e"),
-            [
-                (b"a".as_slice(), b"1".as_slice()),
-                (b"b", b"2=3"),
-                (b"c", b""),
-                (b"", b"d")
-            ]
-        );
+        let header = b"a=1; ab=2; ba=3; a=4=5;a=;=a; a";
+        assert_eq!(read(header, "a"), ["1", "4=5", ""]);
     }
 
     #[test]
     fn white_space_and_one_pair_of_quotes_are_removed() {
-        assert_eq!(
-            read(b" \ta = \"1\" ;b=\"\"2\"\"; c=\""),
-            [
-                (b"a".as_slice(), b"1".as_slice()),
-                (b"b", b"\"2\""),
-                (b"c", b"\"")
-            ]
-        );
+        let header = b" \ta = \"1\" ;a=\"\"2\"\"; a=\"";
+        assert_eq!(read(header, "a"), ["1", "\"2\"", "\""]);
     }
 
     #[test]
     fn bytes_that_are_no_text_hide_no_other_pair() {
-        assert_eq!(
-            read(b"\xff=\xfe; a=1"),
-            [(b"\xff".as_slice(), b"\xfe".as_slice()), (b"a", b"1")]
-        );
+        assert_eq!(read(b"\xff=\xfe; a=1", "a"), ["1"]);
     }
 }

@@ -39,7 +39,7 @@ pub(crate) fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
 impl Transport {
     /// Returns what proxies have removed from the beginning of a request's path: what they say
     /// themselves, if they are trusted, or else the setting.
-    pub(crate) fn base_path(&self, head: Head<'_>) -> Cow<'_, str> {
+    pub(crate) fn base_path(&self, head: &Head) -> Cow<'_, str> {
         match self.same_origin.removed_path(head) {
             Some(path) => Cow::Owned(path),
             None => Cow::Borrowed(&self.base_path),

@@ -3,12 +3,10 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Once;
 
-use session_core::{Client, Sessions};
+use session_core::Client;
 
-use crate::request::head::{Head, KnownHeader, USER_AGENT};
+use crate::request::head::{Head, Name};
 use crate::transport::Transport;
-
-static X_FORWARDED_FOR: KnownHeader = KnownHeader::new("x-forwarded-for");
 
 impl Transport {
     /// Sets the number of proxies between the application and its clients, 0 by default. Each adds
@@ -22,30 +20,25 @@ impl Transport {
         Self { proxies, ..self }
     }
 
-    /// Returns the sessions for the client of this request. `sessions` know the address of its
-    /// connection, if the adapter does.
-    pub(crate) fn for_client(&self, sessions: &Sessions, head: Head<'_>) -> Sessions {
-        let peer = sessions.client().address;
+    /// Returns the client of a request. `peer` is the address of its connection.
+    pub(crate) fn client(&self, peer: Option<IpAddr>, head: &Head) -> Client {
         let address = if self.proxies > 0 {
             forwarded(head, self.proxies).or(peer)
         } else {
-            if peer.is_some_and(is_internal) && head.has(&X_FORWARDED_FOR) {
+            if peer.is_some_and(is_internal) && head.has(Name::XForwardedFor) {
                 warn_of_unknown_proxy();
             }
             peer
         };
-        let browser = head.only(&USER_AGENT);
-        sessions.for_client(Client::new(address, browser))
+        Client::new(address, head.only(Name::UserAgent))
     }
 }
 
 /// Returns the address that the outermost of our own proxies has seen.
-fn forwarded(head: Head<'_>, proxies: usize) -> Option<IpAddr> {
-    let values = head.all(&X_FORWARDED_FOR);
-    let mut addresses = values
-        .rev()
-        .flat_map(|value| value.as_bytes().rsplit(|byte| *byte == b','));
-    let address = addresses.nth(proxies - 1)?;
+fn forwarded(head: &Head, proxies: usize) -> Option<IpAddr> {
+    let split = |list| <[u8]>::split(list, |byte| *byte == b',');
+    let addresses = || head.all(Name::XForwardedFor).flat_map(split);
+    let address = addresses().nth(addresses().count().checked_sub(proxies)?)?;
     let address = std::str::from_utf8(address.trim_ascii()).ok()?;
     // Some proxies add the port, and brackets around an address of IPv6.
     let with_port = address.parse().map(|address: SocketAddr| address.ip());
@@ -75,7 +68,6 @@ fn warn_of_unknown_proxy() {
 #[cfg(test)]
 mod tests {
     use http::Request;
-    use store_memory::MemoryStore;
 
     use super::*;
     use crate::RequestHead;
@@ -83,14 +75,12 @@ mod tests {
     fn address(proxies: usize, forwarded: &[&str]) -> Option<String> {
         let mut request = Request::get("/");
         for value in forwarded {
-            request = request.header(&X_FORWARDED_FOR.name, *value);
+            request = request.header("x-forwarded-for", *value);
         }
         let request = request.body(()).unwrap();
-        let peer = Client::new("10.0.0.1".parse().ok(), None);
-        let sessions = Sessions::new(MemoryStore::new()).for_client(peer);
-        let transport = Transport::new().with_proxies(proxies);
-        let sessions = transport.for_client(&sessions, RequestHead::from(&request).into());
-        sessions.client().address.map(|address| address.to_string())
+        let (peer, head) = ("10.0.0.1".parse().ok(), RequestHead::from(&request).into());
+        let client = Transport::new().with_proxies(proxies).client(peer, &head);
+        client.address.map(|address| address.to_string())
     }
 
     #[test]

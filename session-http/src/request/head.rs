@@ -1,10 +1,9 @@
 //! The head of a request, and its fetch metadata.
 
 use std::net::IpAddr;
-use std::ops::Deref;
+use std::{fmt, iter};
 
-use http::header::{HeaderMap, HeaderName, HeaderValue};
-use http::{Method, Request, Uri, request};
+use http::{HeaderMap, Method, Request, Uri, request};
 
 /// The parts of a request that concern its session. Texts are borrowed, so that a framework with
 /// another version of `http` only has to copy the headers.
@@ -43,63 +42,67 @@ impl<'a> From<&'a request::Parts> for RequestHead<'a> {
     }
 }
 
-/// The name of a header that a session looks for, and the name's [`bit`].
-#[derive(Debug)]
-pub(crate) struct KnownHeader {
-    pub(crate) name: HeaderName,
-    bit: u64,
+macro_rules! names {
+    ($($name:ident = $text:pat,)*) => {
+        /// The parts of a head that a session looks at. `Carrier` is the application's own header.
+        #[derive(Clone, Copy)]
+        pub(crate) enum Name { Path, Authority, Carrier, $($name),* }
+
+        impl Name {
+            #[inline]
+            fn of(text: &str) -> Option<Self> {
+                Some(match text { $($text => Self::$name,)* _ => return None })
+            }
+        }
+    };
 }
 
-impl KnownHeader {
-    pub(crate) const fn new(name: &'static str) -> Self {
-        Self {
-            name: HeaderName::from_static(name),
-            bit: bit(name.as_bytes()),
-        }
+names! {
+    Accept = "accept",
+    Authorization = "authorization",
+    ContentType = "content-type",
+    Cookie = "cookie",
+    Forwarded = "forwarded" | "via",
+    Host = "host",
+    HxBoosted = "hx-boosted",
+    HxCurrentUrl = "hx-current-url",
+    HxRequest = "hx-request",
+    NextRouterPrefetch = "next-router-prefetch",
+    Origin = "origin",
+    // Browsers, old ones and new ones, and scripts announce a prefetch in these.
+    Purpose = "sec-purpose" | "x-sec-purpose" | "purpose" | "x-purpose" | "x-moz",
+    Referer = "referer",
+    SecFetchDest = "sec-fetch-dest",
+    SecFetchMode = "sec-fetch-mode",
+    SecFetchSite = "sec-fetch-site",
+    SecFetchStorageAccess = "sec-fetch-storage-access",
+    Upgrade = "upgrade",
+    UserAgent = "user-agent",
+    XCsrfToken = "x-csrf-token",
+    XForwardedFor = "x-forwarded-for",
+    XForwardedHost = "x-forwarded-host",
+    XForwardedPrefix = "x-forwarded-prefix",
+    XForwardedProto = "x-forwarded-proto",
+    XSessionIdle = "x-session-idle",
+}
+
+/// The headers that a proxy adds.
+const PROXIED: [Name; 3] = [Name::Forwarded, Name::XForwardedFor, Name::XForwardedProto];
+
+fn without_port(host: &str) -> &str {
+    match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
+        _ => host,
     }
 }
 
-static ACCEPT: KnownHeader = KnownHeader::new("accept");
-pub(crate) static HOST: KnownHeader = KnownHeader::new("host");
-pub(crate) static ORIGIN: KnownHeader = KnownHeader::new("origin");
-pub(crate) static USER_AGENT: KnownHeader = KnownHeader::new("user-agent");
-pub(crate) static SEC_FETCH_SITE: KnownHeader = KnownHeader::new("sec-fetch-site");
-static SEC_FETCH_DEST: KnownHeader = KnownHeader::new("sec-fetch-dest");
-static SEC_FETCH_MODE: KnownHeader = KnownHeader::new("sec-fetch-mode");
-static SEC_FETCH_STORAGE_ACCESS: KnownHeader = KnownHeader::new("sec-fetch-storage-access");
-static HX_REQUEST: KnownHeader = KnownHeader::new("hx-request");
-pub(crate) static HX_BOOSTED: KnownHeader = KnownHeader::new("hx-boosted");
-static NEXT_ROUTER_PREFETCH: KnownHeader = KnownHeader::new("next-router-prefetch");
-
-/// The headers in which browsers, old ones and new ones, and scripts announce a prefetch.
-static PURPOSES: [KnownHeader; 5] = [
-    KnownHeader::new("sec-purpose"),
-    KnownHeader::new("x-sec-purpose"),
-    KnownHeader::new("purpose"),
-    KnownHeader::new("x-purpose"),
-    KnownHeader::new("x-moz"),
-];
-
-/// The headers that a proxy adds.
-static PROXIED: [KnownHeader; 4] = [
-    KnownHeader::new("forwarded"),
-    KnownHeader::new("via"),
-    KnownHeader::new("x-forwarded-for"),
-    KnownHeader::new("x-forwarded-proto"),
-];
-
 /// Returns `true` if a host, with or without its port, is this machine.
 fn is_loopback(host: &str) -> bool {
-    let name = match host.rsplit_once(':') {
-        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
-        _ => host,
-    };
+    let name = without_port(host);
     let address = name.trim_start_matches('[').trim_end_matches(']');
     name == "localhost"
         || name.ends_with(".localhost")
-        || address
-            .parse::<IpAddr>()
-            .is_ok_and(|address| address.is_loopback())
+        || address.parse().is_ok_and(|it: IpAddr| it.is_loopback())
 }
 
 /// The reason why a browser drops the session's cookie.
@@ -115,56 +118,88 @@ pub(crate) enum DropReason {
     ThirdParty,
 }
 
-/// The head of a request, with a note of the headers that it has. A session looks for some twenty
-/// headers, and a request has few of them.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Head<'a> {
-    parts: RequestHead<'a>,
-    /// The [`bit`] of each header.
-    bits: u64,
+/// A copy of what a session may need of a request's head, as it arrived. It is made in one pass,
+/// and nothing in it is parsed before it is needed.
+pub(crate) struct Head {
+    pub(crate) method: Method,
+    /// A bit for each [`Name`] that has a value.
+    present: u32,
+    /// Each value after eight bytes, which hold its length and, in the lowest, its [`Name`].
+    values: Vec<u8>,
 }
 
-/// One of 64 bits for a name. Some names share theirs.
-const fn bit(name: &[u8]) -> u64 {
-    match name {
-        [first, ..] => 1 << ((name.len() + 5 * *first as usize) % 64),
-        [] => 1,
+/// Shows no header: some hold secrets.
+impl fmt::Debug for Head {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.method, self.path())
     }
 }
 
-impl<'a> From<RequestHead<'a>> for Head<'a> {
-    fn from(parts: RequestHead<'a>) -> Self {
-        let names = parts.headers.keys();
-        let bits = names.map(|name| bit(name.as_str().as_bytes()));
+impl From<RequestHead<'_>> for Head {
+    fn from(head: RequestHead<'_>) -> Self {
+        Self::new(head, iter::empty(), None)
+    }
+}
+
+impl Head {
+    /// Notes the headers of `head`, and `more`. `carrier` is the name of [`Name::Carrier`].
+    pub(crate) fn new<'h>(
+        head: RequestHead<'h>,
+        more: impl Iterator<Item = (&'h str, &'h [u8])>,
+        carrier: Option<&str>,
+    ) -> Self {
+        // Enough for a browser, and small enough for the allocator's fast path.
+        let (mut present, mut values) = (0, Vec::with_capacity(1024));
+        let mut note = |name: Name, value: &[u8]| {
+            present |= 1 << name as u32;
+            values.extend_from_slice(&((value.len() as u64) << 8 | name as u64).to_le_bytes());
+            values.extend_from_slice(value);
+        };
+        let own = head.headers.iter();
+        let own = own.map(|(name, value)| (name.as_str(), value.as_bytes()));
+        own.chain(more).for_each(|(name, value)| {
+            Name::of(name).inspect(|name| note(*name, value));
+            if carrier == Some(name) {
+                note(Name::Carrier, value);
+            }
+        });
+        note(Name::Path, head.path.as_bytes());
+        (head.authority).inspect(|host| note(Name::Authority, host.as_bytes()));
         Self {
-            parts,
-            bits: bits.fold(0, |all, bit| all | bit),
+            method: head.method.clone(),
+            present,
+            values,
         }
     }
-}
 
-impl<'a> Deref for Head<'a> {
-    type Target = RequestHead<'a>;
-
-    fn deref(&self) -> &Self::Target {
-        &self.parts
-    }
-}
-
-impl<'a> Head<'a> {
     /// Returns `true` if the request has a header of this name.
-    pub(crate) fn has(&self, header: &KnownHeader) -> bool {
-        self.bits & header.bit != 0 && self.parts.headers.contains_key(&header.name)
+    pub(crate) const fn has(&self, name: Name) -> bool {
+        self.present & 1 << name as u32 != 0
     }
 
     /// Returns the values of all headers of this name.
-    pub(crate) fn all(
-        &self,
-        header: &KnownHeader,
-    ) -> impl DoubleEndedIterator<Item = &'a HeaderValue> + use<'a> {
-        let is_there = self.bits & header.bit != 0;
-        let values = is_there.then(|| self.parts.headers.get_all(&header.name));
-        values.into_iter().flatten()
+    pub(crate) fn all(&self, name: Name) -> impl Iterator<Item = &[u8]> {
+        let mut rest: &[u8] = if self.has(name) { &self.values } else { &[] };
+        iter::from_fn(move || {
+            loop {
+                let (prefix, after) = rest.split_first_chunk::<8>()?;
+                let length = usize::try_from(u64::from_le_bytes(*prefix) >> 8).ok()?;
+                let value;
+                (value, rest) = after.split_at_checked(length)?;
+                if prefix[0] == name as u8 {
+                    return Some(value);
+                }
+            }
+        })
+    }
+
+    pub(crate) fn path(&self) -> &str {
+        self.text(Name::Path).unwrap_or_default()
+    }
+
+    /// Returns the requested host, as the last proxy passed it on.
+    pub(crate) fn host(&self) -> Option<&str> {
+        self.text(Name::Authority).or_else(|| self.text(Name::Host))
     }
 
     /// Returns `true` if the response is prefetched, and may be thrown away.
@@ -173,21 +208,17 @@ impl<'a> Head<'a> {
             let word = word.trim_ascii();
             word.eq_ignore_ascii_case(b"prefetch") || word.eq_ignore_ascii_case(b"preview")
         };
-        self.has(&NEXT_ROUTER_PREFETCH)
-            || PURPOSES.iter().filter(|name| self.has(name)).any(|name| {
-                self.all(name)
-                    .flat_map(|value| value.as_bytes().split(|byte| matches!(byte, b';' | b',')))
-                    .any(is_purpose)
-            })
+        let has_purpose = |list: &[u8]| list.split(|byte| b";,".contains(byte)).any(is_purpose);
+        self.has(Name::NextRouterPrefetch) || self.all(Name::Purpose).any(has_purpose)
     }
 
     /// Returns `true` if a browser navigates to a page, so that it can be redirected to another
     /// one.
     pub(crate) fn is_navigation(&self) -> bool {
-        let accepted = self.all(&ACCEPT).map(HeaderValue::as_bytes);
+        let accepted = self.all(Name::Accept);
         let accepted = accepted.flat_map(|list| list.split(|byte| matches!(byte, b',' | b';')));
         let mut is_html = accepted.map(|kind| kind.trim_ascii() == b"text/html");
-        match self.only(&SEC_FETCH_MODE) {
+        match self.only(Name::SecFetchMode) {
             Some(b"navigate") => true,
             // A service worker that makes its own request for a page keeps only `Accept`.
             Some(_) => self.method == Method::GET && is_html.next() == Some(true),
@@ -198,65 +229,54 @@ impl<'a> Head<'a> {
     /// Returns `true` if the response is shown as a page, whatever its status. htmx fetches
     /// pages, too.
     pub(crate) fn is_for_page(&self) -> bool {
-        self.is_navigation() || self.has(&HX_BOOSTED)
-    }
-
-    /// Returns `true` if htmx sends the request.
-    pub(crate) fn is_by_htmx(&self) -> bool {
-        self.has(&HX_REQUEST)
+        self.is_navigation() || self.has(Name::HxBoosted)
     }
 
     /// Returns `false` if a page requests a part of itself: an image, a frame, data for a script.
     /// Without `Sec-Fetch-Dest`, only a request with an unsafe method has an `Origin` if it is a
     /// navigation.
     pub(crate) fn may_be_top_level(&self) -> bool {
-        match self.only(&SEC_FETCH_DEST) {
+        match self.only(Name::SecFetchDest) {
             // A service worker that passes a navigation on loses its destination.
-            Some(b"empty") => self.only(&SEC_FETCH_MODE) == Some(b"navigate"),
+            Some(b"empty") => self.only(Name::SecFetchMode) == Some(b"navigate"),
             Some(destination) => destination == b"document",
-            None => !self.method.is_safe() || !self.has(&ORIGIN),
+            None => !self.method.is_safe() || !self.has(Name::Origin),
         }
     }
 
     /// Returns `true` if the site in the browser's address bar is another one.
     pub(crate) fn is_third_party(&self) -> bool {
-        let is_cross_site = self.only(&SEC_FETCH_SITE) == Some(b"cross-site");
-        (is_cross_site || self.has(&SEC_FETCH_STORAGE_ACCESS)) && !self.may_be_top_level()
+        let is_cross_site = self.only(Name::SecFetchSite) == Some(b"cross-site");
+        (is_cross_site || self.has(Name::SecFetchStorageAccess)) && !self.may_be_top_level()
     }
 
     /// Returns `true` if the browser says that it blocks third-party cookies for this request.
     pub(crate) fn lacks_storage_access(&self) -> bool {
-        (self.only(&SEC_FETCH_STORAGE_ACCESS)).is_some_and(|access| access != b"active")
+        (self.only(Name::SecFetchStorageAccess)).is_some_and(|access| access != b"active")
     }
 
     /// Returns a header as text, if there is only one with its name.
-    pub(crate) fn text(&self, header: &KnownHeader) -> Option<&'a str> {
+    pub(crate) fn text(&self, header: Name) -> Option<&str> {
         std::str::from_utf8(self.only(header)?).ok()
     }
 
     fn is_browser(&self) -> bool {
-        self.text(&USER_AGENT)
+        self.text(Name::UserAgent)
             .is_some_and(|agent| agent.starts_with("Mozilla/"))
     }
 
     /// Returns `true` if the client asked for a port by its number.
     pub(crate) fn names_port(&self) -> bool {
-        let host = self.authority.or_else(|| self.text(&HOST));
-        let port = host.and_then(|host| Some(host.rsplit_once(':')?.1));
-        port.is_some_and(|port| port.bytes().all(|byte| byte.is_ascii_digit()))
+        self.host().is_some_and(|host| without_port(host) != host)
     }
 
     /// Returns the host in a browser's address bar, without its port, unless a proxy may have
     /// replaced it.
-    pub(crate) fn browser_host(&self) -> Option<&'a str> {
-        if !self.is_browser() || PROXIED.iter().any(|name| self.has(name)) {
+    pub(crate) fn browser_host(&self) -> Option<&str> {
+        if !self.is_browser() || PROXIED.iter().any(|name| self.has(*name)) {
             return None;
         }
-        let host = self.authority.or_else(|| self.text(&HOST))?;
-        Some(match host.rsplit_once(':') {
-            Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
-            _ => host,
-        })
+        self.host().map(without_port)
     }
 
     /// Returns the reason why the client will drop a `Secure` cookie, if it is a browser that will.
@@ -264,16 +284,15 @@ impl<'a> Head<'a> {
         if !self.is_browser() {
             return None;
         }
-        let agent = self.text(&USER_AGENT).unwrap_or_default();
-        let host = self.authority.or_else(|| self.text(&HOST));
-        let host = host.unwrap_or_default();
+        let agent = self.text(Name::UserAgent).unwrap_or_default();
+        let host = self.host().unwrap_or_default();
         let is_local = is_loopback(host);
-        let is_plain = match self.text(&ORIGIN) {
+        let is_plain = match self.text(Name::Origin) {
             Some(origin) if origin != "null" => origin.starts_with("http://"),
             // A proxy may have used HTTPS with the browser.
-            _ if PROXIED.iter().any(|name| self.has(name)) => false,
+            _ if PROXIED.iter().any(|name| self.has(*name)) => false,
             // Browsers send this header only to trustworthy hosts: over HTTPS, or to this machine.
-            _ => is_local || !self.has(&SEC_FETCH_SITE),
+            _ => is_local || !self.has(Name::SecFetchSite),
         };
         let is_safari = agent.contains("Safari/") && !agent.contains("Chrom");
         match (is_plain, is_local) {
@@ -284,17 +303,17 @@ impl<'a> Head<'a> {
     }
 
     /// Returns the first element of a header that is a list. Each proxy may have added one.
-    pub(crate) fn first(&self, header: &KnownHeader) -> Option<&'a str> {
-        let first = self.all(header).next()?.as_bytes();
+    pub(crate) fn first(&self, header: Name) -> Option<&str> {
+        let first = self.all(header).next()?;
         let first = first.split(|byte| *byte == b',').next()?;
         std::str::from_utf8(first.trim_ascii()).ok()
     }
 
     /// Returns the value of a header that may appear only once.
-    pub(crate) fn only(&self, header: &KnownHeader) -> Option<&'a [u8]> {
+    pub(crate) fn only(&self, header: Name) -> Option<&[u8]> {
         let mut values = self.all(header);
         let first = values.next()?;
-        values.next().is_none().then(|| first.as_bytes())
+        values.next().is_none().then_some(first)
     }
 }
 
@@ -350,7 +369,7 @@ mod tests {
             let request = request.header("user-agent", CHROME);
             let request = request.header("sec-fetch-site", "none");
             let request = request.header(header.0, header.1).body(()).unwrap();
-            cookie.drop_reason(RequestHead::from(&request).into())
+            cookie.drop_reason(&RequestHead::from(&request).into())
         };
         let plain = ("accept", "*/*");
         assert_eq!(reason("127.0.0.1:3000", plain), Some(DropReason::Domain));

@@ -3,4 +3,5 @@
 pub(crate) mod base_path;
 pub(crate) mod client;
 pub(crate) mod head;
+pub(crate) mod open;
 pub(crate) mod origin;

@@ -5,14 +5,8 @@ use std::sync::Arc;
 use session_core::adapter::RequestOrigin;
 
 use crate::request::base_path;
-use crate::request::head::{HOST, Head, KnownHeader, ORIGIN, RequestHead, SEC_FETCH_SITE};
+use crate::request::head::{Head, Name, RequestHead};
 use crate::settings::Function;
-
-static CONTENT_TYPE: KnownHeader = KnownHeader::new("content-type");
-static UPGRADE: KnownHeader = KnownHeader::new("upgrade");
-static X_FORWARDED_HOST: KnownHeader = KnownHeader::new("x-forwarded-host");
-static X_FORWARDED_PREFIX: KnownHeader = KnownHeader::new("x-forwarded-prefix");
-static X_FORWARDED_PROTO: KnownHeader = KnownHeader::new("x-forwarded-proto");
 
 /// The verdict on a request's headers: whether the application's own pages sent the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,10 +23,10 @@ pub enum OriginVerdict {
 impl OriginVerdict {
     /// Returns the same verdict for the session, with a hint for developers: the header that is
     /// missing, and the option that fits.
-    pub(crate) fn origin(self, head: Head<'_>) -> (RequestOrigin, &'static str) {
+    pub(crate) fn origin(self, head: &Head) -> (RequestOrigin, &'static str) {
         match self {
             Self::Allowed => (RequestOrigin::Own, ""),
-            Self::NeedsCsrfToken if head.only(&ORIGIN) == Some(b"null") => (
+            Self::NeedsCsrfToken if head.only(Name::Origin) == Some(b"null") => (
                 RequestOrigin::Unproven,
                 "its header `Origin` is `null`, as a browser sends it over plain HTTP if the \
                  page has `Referrer-Policy: no-referrer`, or from a sandbox. Serve the page with \
@@ -196,22 +190,22 @@ impl SameOrigin {
     #[must_use]
     #[doc(alias = "needs_csrf_check")]
     pub fn guards(&self, head: RequestHead<'_>) -> bool {
-        self.guards_unless_chosen(head.into(), false)
+        self.guards_unless_chosen(&head.into(), false)
     }
 
     /// As [`Self::guards`], with `by_default` in the place of a choice that the application did not
     /// make.
-    pub(crate) fn guards_unless_chosen(&self, head: Head<'_>, by_default: bool) -> bool {
+    pub(crate) fn guards_unless_chosen(&self, head: &Head, by_default: bool) -> bool {
         let opens_socket = || {
-            head.all(&UPGRADE)
-                .any(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
+            head.all(Name::Upgrade)
+                .any(|value| value.eq_ignore_ascii_case(b"websocket"))
         };
         self.unsafe_methods.unwrap_or(by_default) && (!head.method.is_safe() || opens_socket())
     }
 
     /// Returns the two values that differ if `Origin` is not the application's own, for the log.
-    pub(crate) fn compared(&self, head: Head<'_>) -> String {
-        let origin = head.text(&ORIGIN).unwrap_or_default();
+    pub(crate) fn compared(&self, head: &Head) -> String {
+        let origin = head.text(Name::Origin).unwrap_or_default();
         let host = self.host(head).unwrap_or_default();
         let short = |text: &str| text.chars().take(100).collect::<String>();
         format!("{} with the host {}", short(origin), short(host))
@@ -221,12 +215,12 @@ impl SameOrigin {
     #[must_use]
     #[doc(alias = "check_origin")]
     pub fn judge(&self, head: RequestHead<'_>) -> OriginVerdict {
-        self.verdict(head.into())
+        self.verdict(&head.into())
     }
 
-    pub(crate) fn verdict(&self, head: Head<'_>) -> OriginVerdict {
-        if head.has(&SEC_FETCH_SITE) {
-            return match head.only(&SEC_FETCH_SITE) {
+    pub(crate) fn verdict(&self, head: &Head) -> OriginVerdict {
+        if head.has(Name::SecFetchSite) {
+            return match head.only(Name::SecFetchSite) {
                 // Chromium says `none` for a prefetch, whatever page asked for it.
                 Some(b"none") if head.is_prefetch() => OriginVerdict::NeedsCsrfToken,
                 Some(b"same-origin" | b"none") => OriginVerdict::Allowed,
@@ -234,7 +228,7 @@ impl SameOrigin {
                 _ => OriginVerdict::Refused(CrossOrigin::FetchSite),
             };
         }
-        match (head.has(&ORIGIN), head.only(&ORIGIN)) {
+        match (head.has(Name::Origin), head.only(Name::Origin)) {
             (true, Some(b"null")) => OriginVerdict::NeedsCsrfToken,
             (true, _) if self.is_own(head) => OriginVerdict::Allowed,
             (true, _) => OriginVerdict::Refused(CrossOrigin::Origin),
@@ -246,11 +240,13 @@ impl SameOrigin {
     /// Returns `true` if a page of another site caused the request, as far as the headers tell.
     /// Browsers send `Sec-Fetch-Site` only to hosts that they trust, so not over plain HTTP; but
     /// all send `Origin` with what a page posts.
-    pub(crate) fn is_cross_site(&self, head: Head<'_>) -> bool {
-        match head.only(&SEC_FETCH_SITE) {
+    pub(crate) fn is_cross_site(&self, head: &Head) -> bool {
+        match head.only(Name::SecFetchSite) {
             Some(site) => site == b"cross-site",
             None => {
-                let names_page = head.only(&ORIGIN).is_some_and(|origin| origin != b"null");
+                let names_page = head
+                    .only(Name::Origin)
+                    .is_some_and(|origin| origin != b"null");
                 names_page && !self.is_own(head) && !self.was_host_replaced(head)
             }
         }
@@ -259,14 +255,15 @@ impl SameOrigin {
     /// Returns `true` if the requested host is one that no browser requests without
     /// `Sec-Fetch-Site`: a proxy passes on its own name for this server, such as `127.0.0.1:3000`
     /// or `app`, as nginx does by default.
-    fn was_host_replaced(&self, head: Head<'_>) -> bool {
+    fn was_host_replaced(&self, head: &Head) -> bool {
         let host = self.host(head).unwrap_or_default();
         let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
         !name.contains('.') || name.starts_with("127.")
     }
 
-    fn is_listed(&self, head: Head<'_>) -> bool {
-        head.only(&ORIGIN).is_some_and(|origin| self.lists(origin))
+    fn is_listed(&self, head: &Head) -> bool {
+        head.only(Name::Origin)
+            .is_some_and(|origin| self.lists(origin))
     }
 
     /// Returns `true` for an origin that the application has named as its own.
@@ -278,15 +275,15 @@ impl SameOrigin {
     }
 
     /// Returns the requested host, if it can stand in a URL.
-    pub(crate) fn requested_host(&self, head: Head<'_>) -> Option<String> {
+    pub(crate) fn requested_host(&self, head: &Head) -> Option<String> {
         normal_authority("", self.host(head)?)
     }
 
-    fn is_own(&self, head: Head<'_>) -> bool {
+    fn is_own(&self, head: &Head) -> bool {
         if self.is_listed(head) {
             return true;
         }
-        let origin = head.only(&ORIGIN).and_then(normal);
+        let origin = head.only(Name::Origin).and_then(normal);
         let parts = origin
             .as_deref()
             .and_then(|origin| origin.split_once("://"));
@@ -300,23 +297,18 @@ impl SameOrigin {
 
     /// Returns `true` if an address that the browser names is on the host that it requested. If the
     /// browser says so itself, a proxy may have replaced `Host`.
-    pub(crate) fn is_of_requested_host(
-        &self,
-        head: Head<'_>,
-        scheme: &str,
-        authority: &str,
-    ) -> bool {
-        head.only(&SEC_FETCH_SITE) == Some(b"same-origin")
+    pub(crate) fn is_of_requested_host(&self, head: &Head, scheme: &str, authority: &str) -> bool {
+        head.only(Name::SecFetchSite) == Some(b"same-origin")
             || normal_authority(scheme, authority)
                 .is_some_and(|authority| self.is_requested(head, scheme, &authority))
     }
 
     /// Returns `true` for a page on the requested host. One that came over plain HTTP is another
     /// site's if the request came over HTTPS: a network attacker could have written it.
-    fn is_requested(&self, head: Head<'_>, scheme: &str, authority: &str) -> bool {
+    fn is_requested(&self, head: &Head, scheme: &str, authority: &str) -> bool {
         let is_https = self.behind_proxy
             && head
-                .first(&X_FORWARDED_PROTO)
+                .first(Name::XForwardedProto)
                 .is_some_and(|proto| proto.eq_ignore_ascii_case("https"));
         let is_page = scheme == "https" || (scheme == "http" && !is_https);
         is_page
@@ -328,12 +320,12 @@ impl SameOrigin {
 
     /// Returns the beginning of the path that trusted proxies have removed. Each names its own
     /// part, the outermost proxy first.
-    pub(crate) fn removed_path(&self, head: Head<'_>) -> Option<String> {
-        if !self.behind_proxy || !head.has(&X_FORWARDED_PREFIX) {
+    pub(crate) fn removed_path(&self, head: &Head) -> Option<String> {
+        if !self.behind_proxy || !head.has(Name::XForwardedPrefix) {
             return None;
         }
-        let values = head.all(&X_FORWARDED_PREFIX);
-        let parts = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
+        let values = head.all(Name::XForwardedPrefix);
+        let parts = values.flat_map(|value| value.split(|byte| *byte == b','));
         let is_path = |byte: &u8| byte.is_ascii_graphic() && !b"\\?#\"<>".contains(byte);
         parts
             .map(|part| {
@@ -345,16 +337,16 @@ impl SameOrigin {
     }
 
     /// Returns the host that the client requested.
-    fn host<'a>(&self, head: Head<'a>) -> Option<&'a str> {
-        if self.behind_proxy && head.has(&X_FORWARDED_HOST) {
-            return head.first(&X_FORWARDED_HOST);
+    fn host<'a>(&self, head: &'a Head) -> Option<&'a str> {
+        if self.behind_proxy && head.has(Name::XForwardedHost) {
+            return head.first(Name::XForwardedHost);
         }
-        head.authority.or_else(|| head.text(&HOST))
+        head.host()
     }
 }
 
-fn is_json(head: Head<'_>) -> bool {
-    head.only(&CONTENT_TYPE).is_some_and(|value| {
+fn is_json(head: &Head) -> bool {
+    head.only(Name::ContentType).is_some_and(|value| {
         value
             .split(|byte| *byte == b';')
             .next()

@@ -12,14 +12,12 @@ use session_core::SessionHandle;
 
 use crate::cookie::Marker;
 use crate::request::base_path;
-use crate::request::head::{HX_BOOSTED, Head, KnownHeader, ORIGIN, RequestHead};
+use crate::request::head::{Head, Name, RequestHead};
 use crate::request::origin::SameOrigin;
 use crate::response::error_page;
 use crate::response::problem::Problem;
 use crate::transport::Transport;
 
-static HX_CURRENT_URL: KnownHeader = KnownHeader::new("hx-current-url");
-static REFERER: KnownHeader = KnownHeader::new("referer");
 const HX_REDIRECT: HeaderName = HeaderName::from_static("hx-redirect");
 
 /// A user who returns this soon, still without a new sign-in, is in a redirect loop.
@@ -78,10 +76,10 @@ impl SignInPage {
         head: RequestHead<'_>,
         target: &str,
     ) -> WayToSignIn {
-        let head = Head::from(head);
+        let head = &Head::from(head);
         let base_path = transport.base_path(head);
         let return_to = return_url(transport, &base_path, head, target);
-        let client = if head.is_by_htmx() {
+        let client = if head.has(Name::HxRequest) {
             Client::Htmx
         } else if head.is_navigation() {
             Client::Browser
@@ -92,7 +90,7 @@ impl SignInPage {
         };
         let page = base_path::of_page(&base_path, &self.0);
         let is_own_page =
-            head.method.is_safe() && base_path::in_browser(&base_path, head.path) == page;
+            head.method.is_safe() && base_path::in_browser(&base_path, head.path()) == page;
         // A script of another origin would look for a path on its own host.
         let is_elsewhere = return_to.as_ref().is_some_and(|url| !is_local(url));
         let page = match transport.same_origin.requested_host(head) {
@@ -107,9 +105,7 @@ impl SignInPage {
             client,
             is_own_page,
             address: address.unwrap_or(page),
-            was_redirected: transport
-                .cookie
-                .has_marker(Marker::SentToSignIn, head.headers),
+            was_redirected: transport.cookie.has_marker(Marker::SentToSignIn, head),
             base_path: base_path.into_owned(),
             transport: Arc::clone(transport),
         }
@@ -137,15 +133,21 @@ fn with_parameter(mut address: String, name: &str, value: &str) -> String {
 fn return_url<'a>(
     transport: &Transport,
     base_path: &str,
-    head: Head<'a>,
+    head: &'a Head,
     target: &'a str,
 ) -> Option<Cow<'a, str>> {
-    let is_for_page = head.is_for_page() && (!head.is_by_htmx() || head.has(&HX_BOOSTED));
+    let is_for_page =
+        head.is_for_page() && (!head.has(Name::HxRequest) || head.has(Name::HxBoosted));
     if is_for_page && head.method.is_safe() {
         return Some(base_path::in_browser(base_path, target));
     }
-    let page = head.text(&HX_CURRENT_URL).or_else(|| head.text(&REFERER));
-    let page = page.or_else(|| head.text(&ORIGIN))?.split('#').next()?;
+    let page = head
+        .text(Name::HxCurrentUrl)
+        .or_else(|| head.text(Name::Referer));
+    let page = page
+        .or_else(|| head.text(Name::Origin))?
+        .split('#')
+        .next()?;
     let (scheme, authority, path) = split_url(page)?;
     let origins = &transport.same_origin;
     if origins.is_of_requested_host(head, scheme, authority) {
@@ -211,7 +213,7 @@ impl SignInQuery {
             pairs.find_map(|(key, value)| (key == name).then(|| value.into_owned()))
         };
         let is_own = |page: &String| is_local(page) || is_listed_page(&transport.same_origin, page);
-        let home = || format!("{}/", transport.base_path(head.into()));
+        let home = || format!("{}/", transport.base_path(&head.into()));
         Self {
             return_to: find("return_to").filter(is_own).unwrap_or_else(home),
             again: find("again").is_some_and(|again| again == "true"),

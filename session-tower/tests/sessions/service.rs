@@ -91,3 +91,21 @@ async fn the_service_that_was_ready_is_the_one_that_is_called() {
         assert_eq!(response.await.unwrap().status(), StatusCode::OK);
     }
 }
+
+#[tokio::test]
+async fn headers_count_as_they_arrived_although_the_session_opens_later() {
+    let service = layer().layer(service_fn(async |mut request: Request<()>| {
+        request.headers_mut().clear();
+        let session = request.extensions().get::<SessionHandle>().unwrap();
+        let before: Option<String> = session.get("text").await.unwrap();
+        insert(&request, "seen").await;
+        Ok::<_, Infallible>(Response::new(before))
+    }));
+    let first = service.clone().oneshot(Request::new(())).await.unwrap();
+    let cookie = first.headers()["set-cookie"].to_str().unwrap();
+    // Each cookie has a header of its own, as in HTTP/2.
+    let request = Request::get("/").header("cookie", "theme=dark");
+    let request = request.header("cookie", cookie.split(';').next().unwrap());
+    let second = service.oneshot(request.body(()).unwrap()).await.unwrap();
+    assert_eq!(second.body().as_deref(), Some("seen"));
+}

@@ -132,7 +132,7 @@ impl SessionHandle {
     }
 
     async fn keep_alive(&self) -> Infallible {
-        let Some(first) = self.sessions().timer(KEEP_ALIVE_INTERVAL) else {
+        let Some(first) = self.inner.application.timer(KEEP_ALIVE_INTERVAL) else {
             return std::future::pending().await;
         };
         first.await;

@@ -57,7 +57,11 @@ impl Client {
     /// ```
     #[must_use]
     pub fn new(address: Option<IpAddr>, user_agent: Option<&[u8]>) -> Self {
-        let browser = user_agent.map(String::from_utf8_lossy);
+        // `from_utf8` checks a word at a time, `from_utf8_lossy` a byte at a time.
+        let text = |bytes| {
+            str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::from)
+        };
+        let browser = user_agent.map(text);
         Self {
             // A dual-stack socket reports an IPv4 address as an IPv6 one.
             address: address.map(|address| address.to_canonical()),
@@ -111,8 +115,10 @@ fn first(agent: &str, names: &[(&str, &'static str)]) -> Option<&'static str> {
 /// Shortens untrusted text, and replaces every character that could end a line, move the cursor of
 /// a terminal, or change the direction of the text after it.
 pub(crate) fn one_line(text: &str, max: usize) -> Cow<'_, str> {
-    // Every request names its browser, nearly always in plain ASCII.
-    if text.len() <= max && text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+    // Every request names its browser, nearly always in plain ASCII. Without an early exit, the
+    // check is vectorised.
+    let is_plain = |all, byte| all & matches!(byte, b' '..=b'~');
+    if text.len() <= max && text.bytes().fold(true, is_plain) {
         return text.into();
     }
     let is_harmless = |letter: &char| {

@@ -58,6 +58,23 @@ pub struct Commit {
     pub removes_former_cookie: bool,
 }
 
+impl Commit {
+    /// The commit of a request that has not touched its session.
+    pub(super) const fn unused(may_be_used_later: bool) -> Self {
+        Self {
+            cookie: CookieAction::Keep,
+            outcome: CommitOutcome::Done,
+            was_used: false,
+            may_be_used_later,
+            has_changed: false,
+            is_signed_in: false,
+            has_token: false,
+            lasts: None,
+            removes_former_cookie: false,
+        }
+    }
+}
+
 /// The change to the client's cookie.
 #[derive(Clone, Debug)]
 pub enum CookieAction {
@@ -108,7 +125,7 @@ impl SessionHandle {
     /// # Ok(()) });
     /// ```
     pub async fn commit(&self, handler: HandlerOutcome) -> Commit {
-        match self.commit_unchanged() {
+        match self.commit_unopened().or_else(|| self.commit_unchanged()) {
             Some(commit) => commit,
             // Boxed, so that a request that only reads does not have to hold this future.
             None => Box::pin(self.commit_changes(handler)).await,

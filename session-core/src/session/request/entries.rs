@@ -47,7 +47,7 @@ impl SessionHandle {
     /// The store's failure to load.
     pub async fn text(&self, name: &str) -> Result<Option<String>, SessionError> {
         self.load().await?;
-        Ok(self.state(|state| state.text(name)))
+        Ok(self.state(|state| state.text(name).map(str::to_owned)))
     }
 
     /// Returns the names of all entries, in order.
@@ -128,9 +128,7 @@ impl SessionHandle {
     pub async fn insert_text(&self, name: &str, value: JsonText) -> Result<(), SessionError> {
         let name = writable(name)?;
         self.load().await?;
-        let is_equal =
-            self.state(|state| state.text(name.as_str())).as_deref() == Some(value.as_str());
-        if is_equal {
+        if self.state(|state| state.text(name.as_str()) == Some(value.as_str())) {
             return self.edit(|pending| pending).await;
         }
         self.check_size(&name, &value)?;

@@ -10,13 +10,13 @@ use serde::de::DeserializeOwned;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::key::Named;
+use super::lazy::Lazy;
 use super::presented::Presented;
 use super::state::{State, Status};
 use super::verdict::Verdict;
 use crate::id::SessionId;
 use crate::limits::{Size, TooLarge, check_limit};
 use crate::name::EntryName;
-use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::sessions::Sessions;
@@ -57,14 +57,13 @@ use crate::value::JsonText;
 /// ```
 #[derive(Clone, Debug)]
 pub struct SessionHandle {
-    pub(crate) inner: Arc<Inner>,
+    pub(crate) inner: Arc<Lazy>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Inner {
     pub(crate) sessions: Sessions,
     pub(crate) presented: Presented,
-    arrival: Arrival,
     used: AtomicBool,
     /// `true` if the request does not count as use of the session.
     pub(crate) leaves_idle: AtomicBool,
@@ -75,25 +74,21 @@ pub(crate) struct Inner {
     operations: Semaphore,
 }
 
-impl SessionHandle {
-    pub(crate) fn open(sessions: Sessions, presented: Presented) -> Self {
-        let arrival = sessions.arrival();
-        let state = State::new(presented.gets_no_cookie);
-        let inner = Inner {
+impl Inner {
+    pub(super) fn new(sessions: Sessions, presented: Presented, is_committed: bool) -> Box<Self> {
+        Box::new(Self {
             sessions,
             leaves_idle: AtomicBool::new(presented.leaves_idle),
+            state: Mutex::new(State::new(presented.gets_no_cookie, is_committed)),
             presented,
-            arrival,
             used: AtomicBool::new(false),
-            state: Mutex::new(state),
             loading: Semaphore::new(1),
             operations: Semaphore::new(1),
-        };
-        Self {
-            inner: Arc::new(inner),
-        }
+        })
     }
+}
 
+impl SessionHandle {
     /// Returns the session's public id, or `None` if there is no session.
     ///
     /// ```

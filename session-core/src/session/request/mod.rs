@@ -8,6 +8,7 @@ pub(super) mod flash;
 pub(super) mod group_commit;
 pub(super) mod handle;
 pub(super) mod key;
+pub(super) mod lazy;
 pub(super) mod presented;
 pub(super) mod renew;
 pub(super) mod state;

@@ -184,7 +184,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn new(gets_no_cookie: bool) -> Self {
+    pub(crate) fn new(gets_no_cookie: bool, committed: bool) -> Self {
         Self {
             status: Status::NotLoaded,
             verdict: Verdict::None,
@@ -193,7 +193,7 @@ impl State {
             cookie: Cookie::None,
             removes_former_cookie: false,
             is_new: false,
-            committed: false,
+            committed,
             has_changed: false,
             saw_subject: false,
             showed_csrf_token: false,
@@ -230,14 +230,14 @@ impl State {
     }
 
     /// Returns the JSON text of an entry as the handle shows it, with pending edits applied.
-    pub(crate) fn text(&self, name: &str) -> Option<String> {
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
         if let Some(edit) = self.pending.edits().get(name) {
-            return edit.as_ref().map(|value| value.as_str().to_owned());
+            return edit.as_ref().map(JsonText::as_str);
         }
         if self.pending.clears() && !crate::name::is_reserved(name) {
             return None;
         }
-        self.live()?.record.get(name).map(str::to_owned)
+        self.live()?.record.get(name)
     }
 
     /// Returns the names of the entries as the handle shows them, in order and without reserved

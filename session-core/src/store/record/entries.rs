@@ -18,6 +18,8 @@ pub(super) struct Entries<'a> {
 
 const COUNT: usize = 4;
 const ROW: usize = 8;
+/// Up to this number of rows, a scan is faster than a binary search.
+const SHORT: usize = 16;
 
 impl<'a> Entries<'a> {
     /// A view of a block that passed [`Entries::checked`].
@@ -110,8 +112,21 @@ impl<'a> Entries<'a> {
     }
 
     pub(super) fn get(self, name: &str) -> Option<&'a str> {
-        let row = self.search(name.as_bytes()).ok()?;
-        str::from_utf8(self.value_bytes(row)).ok()
+        if self.len() > SHORT {
+            let row = self.search(name.as_bytes()).ok()?;
+            return str::from_utf8(self.value_bytes(row)).ok();
+        }
+        // The lengths of the names exclude nearly all rows.
+        let mut start = 0;
+        for row in self.table.as_chunks::<ROW>().0 {
+            let (name_end, value_end) = (u32_at(row, 0), u32_at(row, 4));
+            if start + name.len() == name_end && self.data.get(start..name_end)? == name.as_bytes()
+            {
+                return str::from_utf8(self.data.get(name_end..value_end)?).ok();
+            }
+            start = value_end;
+        }
+        None
     }
 
     /// All entries in the order of their names.

@@ -1,0 +1,149 @@
+//! From the head of a request to its session.
+
+use std::iter;
+use std::sync::Arc;
+
+use http::Method;
+use session_core::adapter::Presented;
+use session_core::{Client, SessionHandle, Sessions};
+
+use crate::cookie::{self, Marker};
+use crate::exchange::Exchange;
+use crate::request::head::{Head, Name, RequestHead};
+use crate::request::origin::{CrossOrigin, OriginVerdict};
+use crate::tokens;
+use crate::transport::Transport;
+
+/// The part of a request that carries the session token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Carrier {
+    Cookie,
+    Header,
+    /// An access token, which identifies the session and is renewed separately.
+    AccessToken,
+}
+
+/// What is known of a request when it arrives. Its exchange and its session share this.
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) head: Head,
+    pub(crate) carrier: Carrier,
+    verdict: OriginVerdict,
+    /// What the access token presents, if that is the carrier.
+    by_token: Option<Presented>,
+}
+
+impl Transport {
+    /// Takes note of a request, and returns its exchange and its session. Its cookies are not
+    /// parsed before the session is first used. `sessions` know the address of the connection.
+    ///
+    /// A framework with another version of `http` leaves the headers of `head` empty, and passes
+    /// its own as `more`, with names in lower case. A request with the header `X-Session-Idle`
+    /// [leaves the session idle](SessionHandle::leave_idle).
+    #[must_use]
+    pub fn open<'h>(
+        self: &Arc<Self>,
+        sessions: Sessions,
+        head: RequestHead<'h>,
+        more: impl Iterator<Item = (&'h str, &'h [u8])>,
+    ) -> (Exchange<'_>, SessionHandle) {
+        let exchange = self.exchange(head, more);
+        let (transport, request) = (Arc::clone(self), Arc::clone(&exchange.request));
+        let session = sessions.open_lazily(move |sessions| transport.parse(sessions, &request));
+        (exchange, session)
+    }
+
+    /// As [`Transport::open`], for a transport that the session cannot share: the cookies are
+    /// parsed at once. The store is not queried yet.
+    #[must_use]
+    pub fn read(
+        &self,
+        sessions: &Sessions,
+        head: RequestHead<'_>,
+    ) -> (Exchange<'_>, SessionHandle) {
+        let exchange = self.exchange(head, iter::empty());
+        let (client, presented) = self.parse(sessions, &exchange.request);
+        (exchange, sessions.for_client(client).open(presented))
+    }
+
+    /// Decides what cannot wait: an access token must be valid on arrival.
+    fn exchange<'h>(
+        &self,
+        head: RequestHead<'h>,
+        more: impl Iterator<Item = (&'h str, &'h [u8])>,
+    ) -> Exchange<'_> {
+        let header = self.header.as_ref();
+        let head = Head::new(head, more, header.map(|it| it.request_header().as_str()));
+        let token = self.tokens().and_then(|tokens| tokens::read(tokens, &head));
+        let (credential, by_token) = token.unzip();
+        let by_token = by_token.flatten();
+        // No other site can have sent a request with a token in a header: browsers add none.
+        let (carrier, verdict) = if by_token.is_some() {
+            (Carrier::AccessToken, OriginVerdict::Allowed)
+        } else if header.is_some_and(|header| header.read(&head).next().is_some()) {
+            (Carrier::Header, OriginVerdict::Allowed)
+        } else {
+            (Carrier::Cookie, self.same_origin.verdict(&head))
+        };
+        let request = Arc::new(Request {
+            head,
+            carrier,
+            verdict,
+            by_token,
+        });
+        Exchange {
+            transport: self,
+            request,
+            verdict,
+            credential,
+        }
+    }
+
+    /// Returns the client of a request, and what it presents.
+    pub(crate) fn parse(&self, sessions: &Sessions, request: &Request) -> (Client, Presented) {
+        let head = &request.head;
+        let presented = (request.by_token.clone())
+            .unwrap_or_else(|| self.session_tokens(sessions, request))
+            .leaving_idle(head.has(Name::XSessionIdle))
+            .with_safe_method(head.method.is_safe());
+        (self.client(sessions.client().address, head), presented)
+    }
+
+    /// Decodes the session tokens in the cookies or in the header.
+    fn session_tokens(&self, sessions: &Sessions, request: &Request) -> Presented {
+        let head = &request.head;
+        let presented = match (&self.header, request.carrier) {
+            (Some(header), Carrier::Header) => {
+                sessions.read(header.read(head).filter(|token| !token.is_empty()))
+            }
+            _ => self.in_cookies(sessions, head),
+        };
+        let (origin, detail) = request.verdict.origin(head);
+        // Frameworks serve `HEAD` with the handler of `GET`, and nobody sees that page either.
+        let presented = presented
+            .of_cookie(self.cookie.names())
+            .as_prefetch(head.is_prefetch() || head.method == Method::HEAD)
+            .with_origin(origin, detail);
+        match request.verdict {
+            OriginVerdict::Refused(CrossOrigin::Origin) => {
+                presented.with_compared(self.same_origin.compared(head))
+            }
+            _ => presented,
+        }
+    }
+
+    fn in_cookies(&self, sessions: &Sessions, head: &Head) -> Presented {
+        let presented = sessions.read(cookie::values(head, self.cookie.name()));
+        let presented = sessions.read_former(presented, self.cookie.former_values(head));
+        // The browser may have a cookie that it did not send, which a new one would replace. A
+        // browser that sends the cookie is inside its path, whatever the path looks like here.
+        let may_be_withheld =
+            presented.is_empty() && (self.is_outside_cookie(head) || self.withholds_cookie(head));
+        // Clients must see their own changes, even if they made them through another server and
+        // our copy is stale.
+        let has_copies = sessions.store().facts().copies.is_some();
+        presented
+            .past_copies(has_copies && self.cookie.has_marker(Marker::Changed, head))
+            .without_answer(may_be_withheld)
+    }
+}
