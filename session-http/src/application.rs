@@ -2,11 +2,11 @@
 
 pub use session_core::store::{Applied, SessionStore};
 pub use session_core::{
-    BoxError, Client, Clock, CorruptPolicy, Device, EndCause, ErrorKind, Event, EventKind, Health,
-    Identity, JsonText, Keep, Key, LimitPolicy, ManualClock, Observer, PendingSignIn,
-    ProviderSession, Record, ReusePolicy, SecondFactor, SessionError, SessionHandle, SessionId,
-    Sessions, SessionsBuilder, SignIn, SignInLimit, StoreError, Subject, Ticket, Timeouts,
-    Timestamp, TokenFormat, Users, Verdict, Verified,
+    Adopted, Adoption, BoxError, Client, Clock, CorruptPolicy, Device, EndCause, ErrorKind, Event,
+    EventKind, Health, Identity, JsonText, Keep, Key, LimitPolicy, ManualClock, Observer,
+    PendingSignIn, ProviderSession, Record, ReusePolicy, SecondFactor, SessionError, SessionHandle,
+    SessionId, Sessions, SessionsBuilder, SignIn, SignInLimit, StoreError, Subject, Ticket,
+    Timeouts, Timestamp, TokenFormat, Users, Verdict, Verified,
 };
 
 pub use crate::{

@@ -241,7 +241,9 @@ impl<'t> Exchange<'t> {
         } else if is_personal {
             // Only the store knows whether the body will find a signed-in user, and the head does
             // not wait for it.
-            let is_unknown = commit.may_be_used_later && !commit.was_used && self.presents_token();
+            let is_unknown = (commit.may_be_used_later && !commit.was_used)
+                && (self.presents_token()
+                    || self.transport.adoptable(&self.request.head).count() > 0);
             let default = if commit.is_signed_in || is_unknown {
                 caching::NO_STORE
             } else {
@@ -319,8 +321,12 @@ impl<'t> Exchange<'t> {
             }
             CookieAction::Keep => false,
         };
+        let removes_former = commit.removes_former_cookie && !self.withholds_cookie();
+        if removes_former {
+            self.transport.remove_adoptable(headers);
+        }
         let sticks = self.stick(sessions, commit, headers);
-        sends_token || sets_marker || sticks
+        sends_token || sets_marker || removes_former || sticks
     }
 
     /// Sets the marker cookie that makes the client bypass caches, for as long as a cached session

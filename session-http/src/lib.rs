@@ -66,6 +66,7 @@
 //! Every response that replaces the handler's has a [`Problem`] in its extensions. Its body is the
 //! problem's document or, for a browser navigation, an [`ErrorPage`].
 
+mod adoption;
 pub mod application;
 mod cookie;
 mod exchange;

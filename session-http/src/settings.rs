@@ -66,6 +66,18 @@ macro_rules! middleware_settings {
                 self.with(|transport| transport.with_tokens(tokens))
             }
 
+            /// Adopts the sessions of the system that the application used before, whose cookie has
+            /// this name; see [`Transport::with_adoption`](session_http::Transport::with_adoption).
+            #[must_use]
+            pub fn with_adoption(
+                self,
+                cookie: impl Into<$crate::PreviousCookie>,
+                adoption: ::session_core::Adoption,
+            ) -> Self {
+                let sessions = self.sessions.clone();
+                self.with(|transport| transport.with_adoption(&sessions, cookie, adoption))
+            }
+
             /// Configures CSRF protection; see
             /// [`SameOrigin`](session_http::SameOrigin).
             #[must_use]

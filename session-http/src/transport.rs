@@ -4,10 +4,10 @@ use std::sync::{Arc, Once};
 
 use http::Method;
 use session_core::adapter::CommitOutcome;
-use session_core::{SessionHandle, Sessions};
+use session_core::{Adoption, SessionHandle, Sessions};
 use session_token::Tokens;
 
-use crate::cookie::SessionCookie;
+use crate::cookie::{PreviousCookie, SessionCookie};
 use crate::header::HeaderCarrier;
 use crate::request::base_path;
 use crate::request::head::Head;
@@ -71,6 +71,7 @@ pub struct Transport {
     pub(crate) clear_site_data: bool,
     pub(crate) sticky: Option<Sticky>,
     pub(crate) tokens: Option<Tokens>,
+    pub(crate) adoption: Option<(PreviousCookie, Adoption)>,
     /// In its normal form: see [`base_path::normal`].
     pub(crate) base_path: String,
     pub(crate) proxies: usize,
@@ -221,6 +222,7 @@ impl Transport {
             && self.clear_site_data == outer.clear_site_data
             && self.sticky == outer.sticky
             && self.tokens == outer.tokens
+            && self.adoption == outer.adoption
             && self.base_path == outer.base_path
             && self.error_page == outer.error_page;
         match (has_same_sessions && is_same_else, has_same_csrf) {

@@ -59,4 +59,14 @@ impl PreviousCookie {
         self.partitioned = partitioned;
         self
     }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+impl From<&str> for PreviousCookie {
+    fn from(name: &str) -> Self {
+        Self::new(name)
+    }
 }

@@ -230,6 +230,13 @@ impl SessionCookie {
         removal(name, &self.attributes).ok()
     }
 
+    /// Returns the header that removes another system's cookie. Over plain HTTP, a browser would
+    /// ignore a `Secure` one.
+    pub(crate) fn removal_of(&self, other: &PreviousCookie) -> Result<HeaderValue, InvalidCookie> {
+        let is_secure = other.secure && self.options.secure;
+        removal_of_former(&self.options, &other.clone().with_secure(is_secure))
+    }
+
     /// Returns the `Set-Cookie` headers that remove the cookie and its former forms.
     pub(crate) fn removals(&self) -> impl Iterator<Item = HeaderValue> {
         std::iter::once(&self.removal)

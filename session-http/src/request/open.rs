@@ -142,7 +142,7 @@ impl Transport {
         // Clients must see their own changes, even if they made them through another server and
         // our copy is stale.
         let has_copies = sessions.store().facts().copies.is_some();
-        presented
+        self.with_adoptable(presented, sessions, head)
             .past_copies(has_copies && self.cookie.has_marker(Marker::Changed, head))
             .without_answer(may_be_withheld)
     }

@@ -1,5 +1,6 @@
 //! The cases, by subject.
 
+mod adoption;
 mod base_path;
 mod browsers;
 mod caching;
@@ -47,6 +48,7 @@ pub(crate) fn all() -> Vec<Case> {
         in_flight::cases(),
         races::cases(),
         old_cookies::cases(),
+        adoption::cases(),
         lifetimes::cases(),
         streams::cases(),
         tokens::cases(),
