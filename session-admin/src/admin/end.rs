@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use session_core::adapter::children_of;
 use session_core::store::encryption::{Hidden, KEYS};
 use session_core::store::{SessionId, Subject};
-use session_core::{Client, Identity, Record, SessionError};
+use session_core::{Client, ErrorKind, Identity, Record, SessionError};
 use tokio::sync::mpsc::Sender;
 
 use super::encryption::{has_alias, user};
@@ -50,7 +50,13 @@ impl Admin {
                 }
                 ended
             }
-            Whose::User(name) => admin.end_user(&name).await?,
+            Whose::User(name) => {
+                let (user, ended) = admin.end_user(&name).await?;
+                // The sign-out has done this if it could. In the application, it always can.
+                let refused = admin.refuse_adoption(Some(&user), to).await;
+                failed = refused.err().filter(|_| self.is_external);
+                ended
+            }
             Whose::Everybody => return admin.end_all(to).await,
         };
         if !ended.is_empty() {
@@ -84,7 +90,7 @@ impl Admin {
         Ok(if is_ended { ended } else { Vec::new() })
     }
 
-    async fn end_user(&self, name: &str) -> Result<Ended, Failure> {
+    async fn end_user(&self, name: &str) -> Result<(Subject, Ended), Failure> {
         // If the keys are unreachable, the sign-out below knows whether it can do without them.
         let hidden = match self.hidden().await {
             Err(_) if !self.is_external => Hidden::Nothing,
@@ -101,7 +107,8 @@ impl Admin {
             self.refuse_aliases().await?;
         }
         let ended = ended.into_iter().map(|id| (id, Some(user.clone())));
-        Ok(ended.chain(children).collect())
+        let ended = ended.chain(children).collect();
+        Ok((user, ended))
     }
 
     async fn end_all(&self, to: &Sender<Reply>) -> Result<u64, Failure> {
@@ -109,6 +116,7 @@ impl Admin {
         let scan = self.sessions.store().abilities().scan;
         let scan =
             scan.ok_or_else(|| Failure::Refused("the store cannot list its sessions".to_owned()))?;
+        self.refuse_adoption(None, to).await?;
         let mut page = scan.scan(None, PAGE).await?;
         // Now, because the rest takes a while, and may be interrupted.
         self.report(&[], to).await;
@@ -130,6 +138,28 @@ impl Admin {
             reply(to, Reply::Warning(warning)).await?;
         }
         Ok(number(ended))
+    }
+
+    /// Keeps sessions of the application's former session system from moving in.
+    async fn refuse_adoption(
+        &self,
+        user: Option<&Subject>,
+        to: &Sender<Reply>,
+    ) -> Result<(), Failure> {
+        let warning = match self.sessions.refuse_adoption(user).await {
+            Ok(false) => return Ok(()),
+            Ok(true) => {
+                "sessions in the former session system are not counted, and will not be adopted"
+                    .to_owned()
+            }
+            // A store that is full can still end sessions, and then has room.
+            Err(error) if error.kind() == ErrorKind::Full => {
+                "the store is full, so former sessions can still be adopted: run this again"
+                    .to_owned()
+            }
+            Err(error) => return Err(error.into()),
+        };
+        reply(to, Reply::Warning(warning)).await
     }
 
     async fn end_listed(&self, listed: Vec<(SessionId, Record)>) -> Result<usize, Failure> {
