@@ -7,7 +7,8 @@
 use fastrand::Rng;
 
 use crate::moves::{
-    Claims, Code, Device, Edit, Factor, FeedState, Login, Move, Names, Token, User, Via, name,
+    Claims, Code, Device, Edit, Factor, FeedState, Former, Login, Move, Names, Token, User, Via,
+    name,
 };
 use crate::setup::{Feature, Procedure, Setup};
 use crate::story::{Fault, Step, Story, Trouble};
@@ -40,6 +41,8 @@ const KINDS: &[Kind] = &[
         Move::FirstFactor(g.browser(), g.login(), g.meanwhile())
     }),
     (7, |g| Move::EnterCode(g.any(), g.code())),
+    (4, |g| Move::Return(g.browser(), g.former())),
+    (4, |g| Move::Arrive(g.browser(), g.former(), g.rng.u8(..))),
     (5, |g| Move::EditUser(g.user(), g.edit())),
     (3, |g| Move::ChangePassword(g.device())),
     (3, |g| Move::Confirm(g.device(), g.factor())),
@@ -108,6 +111,7 @@ const FEATURES: &[(Feature, f32)] = &[
     (Feature::ForgivingRefresh, 0.5),
     (Feature::Users, 0.55),
     (Feature::EagerThief, 0.6),
+    (Feature::Adoption, 0.4),
 ];
 
 const PROCEDURES: &[Procedure] = &[
@@ -291,6 +295,9 @@ impl Generator {
                 let first = Move::FirstFactor(browser, login, None);
                 (browser, vec![first, Move::EnterCode(0, self.code())])
             }
+            6 if setup.has(Feature::Adoption) => {
+                (browser, vec![Move::Return(browser, self.former())])
+            }
             _ => (browser, vec![SignIn(browser, login)]),
         };
         moves.extend(self.pick(&[
@@ -307,6 +314,10 @@ impl Generator {
         let names = move_names();
         let mut chosen = self.some(&Vec::from_iter(names.iter().map(String::as_str)));
         chosen.push(self.pick(&["SignIn", "Read"]));
+        match setup.has(Feature::Adoption) {
+            true => chosen.push(self.pick(&["Return", "Arrive"])),
+            false => chosen.retain(|name| !["Return", "Arrive"].contains(name)),
+        }
         for (dependent, needed) in NEEDS {
             if chosen.contains(dependent) {
                 chosen.push(needed);
@@ -341,6 +352,11 @@ impl Generator {
 
     fn user(&mut self) -> User {
         self.pick(&[User::Alice, User::Alice, User::Alice, User::Bob])
+    }
+
+    fn former(&mut self) -> Former {
+        let user = self.user();
+        Former(self.chance(0.8).then_some(user), self.rng.u8(1..=2))
     }
 
     fn login(&mut self) -> Login {

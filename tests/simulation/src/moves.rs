@@ -47,6 +47,12 @@ pub(crate) enum Move {
     FirstFactor(Device, Login, Option<Edit>),
     EnterCode(usize, Code),
 
+    // Moving in: `play/adoption.rs`.
+    /// A browser comes with nothing but a cookie of the former system. It makes no request yet.
+    Return(Device, Former),
+    /// The same, and it loads two pages at once.
+    Arrive(Device, Former, u8),
+
     // The application's users: `play/users.rs`.
     EditUser(User, Edit),
     ChangePassword(Device),
@@ -139,7 +145,11 @@ impl Move {
         self.lets_time_pass()
             || matches!(
                 self,
-                Self::LateResponse(_) | Self::SetClock(_) | Self::EditUser(..) | Self::SetFeeds(..)
+                Self::LateResponse(_)
+                    | Self::Return(..)
+                    | Self::SetClock(_)
+                    | Self::EditUser(..)
+                    | Self::SetFeeds(..)
             )
     }
 
@@ -212,6 +222,17 @@ impl User {
 impl fmt::Display for User {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
+    }
+}
+
+/// A session of the former system: its user, if any, and a number that tells theirs apart.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Former(pub(crate) Option<User>, pub(crate) u8);
+
+/// It prints as its cookie.
+impl fmt::Display for Former {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.0.map_or("", User::name), self.1)
     }
 }
 

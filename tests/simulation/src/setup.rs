@@ -56,6 +56,8 @@ pub(crate) enum Feature {
     Users,
     /// A thief tries each credential on each server as soon as it must be refused there.
     EagerThief,
+    /// The site has replaced another session system, and adopts its sessions.
+    Adoption,
 }
 
 impl Setup {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Checked, End, Kind, Model, Seen, SessionNo, Truth, ensure};
+use crate::moves::Former;
 use crate::setup::{CACHE_BOUND, Feature};
 
 /// E2.
@@ -15,6 +16,8 @@ pub(crate) type CredentialNo = usize;
 pub(crate) struct Credential {
     pub(crate) form: Form,
     pub(crate) text: String,
+    /// The cookie of the former system that stands for this one.
+    pub(crate) former: Option<Former>,
     pub(crate) session: SessionNo,
     /// The time from which it is refused even if its session lives.
     pub(crate) end: End,
@@ -60,6 +63,7 @@ impl Model<'_> {
         self.credentials.push(Credential {
             form,
             text: text.to_owned(),
+            former: None,
             session: s,
             end,
             replaced: End::NEVER,

@@ -42,7 +42,10 @@
 //!   web view or an impersonation may be reported twice (the same).
 //! - **E14** For 30 s after a `change_password` that failed, its session may get 503 if the
 //!   password has changed (the same).
+//! - **E17** If a former session's first request fails, it may exist, and is adopted anew if it
+//!   ends before any request was served (`docs/moving-in.md`).
 
+mod adoption;
 mod credentials;
 mod lists;
 mod sessions;
@@ -52,6 +55,7 @@ mod users;
 
 use std::time::Duration;
 
+use self::adoption::Unmoved;
 pub(crate) use self::credentials::{Credential, CredentialNo, Form};
 pub(crate) use self::lists::Seen;
 pub(crate) use self::sessions::{Kind, Session, SessionNo};
@@ -91,6 +95,8 @@ pub(crate) struct Model<'a> {
     pub(crate) sessions: Vec<Session>,
     pub(crate) credentials: Vec<Credential>,
     revocations: Vec<Revocation>,
+    /// Whether `end --all` has ever run.
+    pub(crate) ended_all: Truth,
     accounts: [Account; 2],
     /// The sessions whose end must be reported before the step is over, each with its cause.
     unreported: Vec<(SessionNo, &'static str)>,
@@ -124,6 +130,7 @@ impl<'a> Model<'a> {
             sessions: Vec::new(),
             credentials: Vec::new(),
             revocations: Vec::new(),
+            ended_all: Truth::No,
             accounts: User::ALL.map(Account::new),
             unreported: Vec::new(),
             reported: Vec::new(),

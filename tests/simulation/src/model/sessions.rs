@@ -4,7 +4,7 @@ use std::ops::{Range, RangeInclusive};
 
 use session_core::SessionId;
 
-use super::{End, Model, Moment, Proof, Stamp, Truth};
+use super::{End, Model, Moment, Proof, Stamp, Truth, Unmoved};
 use crate::moves::{Claims, User};
 use crate::setup::{CACHE_BOUND, Lifetime, MINUTE, Storage};
 
@@ -27,6 +27,8 @@ pub(crate) struct Session {
     pub(crate) storage: Storage,
     /// Set once a server has dropped the key under which it began (E7).
     pub(crate) is_abandoned: bool,
+    /// Set for a session of the former system, until it has certainly moved in.
+    pub(crate) unmoved: Option<Unmoved>,
     pub(super) stamp: Stamp,
     pub(crate) proofs: Vec<Proof>,
 
@@ -116,6 +118,7 @@ impl Model<'_> {
             is_presented: false,
             storage: self.server.storage,
             is_abandoned: false,
+            unmoved: None,
             stamp: Stamp::NONE,
             proofs: Vec::new(),
             began: self.now,

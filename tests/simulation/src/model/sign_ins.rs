@@ -94,6 +94,14 @@ impl Model<'_> {
         });
     }
 
+    /// Whether a user was ever signed out everywhere, or on all other devices.
+    pub(super) fn was_revoked(&self, user: User) -> Truth {
+        let is_theirs =
+            |it: &&Revocation| matches!(it.whom, Revoked::User { user: of, .. } if of == user);
+        let revocations = self.revocations.iter().filter(is_theirs);
+        revocations.fold(Truth::No, |all, it| all.max(it.happened))
+    }
+
     /// Whether the user of a sign-in is banned, or has another password than the verified one.
     pub(crate) fn is_outdated(&self, attempt: Attempt) -> bool {
         let user = attempt.login.user();
@@ -129,7 +137,7 @@ impl Model<'_> {
     }
 
     /// Whether the user has no room for another session, besides one that `replaces` another.
-    fn is_at_limit(
+    pub(super) fn is_at_limit(
         &self,
         user: User,
         replaces: Option<SessionNo>,

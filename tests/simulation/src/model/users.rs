@@ -42,6 +42,10 @@ impl Stamp {
         absent: End::NEVER,
         changing_until: Duration::ZERO,
     };
+
+    pub(super) const fn may_be_absent(&mut self) {
+        self.absent = self.absent.only_if(Truth::Maybe);
+    }
 }
 
 /// A sign-in or a factor that a session has recorded.

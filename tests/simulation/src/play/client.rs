@@ -5,6 +5,9 @@ use std::time::Duration;
 use super::sign_in::KeptTicket;
 use super::sign_in_as::Pending;
 use crate::model::{CredentialNo, Form, Model, SessionNo};
+use crate::moves::Former;
+use crate::setup::MINUTE;
+use crate::world::former;
 
 pub(super) const SESSION_COOKIE: &str = "__Host-id";
 
@@ -12,6 +15,8 @@ pub(super) const SESSION_COOKIE: &str = "__Host-id";
 pub(super) struct Client {
     /// The cookie or the access token that it sends with each request.
     pub(super) credential: Option<CredentialNo>,
+    /// Set once a response has set or removed its cookie, so that it sends no former one.
+    has_moved: bool,
     pub(super) refresh_token: Option<CredentialNo>,
     /// The cookie that makes servers bypass their caches, and the time at which it expires.
     bypass_cookie: Option<(String, Duration)>,
@@ -35,6 +40,13 @@ pub(super) struct Delivery {
 }
 
 impl Client {
+    /// The former cookie that it sends for its credential, while the former system accepts it.
+    pub(super) fn former_cookie(&self, model: &Model<'_>) -> Option<Former> {
+        let is_live = model.now.latest + MINUTE < former::LIFETIME;
+        let former = model.credentials[self.credential?].former;
+        former.filter(|_| is_live && !self.has_moved)
+    }
+
     pub(super) fn headers(&self, model: &Model<'_>) -> Vec<(&'static str, String)> {
         let Some(credential) = self.credential.map(|c| &model.credentials[c]) else {
             return Vec::new();
@@ -42,7 +54,10 @@ impl Client {
         if credential.form == Form::AccessToken {
             return vec![("authorization", format!("Bearer {}", credential.text))];
         }
-        let mut cookies = format!("{SESSION_COOKIE}={}", credential.text);
+        let mut cookies = match self.former_cookie(model) {
+            Some(cookie) => format!("{}={cookie}", former::COOKIE),
+            None => format!("{SESSION_COOKIE}={}", credential.text),
+        };
         if let Some((bypass_cookie, expiry)) = &self.bypass_cookie
             && model.now.latest < *expiry
         {
@@ -52,6 +67,7 @@ impl Client {
     }
 
     pub(super) fn accept(&mut self, delivery: Delivery, now: Duration) {
+        self.has_moved |= delivery.credential.is_some();
         self.credential = delivery.credential.unwrap_or(self.credential);
         self.refresh_token = delivery.refresh_token.or(self.refresh_token);
         if let Some((bypass_cookie, max_age)) = delivery.bypass_cookie {

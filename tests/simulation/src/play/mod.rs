@@ -7,6 +7,7 @@ macro_rules! narrate {
     };
 }
 
+mod adoption;
 mod client;
 mod deploy;
 mod impersonation;
@@ -179,6 +180,9 @@ impl<'a> Player<'a> {
                 self.first_factor(browser, login, edit).await
             }
             Move::EnterCode(nth, code) => self.enter_code(nth, code).await,
+
+            Move::Return(browser, former) => self.return_with(browser, former).await,
+            Move::Arrive(browser, former, seed) => self.arrive(browser, former, seed).await,
 
             Move::EditUser(user, edit) => self.edit_user(user, edit),
             Move::ChangePassword(device) => self.change_password(device).await,

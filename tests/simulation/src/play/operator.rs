@@ -61,6 +61,7 @@ impl Player<'_> {
 
     pub(super) async fn end_all(&mut self, via: Via) -> Checked {
         let happens = self.end(via, "--all", json!("everybody")).await?;
+        self.model.ended_all = self.model.ended_all.max(happens);
         for s in self.model.all() {
             // E7.
             let is_found = Truth::from(!self.model.sessions[s].is_abandoned).max(Truth::Maybe);

@@ -8,7 +8,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::Player;
-use crate::model::{Checked, Kind, Revoked, SessionNo, Truth};
+use crate::model::{Checked, Kind, Revoked, Session, SessionNo, Truth};
 use crate::moves::User;
 use crate::story::Trouble;
 use crate::world::Server;
@@ -58,7 +58,8 @@ impl Player<'_> {
         let (seed, sessions, id) = match self.trouble? {
             Trouble::UserEndedMeanwhile(seed) => (seed, model.sessions_of(user), None),
             Trouble::SessionEndedMeanwhile(seed) => {
-                let all = model.select(|it| it.kind == Kind::SignedIn && it.id.is_some());
+                let is_known = |it: &Session| it.id.is_some() && it.unmoved.is_none();
+                let all = model.select(|it| it.kind == Kind::SignedIn && is_known(it));
                 let newest = *all.last()?;
                 (seed, vec![newest], model.sessions[newest].id)
             }

@@ -17,7 +17,7 @@ use crate::model::{Checked, CredentialNo, End, Form, Kind, Seen, SessionNo, Trut
 use crate::moves::{Device, User};
 use crate::setup::SECOND;
 use crate::story::Trouble;
-use crate::world::{Handler, Request, Response};
+use crate::world::{Handler, Request, Response, former};
 
 /// The name of the entry that every request reads.
 pub(super) const NOTE: &str = "note";
@@ -38,6 +38,8 @@ pub(super) struct Exchange<T> {
     device: Device,
     route: Route,
     presented: Option<CredentialNo>,
+    /// Set if it was presented as a cookie of the former system.
+    is_former: bool,
     response: Response,
     /// `None` if the handler did not get as far as loading its session.
     seen: Option<Option<Seen>>,
@@ -141,6 +143,7 @@ impl Player<'_> {
             })
         }));
         let presented = self.client(device).credential;
+        let is_former = self.clients[&device].former_cookie(&self.model).is_some();
         let has_token = presented.is_some_and(|c| self.model.credentials[c].form != Form::Cookie);
         let response = self.server.app.send(Request {
             path: match route {
@@ -161,6 +164,7 @@ impl Player<'_> {
                 device,
                 route,
                 presented,
+                is_former,
                 response,
                 seen,
                 value,
@@ -174,6 +178,10 @@ impl Player<'_> {
             presented, seen, ..
         } = exchange;
         let mut outcome = self.outcome(&exchange.response)?;
+
+        if let Some(c) = presented.filter(|_| exchange.is_former) {
+            self.offer_for_adoption(c, seen.is_some() || outcome == Outcome::Done);
+        }
 
         // Promises 1, 2 and 4. `Bearer` refuses a request before its handler runs.
         let is_unread = exchange.route == Route::Unread;
@@ -251,7 +259,8 @@ impl Player<'_> {
         Ok(Reply {
             presented,
             opened,
-            cookie,
+            // The cookie for a former one is no new secret.
+            cookie: cookie.filter(|c| Some(*c) != presented),
             created: session.filter(|s| *s >= known),
             value: exchange.value,
             outcome,
@@ -326,6 +335,7 @@ impl Player<'_> {
             let max_age = seconds.map(|it| Duration::from_secs(it.parse().unwrap()));
             match pair.split_once('=').unwrap() {
                 (SESSION_COOKIE, "") => delivery.credential = Some(None),
+                (former::COOKIE, "") => {}
                 (SESSION_COOKIE, text) => {
                     let c = self.new_cookie(text, presented);
                     delivery.credential = Some(Some(c));
@@ -355,6 +365,11 @@ impl Player<'_> {
 
     fn new_cookie(&mut self, text: &str, presented: Option<CredentialNo>) -> CredentialNo {
         let model = &mut self.model;
+        let is_exchanged = |c: &CredentialNo| model.credentials[*c].former.is_some();
+        let exchanged = presented.filter(is_exchanged);
+        if let Some(c) = exchanged.filter(|c| model.credentials[*c].text == text) {
+            return c;
+        }
         let id = TokenFormat::default().decode(text.as_bytes()).unwrap().id;
         let s = model.find(id).unwrap_or_else(|| {
             let s = model.create(Some(id));

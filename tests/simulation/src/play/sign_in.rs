@@ -234,7 +234,7 @@ impl Player<'_> {
     }
 
     /// The sessions that the limit has evicted in this step, according to its events.
-    fn evicted(&self) -> Vec<SessionNo> {
+    pub(super) fn evicted(&self) -> Vec<SessionNo> {
         let events = self.world.events.lock();
         let eviction = EventKind::Destroyed(EndCause::Limit);
         let evictions = events.iter().filter(|event| event.kind == eviction);

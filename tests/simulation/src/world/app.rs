@@ -16,11 +16,11 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use parking_lot::Mutex;
-use session_core::SessionHandle;
+use session_core::{Adoption, SessionHandle};
 use session_http::Rejection;
 use session_token::Tokens;
 
-use super::provider;
+use super::{former, provider};
 use crate::moves::Factor;
 use crate::setup::MINUTE;
 
@@ -73,7 +73,7 @@ impl App {
         self.0(request)
     }
 
-    pub(super) fn axum(tokens: Tokens) -> Self {
+    pub(super) fn axum(tokens: Tokens, adoption: Option<Adoption>) -> Self {
         use axum::body::{Body, Bytes, to_bytes};
         use axum::routing::{any, post};
         use axum::{Extension, Router};
@@ -99,6 +99,10 @@ impl App {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
         };
+        let mut layer = SessionLayer::new(tokens.sessions().clone()).with_tokens(tokens);
+        if let Some(adoption) = adoption {
+            layer = layer.with_adoption(former::COOKIE, adoption);
+        }
         let router = Router::new()
             .route("/", any(page))
             .route("/api", any(api))
@@ -107,7 +111,7 @@ impl App {
             .route("/token", post(refresh))
             .route("/revoke", post(revoke))
             .route("/logout", post(logout))
-            .layer(SessionLayer::new(tokens.sessions().clone()).with_tokens(tokens))
+            .layer(layer)
             .with_state(());
 
         Self(Box::new(move |request| {
@@ -135,7 +139,7 @@ impl App {
         }))
     }
 
-    pub(super) async fn actix(tokens: Tokens) -> Self {
+    pub(super) async fn actix(tokens: Tokens, adoption: Option<Adoption>) -> Self {
         use actix_web::HttpMessage as _;
         use actix_web::body::to_bytes;
         use actix_web::dev::Service as _;
@@ -164,6 +168,10 @@ impl App {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
         };
+        let mut layer = SessionMiddleware::new(tokens.sessions().clone()).with_tokens(tokens);
+        if let Some(adoption) = adoption {
+            layer = layer.with_adoption(former::COOKIE, adoption);
+        }
         let app = actix_web::App::new()
             .route("/", to(page))
             .route("/api", to(api))
@@ -172,7 +180,7 @@ impl App {
             .route("/token", post().to(refresh))
             .route("/revoke", post().to(revoke))
             .route("/logout", post().to(logout))
-            .wrap(SessionMiddleware::new(tokens.sessions().clone()).with_tokens(tokens));
+            .wrap(layer);
         let service = init_service(app).await;
 
         Self(Box::new(move |request| {

@@ -5,6 +5,7 @@ mod backend;
 mod clock;
 mod database;
 mod feed;
+pub(crate) mod former;
 mod network;
 pub(crate) mod provider;
 mod server;

@@ -77,8 +77,8 @@ impl World<'_> {
             .build();
         let tokens = self.tokens(&sessions, settings);
         let app = match self.setup.has(Feature::Actix) {
-            true => App::actix(tokens.clone()).await,
-            false => App::axum(tokens.clone()),
+            true => App::actix(tokens.clone(), self.adoption()).await,
+            false => App::axum(tokens.clone(), self.adoption()),
         };
         let layers = [
             self.setup.has(Feature::Actix),
