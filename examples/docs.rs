@@ -24,6 +24,7 @@ pages! {
     Encryption: "../docs/encryption.md",
     FromTowerSessions: "../docs/from-tower-sessions.md",
     FromActixSession: "../docs/from-actix-session.md",
+    MovingIn: "../docs/moving-in.md",
     Scale: "../docs/scale.md",
     SessionsCommand: "../docs/sessions-command.md",
     StickySessions: "../docs/sticky-sessions.md",

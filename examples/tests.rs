@@ -17,12 +17,16 @@ mod encrypted;
 #[rustfmt::skip] // It is laid out as the README shows it.
 #[path = "readme.rs"]
 mod readme;
+#[path = "moving_in.rs"]
+mod moving_in;
 #[path = "oauth.rs"]
 mod oauth;
 #[path = "ported/oauth2.rs"]
 mod ported_oauth2;
 #[path = "ported/sqlite.rs"]
 mod ported_sqlite;
+#[path = "ported/tests.rs"]
+mod ported_tests;
 #[path = "provider_logout.rs"]
 mod provider_logout;
 #[path = "sign_in.rs"]
@@ -41,7 +45,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use http::{Method, Request};
+use http::{HeaderMap, Method, Request, StatusCode};
 use session_core::store::{Clock as _, SessionStore};
 use session_tower::testing::{TestApp, TestClient};
 use session_tower::tokens::{IdentityProvider, Secret};
@@ -49,7 +53,6 @@ use session_tower::{ManualClock, SessionLayer, Sessions, Users};
 use store_layers::EncryptionKey;
 use store_memory::MemoryStore;
 use store_sqlite::SqliteStore;
-use test_intercept::{Intercept, Script, Verb};
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
@@ -295,114 +298,34 @@ async fn oauth_signs_in_whom_the_provider_names_and_only_the_browser_that_began(
     assert_eq!(browser.get("/").await.text(), "You are user 583231.");
 }
 
-/// A database in a file of its own, with the store for the sessions.
-async fn database() -> (tempfile::TempDir, String, SqliteStore) {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("app.db").display().to_string();
-    let store = SqliteStore::open(&file).await.unwrap();
-    (folder, file, store)
-}
-
 #[tokio::test]
-async fn ported_sqlite_signs_in_the_users_of_its_table() {
-    let (_folder, file, store) = database().await;
-    let users = ported_sqlite::users(&file).await.unwrap();
-    let app = with_users(store, users.clone(), |sessions| {
-        ported_sqlite::app(sessions, users)
-    });
-    let browser = app.client();
-    let page = "/login?return_to=%2F%3Fa%3D1";
-    for (password, sent_to) in [("x", page), ("hunter42", "/?a=1")] {
-        let form = [("username", "ferris"), ("password", password)];
-        let entered = browser.post(page, &form).await;
-        assert_eq!(entered.location(), sent_to);
-        let refused = browser.get("/login").await.text().contains("Invalid");
-        assert_eq!(refused, password == "x");
-    }
-    assert!(browser.get("/").await.text().contains("You are user 1."));
-    browser.post("/logout", &()).await;
-    assert_eq!(browser.get("/").await.status(), 401);
-}
-
-#[tokio::test]
-async fn ported_sqlite_does_not_tell_which_names_exist() {
-    let (_folder, file, store) = database().await;
-    let users = ported_sqlite::users(&file).await.unwrap();
-    let app = with_users(store, users.clone(), |sessions| {
-        ported_sqlite::app(sessions, users)
-    });
-    refuses_alike(app, "/login", "username", "ferris").await;
-}
-
-#[tokio::test]
-async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
-    let new_hash = password_auth::generate_hash("a new one");
-    // A sign-in is held back before its ticket is issued, after that, and before it is stored.
-    for (verb, is_done) in [
-        (Verb::Ticket, false),
-        (Verb::Ticket, true),
-        (Verb::SignIn, false),
-    ] {
-        let (_folder, file, store) = database().await;
-        let users = ported_sqlite::users(&file).await.unwrap();
-        let store = Intercept::new(store, Script::default());
-        let mut pause = store.pause(&[verb]);
-        let app = with_users(store, users.clone(), |sessions| {
-            ported_sqlite::app(sessions, users.clone())
-        });
-        let change_password = async {
-            pause.arrival().await;
-            if is_done {
-                pause.let_go();
-                pause.arrival().await;
-            }
-            let update = sqlx::query("UPDATE users SET password = ? WHERE id = 1");
-            update.bind(&new_hash).execute(&users.0).await.unwrap();
-            app.sessions().sign_out(1).await.unwrap();
-            drop(pause);
-        };
-        let browser = app.client();
-        let old = [("username", "ferris"), ("password", "hunter42")];
-        let both = async { tokio::join!(browser.post("/login", &old), change_password) };
-        let hang = Duration::from_secs(300);
-        tokio::time::timeout(hang, both).await.unwrap();
-        let status = browser.get("/").await.status();
-        assert_eq!(status, 401, "changed at {verb:?}, done: {is_done}");
-    }
-}
-
-#[tokio::test]
-async fn ported_oauth2_keeps_who_comes_from_the_provider_in_its_table() {
-    let provider = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = format!("http://{}", provider.local_addr().unwrap());
-    tokio::spawn(async {
-        let token = async || Json(serde_json::json!({"access_token": "secret"}));
-        let user = async |headers: http::HeaderMap| {
-            assert_eq!(headers["authorization"], "Bearer secret");
-            Json(serde_json::json!({"id": 583231, "login": "octocat"}))
-        };
-        let stand_in = Router::new().route("/access_token", post(token));
-        let stand_in = stand_in.route("/user", get(user));
-        axum::serve(provider, stand_in).await.unwrap();
-    });
-    let (_folder, file, store) = database().await;
-    let provider = ported_oauth2::App {
-        users: ported_oauth2::users(&file).await.unwrap(),
-        client_id: "id".into(),
-        client_secret: "secret".into(),
-        pages: address.clone(),
-        api: address,
+async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage() {
+    let old = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("http://{}", old.local_addr().unwrap());
+    let view = async |headers: HeaderMap| match headers["cookie"] == "sessionid=live" {
+        true => Ok(Json(serde_json::json!({
+            "key": KEY, "user": "17", "remember": true, "entries": { "cart": ["a book"] }
+        }))),
+        false => Err(StatusCode::NO_CONTENT),
     };
-    let app = TestApp::new(store, |sessions| ported_oauth2::app(sessions, provider));
-    for _ in 0..2 {
-        let browser = app.client();
-        let sent = browser.post("/login?return_to=%2F%3Fa%3D1", &()).await;
-        let (_, state) = sent.location().split_once("state=").unwrap();
-        let path = format!("/oauth/callback?code=1&state={state}");
-        assert_eq!(app.client().get(&path).await.status(), 403);
-        assert_eq!(browser.get(&path).await.location(), "/?a=1");
-        assert_eq!(browser.get("/").await.text(), "You are user 1.");
-    }
+    let stand_in = Router::new().route("/internal/session", get(view));
+    tokio::spawn(axum::serve(old, stand_in).into_future());
+    let home = async |old: &str, cookie: &str| {
+        let app = TestApp::new(MemoryStore::new(), |it| moving_in::app(it, old));
+        let request = Request::get("/").header("cookie", format!("sessionid={cookie}"));
+        app.client()
+            .request(request.body(Body::empty()).unwrap())
+            .await
+    };
+    assert_eq!(
+        home(&address, "live").await.text(),
+        r#"user: 17, cart: ["a book"]"#
+    );
+    assert_eq!(home(&address, "ended").await.text(), "user: none, cart: []");
+    assert_eq!(
+        home(&format!("{address}/wrong"), "live").await.status(),
+        503
+    );
 }
 
 /// An application is tested in the same way on every store that takes a clock.

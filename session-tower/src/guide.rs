@@ -31,6 +31,7 @@ macro_rules! pages {
             "`examples/api.rs`": "examples/api.rs",
             "`examples/devices.rs`": "examples/devices.rs",
             "`examples/encrypted.rs`": "examples/encrypted.rs",
+            "`examples/moving_in.rs`": "examples/moving_in.rs",
             "`examples/oauth.rs`": "examples/oauth.rs",
             "`examples/phone.rs`": "examples/phone.rs",
             "`examples/provider_logout.rs`": "examples/provider_logout.rs",
@@ -64,5 +65,6 @@ pages! {
     encryption: "../guide/encryption.md",
     from_tower_sessions: "../guide/from-tower-sessions.md",
     from_actix_session: "../guide/from-actix-session.md",
+    moving_in: "../guide/moving-in.md",
     other_frameworks: "../guide/other-frameworks.md",
 }
