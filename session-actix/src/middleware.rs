@@ -32,6 +32,15 @@ pub struct SessionMiddleware {
 session_http::middleware_settings!(SessionMiddleware);
 
 impl SessionMiddleware {
+    #[cfg(any(
+        feature = "actix-session-0-10",
+        feature = "actix-session-0-11",
+        feature = "actix-session-0-12"
+    ))]
+    pub(crate) const fn sessions(&self) -> &Sessions {
+        &self.sessions
+    }
+
     /// The role of this middleware if there is another one around it, and the session of that one.
     fn inside(&self, request: &ServiceRequest) -> Option<(Inside, Rc<SessionHandle>)> {
         let extensions = request.extensions();

@@ -25,5 +25,7 @@ pub use crate::token::SessionToken;
 // For the bridges of `session-tower` and `session-actix`.
 #[doc(hidden)]
 pub mod bridge {
-    pub use crate::session::bridge::{Ending, Entries, Expiry, Mirror, Settings};
+    pub use crate::session::bridge::{
+        Ending, Entries, Expiry, Mirror, OldSession, OldStore, Settings,
+    };
 }

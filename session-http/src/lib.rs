@@ -71,6 +71,7 @@ pub mod application;
 mod cookie;
 mod exchange;
 mod header;
+mod old_cookie;
 mod request;
 mod response;
 mod settings;

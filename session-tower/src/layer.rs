@@ -30,6 +30,10 @@ session_http::middleware_settings!(SessionLayer);
 
 #[cfg(any(feature = "tower-sessions-0-14", feature = "tower-sessions-0-15"))]
 impl SessionLayer {
+    pub(crate) const fn sessions(&self) -> &Sessions {
+        &self.sessions
+    }
+
     pub(crate) fn with_default_same_site(self, same_site: session_http::SameSite) -> Self {
         let cookie = self.transport.cookie().with_default_same_site(same_site);
         self.with_cookie(cookie)

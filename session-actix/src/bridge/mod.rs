@@ -12,6 +12,7 @@
 //!
 //! The guide "Coming from actix-session" says what changes, and what a bridge cannot give.
 
+mod adoption;
 mod peer;
 mod service;
 
@@ -21,8 +22,10 @@ use std::time::Duration;
 use actix_web::Error;
 use actix_web::body::MessageBody;
 use actix_web::dev::{Service, ServiceRequest, ServiceResponse, Transform};
-use session_core::adapter::bridge::{Expiry, Settings};
+use session_core::adapter::bridge::{Expiry, OldStore, Settings};
+use session_http::PreviousCookie;
 
+pub use self::adoption::{OldCookie, PeerStore};
 pub use self::service::BridgeService;
 use crate::{SessionMiddleware, SessionService};
 
@@ -54,6 +57,7 @@ const DEFAULT_LIFE: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct Bridge {
     middleware: SessionMiddleware,
     settings: Arc<Settings>,
+    old: Option<(PreviousCookie, OldStore)>,
 }
 
 impl Bridge {
@@ -64,6 +68,7 @@ impl Bridge {
         Self {
             middleware,
             settings: Arc::new(Settings::new(Expiry::OnSessionEnd(DEFAULT_LIFE))),
+            old: None,
         }
     }
 
@@ -81,9 +86,8 @@ impl Bridge {
     /// let bridge = Bridge::new(middleware).user_at("user_id", "");
     /// ```
     #[must_use]
-    pub fn user_at(mut self, entry: &'static str, pointer: &str) -> Self {
-        Arc::make_mut(&mut self.settings).set_user_at(entry, pointer);
-        self
+    pub fn user_at(self, entry: &'static str, pointer: &str) -> Self {
+        self.with(|settings| settings.set_user_at(entry, pointer))
     }
 
     /// Sets [`user_at`](Self::user_at) to the entry in which actix-identity keeps the user by
@@ -103,9 +107,8 @@ impl Bridge {
     /// let bridge = Bridge::new(middleware).browser_session(Duration::from_secs(3600));
     /// ```
     #[must_use]
-    pub fn browser_session(mut self, ttl: Duration) -> Self {
-        Arc::make_mut(&mut self.settings).expiry = Some(Expiry::OnSessionEnd(ttl));
-        self
+    pub fn browser_session(self, ttl: Duration) -> Self {
+        self.with(|settings| settings.expiry = Some(Expiry::OnSessionEnd(ttl)))
     }
 
     /// Replaces `PersistentSession::default().session_ttl(ttl)`: a new session outlives the
@@ -118,9 +121,8 @@ impl Bridge {
     /// let bridge = Bridge::new(middleware).persistent_session(Duration::from_secs(7 * 86_400));
     /// ```
     #[must_use]
-    pub fn persistent_session(mut self, ttl: Duration) -> Self {
-        Arc::make_mut(&mut self.settings).expiry = Some(Expiry::OnInactivity(ttl));
-        self
+    pub fn persistent_session(self, ttl: Duration) -> Self {
+        self.with(|settings| settings.expiry = Some(Expiry::OnInactivity(ttl)))
     }
 
     /// Refuses a sign-in that does not come from the application's own pages, with 403. This is off
@@ -133,8 +135,50 @@ impl Bridge {
     /// ```
     #[must_use]
     #[doc(alias = "CSRF")]
-    pub fn with_same_origin_sign_in(mut self, is_required: bool) -> Self {
-        Arc::make_mut(&mut self.settings).checks_origin = is_required;
+    pub fn with_same_origin_sign_in(self, is_required: bool) -> Self {
+        self.with(|settings| settings.checks_origin = is_required)
+    }
+
+    /// Adopts each session in a store of actix-session at its first request, so that the switch
+    /// signs nobody out. The store is only read. See [`Adoption`](crate::Adoption).
+    ///
+    /// `lifetime` is the old `state_ttl` or `session_ttl`: a day if the application has set none.
+    /// Remove this call once that time has passed.
+    ///
+    /// ```
+    /// # #[cfg(feature = "actix-session-0-11")] mod example {
+    /// # use std::time::Duration;
+    /// # use actix_session_0_11::storage::SessionStore;
+    /// use actix_web::cookie::Key;
+    /// use session_actix::bridge::{Bridge, OldCookie};
+    ///
+    /// fn moving_in<S>(bridge: Bridge, old: S, key: Key) -> Bridge
+    /// where
+    ///     S: SessionStore + Send + Sync + 'static,
+    /// {
+    ///     bridge.adopting(old, OldCookie::private("id", key), Duration::from_secs(24 * 60 * 60))
+    /// }
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn adopting<Version>(
+        mut self,
+        store: impl PeerStore<Version>,
+        cookie: OldCookie,
+        lifetime: Duration,
+    ) -> Self {
+        let name = cookie.cookie.clone();
+        self.old = Some((name, adoption::old_store(store, cookie, lifetime)));
+        self.with(|_| {})
+    }
+
+    /// Changes the settings. The adoption depends on them, in whichever order they are given.
+    fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
+        change(Arc::make_mut(&mut self.settings));
+        if let Some((cookie, store)) = &self.old {
+            let adoption = store.adoption(self.middleware.sessions(), &self.settings);
+            self.middleware = self.middleware.with_adoption(cookie.clone(), adoption);
+        }
         self
     }
 }

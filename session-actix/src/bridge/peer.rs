@@ -1,8 +1,13 @@
-//! The `Session` of actix-session, written once for all its versions.
+//! Everything that names a type of actix-session, written once for all its versions.
+
+use std::fmt::Display;
 
 use actix_web::dev::ServiceRequest;
 use serde_json::value::RawValue;
+use session_core::BoxError;
 use session_core::adapter::bridge::{Ending, Entries};
+
+use super::PeerStore;
 
 /// The `Session` of one request, whatever the version.
 pub(super) trait PeerSession {
@@ -27,20 +32,41 @@ pub(super) const VERSIONS: &[Open] = &[
     |request| Box::new(actix_session_0_10::SessionExt::get_session(request)),
 ];
 
+/// A value is its JSON text up to 0.11, and since then a `Value`, which displays as one.
+fn entries_of<'a>(state: impl IntoIterator<Item = (&'a String, impl Display)>) -> Entries {
+    let entries = state.into_iter();
+    (entries.map(|(name, value)| (name.clone(), value.to_string()))).collect()
+}
+
 macro_rules! version {
     ($peer:ident) => {
+        impl<S> PeerStore<$peer::Session> for S
+        where
+            S: $peer::storage::SessionStore + Send + Sync + 'static,
+        {
+            async fn find(&self, key: String) -> Result<Option<Entries>, BoxError> {
+                let Ok(key) = key.try_into() else {
+                    return Ok(None);
+                };
+                match self.load(&key).await {
+                    Ok(state) => Ok(state.as_ref().map(entries_of)),
+                    // No later attempt can read it, so it must not be taken for an outage.
+                    Err($peer::storage::LoadError::Deserialization(_)) => {
+                        tracing::warn!("a session of actix-session cannot be decoded");
+                        Ok(None)
+                    }
+                    Err(error) => Err(error.into()),
+                }
+            }
+        }
+
         impl PeerSession for $peer::Session {
             fn fill(&self, name: &str, value: &RawValue) -> bool {
                 self.insert(name, value).is_ok()
             }
 
             fn all(&self) -> Entries {
-                // A value is its JSON text up to 0.11, and since then a `Value`, which displays so.
-                let entries = self.entries();
-                let texts = entries
-                    .iter()
-                    .map(|(name, it)| (name.clone(), it.to_string()));
-                texts.collect()
+                entries_of(&*self.entries())
             }
 
             fn ending(&self) -> Option<Ending> {

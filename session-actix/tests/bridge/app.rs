@@ -1,9 +1,9 @@
 //! The application, its two setups, and a browser.
 
-use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 
 use actix_identity::{Identity, IdentityMiddleware};
 use actix_session_0_11::storage::{
@@ -85,16 +85,25 @@ type State = HashMap<String, String>;
 /// A store of actix-session 0.11, which has none in memory. Like its Redis store, it saves a
 /// session that is gone under a new key.
 #[derive(Clone, Default)]
-pub(crate) struct TheirStore(Rc<RefCell<HashMap<String, State>>>);
+pub(crate) struct TheirStore {
+    sessions: Arc<Mutex<HashMap<String, State>>>,
+    pub(crate) is_down: Arc<AtomicBool>,
+}
 
 impl SessionStore for TheirStore {
     async fn load(&self, key: &SessionKey) -> Result<Option<State>, LoadError> {
-        Ok(self.0.borrow().get(key.as_ref()).cloned())
+        if self.is_down.load(Relaxed) {
+            return Err(LoadError::Other(anyhow::anyhow!("down")));
+        }
+        Ok(self.sessions.lock().unwrap().get(key.as_ref()).cloned())
     }
 
     async fn save(&self, state: State, _: &Duration) -> Result<SessionKey, SaveError> {
         let key = generate_session_key();
-        self.0.borrow_mut().insert(key.as_ref().to_owned(), state);
+        self.sessions
+            .lock()
+            .unwrap()
+            .insert(key.as_ref().to_owned(), state);
         Ok(key)
     }
 
@@ -104,9 +113,12 @@ impl SessionStore for TheirStore {
         state: State,
         _: &Duration,
     ) -> Result<SessionKey, UpdateError> {
-        let exists = self.0.borrow().contains_key(key.as_ref());
+        let exists = self.sessions.lock().unwrap().contains_key(key.as_ref());
         let key = if exists { key } else { generate_session_key() };
-        self.0.borrow_mut().insert(key.as_ref().to_owned(), state);
+        self.sessions
+            .lock()
+            .unwrap()
+            .insert(key.as_ref().to_owned(), state);
         Ok(key)
     }
 
@@ -115,7 +127,7 @@ impl SessionStore for TheirStore {
     }
 
     async fn delete(&self, key: &SessionKey) -> anyhow::Result<()> {
-        self.0.borrow_mut().remove(key.as_ref());
+        self.sessions.lock().unwrap().remove(key.as_ref());
         Ok(())
     }
 }
@@ -148,7 +160,7 @@ pub(crate) fn key() -> Key {
 }
 
 pub(crate) async fn unbridged(
-    middleware: actix_session_0_11::SessionMiddleware<TheirStore>,
+    middleware: actix_session_0_11::SessionMiddleware<impl SessionStore + 'static>,
 ) -> Server {
     server!(middleware)
 }

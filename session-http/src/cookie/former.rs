@@ -60,7 +60,10 @@ impl PreviousCookie {
         self
     }
 
-    pub(crate) fn name(&self) -> &str {
+    /// Returns the cookie's name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn name(&self) -> &str {
         &self.name
     }
 }

@@ -7,15 +7,18 @@
 //!
 //! [The guide](crate::guide::from_tower_sessions) says what changes, and what a bridge cannot give.
 
+mod adoption;
 mod peer;
 mod service;
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use session_core::adapter::bridge::{Expiry, Settings};
-use session_http::SameSite;
+use session_core::adapter::bridge::{Expiry, OldStore, Settings};
+use session_http::{PreviousCookie, SameSite};
 use tower_layer::Layer;
 
+pub use self::adoption::{OldCookie, PeerStore};
 pub use self::peer::PeerExpiry;
 pub use self::service::BridgeService;
 use crate::SessionLayer;
@@ -45,6 +48,7 @@ const AXUM_LOGIN_ENTRY: &str = "axum-login.data";
 pub struct Bridge {
     layer: SessionLayer,
     settings: Arc<Settings>,
+    old: Option<(PreviousCookie, OldStore)>,
 }
 
 impl Bridge {
@@ -56,6 +60,7 @@ impl Bridge {
         Self {
             layer: layer.with_default_same_site(SameSite::Strict),
             settings: Arc::new(Settings::new(Expiry::OnSessionEnd(peer::DEFAULT_LIFE))),
+            old: None,
         }
     }
 
@@ -73,9 +78,8 @@ impl Bridge {
     /// let bridge = Bridge::new(layer).user_at("user", "/id");
     /// ```
     #[must_use]
-    pub fn user_at(mut self, entry: &'static str, pointer: &str) -> Self {
-        Arc::make_mut(&mut self.settings).set_user_at(entry, pointer);
-        self
+    pub fn user_at(self, entry: &'static str, pointer: &str) -> Self {
+        self.with(|settings| settings.set_user_at(entry, pointer))
     }
 
     /// Sets the life of new sessions by an `Expiry` of tower-sessions, instead of the timeouts of
@@ -91,9 +95,8 @@ impl Bridge {
     /// # }
     /// ```
     #[must_use]
-    pub fn with_expiry(mut self, expiry: impl PeerExpiry) -> Self {
-        Arc::make_mut(&mut self.settings).expiry = Some(expiry.into_expiry());
-        self
+    pub fn with_expiry(self, expiry: impl PeerExpiry) -> Self {
+        self.with(|settings| settings.expiry = Some(expiry.into_expiry()))
     }
 
     /// Refuses a sign-in that does not come from the application's own pages, with 403. This is off
@@ -106,9 +109,8 @@ impl Bridge {
     /// ```
     #[must_use]
     #[doc(alias = "CSRF")]
-    pub fn with_same_origin_sign_in(mut self, is_required: bool) -> Self {
-        Arc::make_mut(&mut self.settings).checks_origin = is_required;
-        self
+    pub fn with_same_origin_sign_in(self, is_required: bool) -> Self {
+        self.with(|settings| settings.checks_origin = is_required)
     }
 
     /// Returns the layer that replaces axum-login's `AuthManagerLayer`. `manager` is
@@ -141,6 +143,48 @@ impl Bridge {
             backend,
             manager,
         }
+    }
+
+    /// Adopts each session in a store of tower-sessions at its first request, so that the switch
+    /// signs nobody out. The store is only read. See [`Adoption`](crate::Adoption).
+    ///
+    /// `lifetime` is the longest expiry that the application has set, "remember me" included: two
+    /// weeks if it has set none. Remove this call once that time has passed.
+    ///
+    /// ```
+    /// # #[cfg(feature = "tower-sessions-0-15")] {
+    /// # use std::time::Duration;
+    /// # use session_tower::{SessionLayer, Sessions};
+    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let old_store = tower_sessions::MemoryStore::default();
+    /// use session_tower::bridge::{Bridge, OldCookie};
+    ///
+    /// let two_weeks = Duration::from_secs(14 * 24 * 60 * 60);
+    /// let bridge = Bridge::new(layer)
+    ///     .user_at("user_id", "")
+    ///     .adopting(old_store, OldCookie::plain("id"), two_weeks);
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn adopting<Version>(
+        mut self,
+        store: impl PeerStore<Version>,
+        cookie: OldCookie,
+        lifetime: Duration,
+    ) -> Self {
+        let name = cookie.cookie.clone();
+        self.old = Some((name, adoption::old_store(store, cookie, lifetime)));
+        self.with(|_| {})
+    }
+
+    /// Changes the settings. The adoption depends on them, in whichever order they are given.
+    fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
+        change(Arc::make_mut(&mut self.settings));
+        if let Some((cookie, store)) = &self.old {
+            let adoption = store.adoption(self.layer.sessions(), &self.settings);
+            self.layer = self.layer.with_adoption(cookie.clone(), adoption);
+        }
+        self
     }
 }
 

@@ -1,4 +1,5 @@
-//! The `SessionStore` of tower-sessions for one request, written once for all its versions.
+//! Everything that names a type of tower-sessions, written once for all its versions: above all,
+//! the `SessionStore` behind the `Session` of one request.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -71,8 +72,8 @@ macro_rules! version {
             use futures_util::FutureExt;
             use http::Extensions;
             use parking_lot::Mutex;
-            use session_core::SessionError;
-            use session_core::adapter::bridge::{Ending, Expiry, Mirror};
+            use session_core::adapter::bridge::{Ending, Expiry, Mirror, OldSession};
+            use session_core::{BoxError, SessionError};
             use $peer::session::{Id, Record};
             use $peer::session_store::{Error, Result as StoreResult};
             use $peer::{Session, SessionStore};
@@ -80,6 +81,29 @@ macro_rules! version {
             use super::{
                 DEFAULT_LIFE, PeerExpiry, RequestStore, date_of, entries_of, timestamp_of,
             };
+            use crate::bridge::PeerStore;
+
+            impl<S: SessionStore> PeerStore<Session> for S {
+                async fn find(&self, id: &str) -> Result<Option<OldSession>, BoxError> {
+                    let Ok(id) = id.parse::<Id>() else {
+                        return Ok(None);
+                    };
+                    let record = match self.load(&id).await {
+                        // No later attempt can read it, so it must not be taken for an outage.
+                        Err(Error::Decode(_)) => {
+                            tracing::warn!("a session of tower-sessions cannot be decoded");
+                            None
+                        }
+                        loaded => loaded?,
+                    };
+                    Ok(record.map(|record| OldSession {
+                        id: id.0.to_le_bytes().into(),
+                        entries: entries_of(&record.data),
+                        expires_at: Some(timestamp_of(record.expiry_date)),
+                        is_id_shared: false,
+                    }))
+                }
+            }
 
             impl PeerExpiry for $peer::Expiry {
                 fn into_expiry(self) -> Expiry {

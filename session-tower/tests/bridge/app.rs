@@ -107,7 +107,7 @@ async fn steps(
     Ok(read.join(","))
 }
 
-fn routes() -> Router {
+pub(crate) fn routes() -> Router {
     let socket = async |session: Session| Extension(session);
     let flash = async |Path(text): Path<String>, messages: Messages, auth: AuthSession| {
         match text.as_str() {

@@ -29,7 +29,8 @@ pub(crate) fn visible_entries<'a>(
     pending: &'a Change,
 ) -> BTreeMap<&'a str, &'a str> {
     let stored = record.into_iter().flat_map(Record::entries);
-    let mut entries: BTreeMap<_, _> = stored.filter(|_| !pending.clears()).collect();
+    let is_shown = |(name, _): &(&str, &str)| !pending.clears() && !is_reserved(name);
+    let mut entries: BTreeMap<_, _> = stored.filter(is_shown).collect();
     for (name, value) in pending.edits() {
         match value {
             Some(value) => entries.insert(name.as_str(), value.as_str()),

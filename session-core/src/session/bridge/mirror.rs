@@ -295,10 +295,8 @@ impl Mirror {
         let mut sign_in = SignIn::new(sessions.begin_sign_in(user).await?)
             .from_any_origin()
             .label("device", sessions.client().device());
-        let has_timeouts = sessions.shared.timeouts.is_some();
-        let default = Some(settings.default_expiry).filter(|_| !has_timeouts);
-        if let Some(expiry) = expiry.or(settings.expiry).or(default) {
-            sign_in.options.is_remembered = !matches!(expiry, Expiry::OnSessionEnd(_));
+        if let Some(expiry) = expiry.or(settings.sign_in_expiry(sessions)) {
+            sign_in.options.is_remembered = expiry.outlives_browser();
             sign_in = sign_in.timeouts(expiry.timeouts(sessions));
         }
 

@@ -21,6 +21,10 @@ pub enum Expiry {
 }
 
 impl Expiry {
+    pub(super) const fn outlives_browser(self) -> bool {
+        !matches!(self, Self::OnSessionEnd(_))
+    }
+
     /// The timeouts of a session that begins now.
     pub(super) fn timeouts(self, sessions: &Sessions) -> Timeouts {
         let (life, idle) = match self {
@@ -43,7 +47,7 @@ pub struct Settings {
     /// The life of sessions, if the application has given it to the bridge.
     pub expiry: Option<Expiry>,
     /// The life of a sign-in if neither the bridge nor the [`Sessions`] were given one.
-    pub(super) default_expiry: Expiry,
+    default_expiry: Expiry,
 }
 
 impl Settings {
@@ -63,6 +67,12 @@ impl Settings {
         let is_complete = pointer.is_empty() || pointer.starts_with('/');
         let slash = if is_complete { "" } else { "/" };
         self.user = Some((entry, format!("{slash}{pointer}")));
+    }
+
+    /// Returns the life of a sign-in; `None` if the timeouts of the `Sessions` apply.
+    pub(super) fn sign_in_expiry(&self, sessions: &Sessions) -> Option<Expiry> {
+        let has_timeouts = sessions.shared.timeouts.is_some();
+        (self.expiry).or((!has_timeouts).then_some(self.default_expiry))
     }
 
     /// Returns the name of the entry that names the user.
