@@ -1,6 +1,6 @@
 //! The headers that tell caches what they may keep.
 
-use http::header::{CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
+use http::header::{CACHE_CONTROL, Entry, HeaderMap, HeaderName, HeaderValue, VARY};
 
 /// The value of `Cache-Control` that keeps a response out of shared caches.
 pub(crate) const PRIVATE: HeaderValue = HeaderValue::from_static("private");
@@ -16,8 +16,8 @@ pub(crate) fn forbid(headers: &mut HeaderMap) {
 /// Keeps a response out of shared caches, unless the application's `Cache-Control` says that it is
 /// for them. A response without one gets `default`.
 pub(crate) fn keep_private(headers: &mut HeaderMap, default: HeaderValue) {
-    if !headers.contains_key(CACHE_CONTROL) {
-        headers.insert(CACHE_CONTROL, default);
+    if let Entry::Vacant(entry) = headers.entry(CACHE_CONTROL) {
+        entry.insert(default);
     } else if !lists(headers, &CACHE_CONTROL, &["private", "no-store"]) {
         let is_for_shared_caches = items(headers, &CACHE_CONTROL).any(|directive| {
             let name = directive.split(|byte| *byte == b'=').next();
@@ -33,7 +33,9 @@ pub(crate) fn keep_private(headers: &mut HeaderMap, default: HeaderValue) {
 
 /// Tells caches that a response depends on the request's header `name`.
 pub(crate) fn vary(headers: &mut HeaderMap, name: &HeaderName) {
-    if !lists(headers, &VARY, &["*", name.as_str()]) {
+    if let Entry::Vacant(entry) = headers.entry(VARY) {
+        entry.insert(name.clone().into());
+    } else if !lists(headers, &VARY, &["*", name.as_str()]) {
         add(headers, VARY, name.clone().into());
     }
 }
@@ -62,12 +64,8 @@ fn add(headers: &mut HeaderMap, name: HeaderName, item: HeaderValue) {
         line.extend_from_slice(value.as_bytes());
         line.extend_from_slice(b", ");
     }
-    if line.is_empty() {
-        headers.insert(name, item);
-    } else {
-        line.extend_from_slice(item.as_bytes());
-        headers.insert(name, HeaderValue::from_bytes(&line).unwrap_or(item));
-    }
+    line.extend_from_slice(item.as_bytes());
+    headers.insert(name, HeaderValue::from_bytes(&line).unwrap_or(item));
 }
 
 /// Returns `true` if the header `name` has one of `words` as an item.

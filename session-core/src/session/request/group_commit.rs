@@ -4,7 +4,8 @@
 //! a few at a time go to the store, and the others wait here and are merged. This is above the
 //! store, so it works with every store and layer.
 
-use std::collections::HashMap;
+use std::collections::hash_map::{Entry, HashMap};
+use std::hash::{Hash, Hasher};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -24,7 +25,15 @@ const WAITING: usize = 4096;
 
 /// What changes must have in common to be merged: the session, and the secrets that they present
 /// and promote. So the request of a revoked cookie cannot join that of a valid one.
-type Key = (SessionId, [Option<[u8; 32]>; 2]);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Key(SessionId, [Option<[u8; 32]>; 2]);
+
+/// A session has few secrets, and hashing them would take a twentieth of a request that writes.
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.0.hash(hasher);
+    }
+}
 
 type Reply = Result<ApplyOutcome, StoreError>;
 
@@ -77,7 +86,7 @@ impl Sessions {
 
     fn admit_change(&self, id: SessionId, change: &Change, seen: &Record) -> Admission {
         let secrets = [change.presented(), change.promotion()];
-        let key = (id, secrets.map(|it| it.map(|hash| *hash.as_bytes())));
+        let key = Key(id, secrets.map(|it| it.map(|hash| *hash.as_bytes())));
         let mut queues = self.shared.queues.0.lock();
         let queue = queues.entry(key).or_default();
         if queue.in_flight < IN_FLIGHT {
@@ -152,9 +161,10 @@ struct Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         let mut queues = self.sessions.shared.queues.0.lock();
-        let Some(queue) = queues.get_mut(&self.key) else {
+        let Entry::Occupied(mut entry) = queues.entry(self.key) else {
             return;
         };
+        let queue = entry.get_mut();
         let waiting = std::mem::take(&mut queue.waiting);
         let runtime = (!waiting.is_empty()).then(tokio::runtime::Handle::try_current);
         if let Some(Ok(runtime)) = runtime {
@@ -172,7 +182,7 @@ impl Drop for Permit {
         }
         queue.in_flight -= 1;
         if queue.in_flight == 0 {
-            queues.remove(&self.key);
+            entry.remove();
         }
     }
 }

@@ -182,6 +182,27 @@ impl Sessions {
         // The store may have forgotten by now what replaced the secret since the request arrived.
         let is_late = now >= arrived_at + REMEMBERED;
         let arrived_at = arrived_at.max(now - LONGEST_REQUEST);
+        let only = match presented.tokens.as_slice() {
+            [only] => match self.find(only, presented, arrived_at, freshness).await {
+                Ok(Found::Accepted(live)) => return Ok(Judgement::accepted(live)),
+                found => Some(found),
+            },
+            _ => None,
+        };
+        // Boxed, because it is rare, and would make the future of every load larger.
+        Box::pin(self.judge_all(presented, only, arrived_at, is_late, freshness)).await
+    }
+
+    /// Judges a request with several tokens, or with one that is not accepted. `only` is what was
+    /// found for that one.
+    async fn judge_all(
+        &self,
+        presented: &Presented,
+        mut only: Option<Result<Found, StoreError>>,
+        arrived_at: Timestamp,
+        is_late: bool,
+        freshness: Freshness,
+    ) -> Result<Judgement, SessionError> {
         let (mut superseded, mut orphaned) = (None, None);
         let (mut failed, mut is_uncertain, mut has_ended) = (None, false, false);
         for tokens in [&presented.tokens, &presented.former] {
@@ -189,11 +210,11 @@ impl Sessions {
             // planted one.
             let (mut accepted, mut reused) = (None::<Live>, Vec::new());
             let find = |token| self.find(token, presented, arrived_at, freshness);
-            let (only, several) = match tokens.as_slice() {
-                [only] => (Some(find(only).await), Vec::new()),
-                all => (None, join_all(all.iter().map(find)).await),
+            let all = match only.take() {
+                Some(found) => vec![found],
+                None => join_all(tokens.iter().map(find)).await,
             };
-            for found in only.into_iter().chain(several) {
+            for found in all {
                 match found {
                     Ok(Found::Accepted(live)) => accepted = Some(self.latest(accepted, live)),
                     Ok(Found::Superseded(id, record)) => {

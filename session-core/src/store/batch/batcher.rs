@@ -262,8 +262,12 @@ impl<S: BatchSender> Shared<S> {
         };
         batch.remove_late(|| self.timed_out(Applied::No));
         let deadline = batch.deadline()?;
-        let sending = self.sender.send(connection, batch.operations());
-        match deadline.within(sending).await {
+        let replies = {
+            // Pinned here, or the future of the wait would hold it twice.
+            let sending = pin!(self.sender.send(connection, batch.operations()));
+            deadline.within(sending).await
+        };
+        match replies {
             Some(Ok(replies)) => batch.reply(replies),
             Some(Err(BatchFailure::OneOfThem(error)))
                 if error.applied() == Applied::No && batch.operations().len() > 1 =>
