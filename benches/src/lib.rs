@@ -30,7 +30,6 @@ mod stores;
 mod subject;
 mod table;
 mod tokens;
-mod visits;
 mod weight;
 
 pub use cluster::{
@@ -39,7 +38,7 @@ pub use cluster::{
 };
 pub use group::{Filter, Group, Service, Serving};
 pub use growth::GrowthRow;
-pub use http::{HTTP, OpenSite, Site, SiteRow, SiteSetup, Tier, serve, try_out};
+pub use http::{App, HTTP, OpenSite, Site, SiteSetup, Tier, User, ignore, try_out};
 pub use payload::{COUNTER, Payload};
 pub use run::Bench;
 pub use stores::{IN_FLIGHT, Length, Row, SIZES, measure};

@@ -34,8 +34,9 @@ pub struct Bench {
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench")]
 struct Options {
-    /// The part to measure, such as memory, redis/load, postgres/write/2KB/64, http, cluster,
-    /// cluster/heal, tokens, bytes or growth; everything but growth by default
+    /// The part to measure, such as memory, redis/load, postgres/write/2KB/64, http,
+    /// http/process, http/network/redis, cluster, cluster/heal, tokens, bytes or growth; everything
+    /// but growth by default
     #[arg(default_value = "")]
     filter: String,
     /// Runs a short version, for a first impression
@@ -54,6 +55,12 @@ struct Options {
     /// A Markdown file in which the tables are updated
     #[arg(long)]
     page: Option<PathBuf>,
+    /// Only counts the instructions that our layer adds to a request, as a ratio to the router's
+    #[arg(long)]
+    instructions: bool,
+    /// Sends the requests of this job, for valgrind to count their instructions
+    #[arg(long, hide = true)]
+    counted: Option<String>,
     /// Only measures the memory of this store, in this process
     #[arg(long, hide = true)]
     weigh: Option<String>,
@@ -85,6 +92,12 @@ impl Bench {
     /// If something that is measured fails.
     pub fn main(&self) {
         let options = Options::parse();
+        if options.instructions {
+            return print!("{}", http::instructions::ratios(&self.sites));
+        }
+        if let Some(job) = &options.counted {
+            return http::instructions::run(&self.sites, job);
+        }
         // The results are for two cores.
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
@@ -188,7 +201,7 @@ impl Results {
     fn tables(&self) -> String {
         [
             table::stores(&self.stores),
-            table::http(&self.http),
+            http::tables(&self.http),
             table::clusters(&self.clusters),
             table::bytes(&self.bytes),
             table::tokens(&self.tokens),

@@ -3,7 +3,6 @@
 use std::fmt::{Display, Write as _};
 
 use crate::cluster::ClusterRow;
-use crate::http::{SiteRow, Tier};
 use crate::statistics::{ratio, shown};
 use crate::stores::{IN_FLIGHT, Row, SIZES};
 use crate::subject::{Operation, Role};
@@ -87,49 +86,6 @@ fn times(rows: &[&Row], ours: &str, other: &str, bytes: usize, in_flight: usize)
         Some(row.rate)
     };
     Some(format!("×{}", shown(ratio(rate(ours)?, rate(other)?)?)))
-}
-
-/// The tables of the HTTP level.
-#[must_use]
-pub(crate) fn http(rows: &[SiteRow]) -> String {
-    let mut text = String::new();
-    let mut routes: Vec<&str> = rows.iter().map(|row| row.route).collect();
-    routes.dedup();
-    for route in routes {
-        let rows: Vec<&SiteRow> = rows.iter().filter(|row| row.route == route).collect();
-        let none = rows.iter().find(|row| row.tier == Tier::None);
-        let _ = writeln!(
-            text,
-            "| http, {route} | thousand a second | p50 µs | p99 µs | to no session | to the best peer |\n|---|---|---|---|---|---|"
-        );
-        for row in &rows {
-            let to = |other: Option<f64>| {
-                let times = ratio(row.rate, other?)?;
-                Some(format!("×{}", shown(times)))
-            };
-            let best = best_peer(&rows, row.tier).map(|peer| peer.rate);
-            let _ = writeln!(
-                text,
-                "| {} | {} | {} | {} | {} | {} |",
-                row.site,
-                shown(row.rate / 1e3),
-                shown(row.p50 * 1e6),
-                shown(row.p99 * 1e6),
-                to(none.map(|none| none.rate)).unwrap_or_default(),
-                to(best.filter(|_| row.role == Role::Ours)).unwrap_or_default(),
-            );
-        }
-        text.push('\n');
-    }
-    text
-}
-
-/// The fastest site of another project that keeps its sessions in the same place.
-fn best_peer<'a>(rows: &[&'a SiteRow], tier: Tier) -> Option<&'a SiteRow> {
-    rows.iter()
-        .copied()
-        .filter(|row| row.tier == tier && row.role == Role::Peer)
-        .max_by(|one, other| one.rate.total_cmp(&other.rate))
 }
 
 /// The table of clusters: a line for each metric, a column for each subject.

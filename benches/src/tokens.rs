@@ -9,7 +9,9 @@ use aws_lc_rs::signature::{
     ECDSA_P256_SHA256_FIXED, ED25519, ParsedPublicKey, RSA_PKCS1_2048_8192_SHA256,
 };
 use axum::Router;
-use axum::http::header::AUTHORIZATION;
+use axum::body::Body;
+use axum::http::header::{AUTHORIZATION, HOST};
+use axum::http::{HeaderValue, Request, StatusCode};
 use axum::routing::get;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -25,13 +27,13 @@ use session_tower::SessionLayer;
 use session_tower::tokens::{Bearer, Stateless};
 use store_layers::Cached;
 use store_memory::MemoryStore;
+use tower::ServiceExt as _;
 
 use crate::group::Filter;
 use crate::statistics::median;
 use crate::stopwatch::{ProcessorTime, Stopwatch};
 use crate::stores::Length;
 use crate::subject::Role;
-use crate::visits::{Visitor, repeated};
 
 /// The name of this measurement in tables and filters.
 pub(crate) const TOKENS: &str = "tokens";
@@ -58,18 +60,10 @@ pub enum TokenMetric {
     Bearer,
     /// A load that this `Cached` answers from memory.
     CachedHit,
-    /// A request with a session's cookie to a router without sessions.
-    Bare,
-    /// The same behind the layer, with a handler that does not use the session.
-    Unused,
-    /// The same, with a handler that reads an entry.
-    Read,
-    /// The same, with a handler that reads and writes an entry.
-    Count,
 }
 
 impl TokenMetric {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 8] = [
         Self::Hs256,
         Self::Hs256Claims,
         Self::EdDsa,
@@ -78,10 +72,6 @@ impl TokenMetric {
         Self::Stateless,
         Self::Bearer,
         Self::CachedHit,
-        Self::Bare,
-        Self::Unused,
-        Self::Read,
-        Self::Count,
     ];
 
     /// The metric's line in the table.
@@ -95,10 +85,6 @@ impl TokenMetric {
             Self::Stateless => "a request in this process, for `Stateless`",
             Self::Bearer => "the same for `Bearer`, with a store behind `Cached`",
             Self::CachedHit => "a hit of this `Cached`",
-            Self::Bare => "a request with a cookie, to a router without sessions",
-            Self::Unused => "the same behind the layer, for a handler without the session",
-            Self::Read => "the same, for a handler that reads an entry in memory",
-            Self::Count => "the same, for a handler that reads and writes an entry",
         }
     }
 
@@ -138,7 +124,6 @@ pub struct IssuedToken {
     tokens: Tokens,
     session: SessionId,
     store: Cached<MemoryStore>,
-    visitor: Visitor,
 }
 
 impl IssuedToken {
@@ -170,7 +155,6 @@ impl IssuedToken {
             session: session.id().await.unwrap().unwrap(),
             tokens,
             store,
-            visitor: Visitor::new().await,
         }
     }
 }
@@ -231,9 +215,6 @@ fn ours(metric: TokenMetric, issued: &IssuedToken) -> Checks {
         TokenMetric::Stateless => requests("/stateless", issued),
         TokenMetric::Bearer => requests("/bearer", issued),
         TokenMetric::CachedHit => hits(issued),
-        TokenMetric::Bare | TokenMetric::Unused | TokenMetric::Read | TokenMetric::Count => {
-            issued.visitor.requests(metric)
-        }
         TokenMetric::Hs256Claims => checks(move || {
             let token = tokens.verify(&token).unwrap();
             black_box(token.claims::<ShopClaims>().unwrap());
@@ -254,8 +235,20 @@ fn requests(path: &'static str, issued: &IssuedToken) -> Checks {
         .route("/stateless", get(stateless))
         .route("/bearer", get(bearer))
         .layer(layer.with_tokens(issued.tokens.clone()));
-    let token = format!("Bearer {}", issued.token);
-    repeated(path, router, (AUTHORIZATION, token.parse().unwrap()))
+    // As a server does, once for a connection.
+    let router: Router = router.with_state(());
+    let token: HeaderValue = format!("Bearer {}", issued.token).parse().unwrap();
+    Box::new(move |times| {
+        let (router, token) = (router.clone(), token.clone());
+        Box::pin(async move {
+            for _ in 0..times {
+                let request = Request::get(path).header(HOST, "127.0.0.1:3000");
+                let request = request.header(AUTHORIZATION, &token).body(Body::empty());
+                let response = router.clone().oneshot(request.unwrap()).await.unwrap();
+                assert_eq!(response.status(), StatusCode::OK);
+            }
+        })
+    })
 }
 
 fn hits(issued: &IssuedToken) -> Checks {

@@ -56,7 +56,7 @@ async fn every_metric_of_a_token_is_measured() {
         rows.count()
     };
     let counts: Vec<usize> = subjects.iter().map(of).collect();
-    assert_eq!(counts, [12, 3], "{rows:#?}");
+    assert_eq!(counts, [8, 3], "{rows:#?}");
 }
 
 /// Writes and ends reach other nodes, also after a node was partitioned.

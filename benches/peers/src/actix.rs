@@ -1,13 +1,14 @@
-//! actix-session.
+//! actix-session, and actix-identity.
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::hint::black_box;
 
+use actix_identity::{Identity, IdentityMiddleware};
 use actix_session::storage::{CookieSessionStore, RedisSessionStore, SessionKey, SessionStore};
 use actix_session::{Session, SessionMiddleware};
 use actix_web::cookie::Key;
-use actix_web::{App, HttpServer, web};
-use benches::{COUNTER, Contender, Payload, Role, Setup, Site, Subject, Tier};
+use actix_web::{HttpMessage as _, HttpRequest, HttpServer, web};
+use benches::{App, COUNTER, Contender, Payload, Role, Setup, Site, Subject, Tier, User};
 use parking_lot::Mutex;
 use time::Duration;
 
@@ -73,18 +74,24 @@ pub(crate) fn redis() -> Contender {
 async fn site<S: SessionStore + 'static>(
     store: impl Fn() -> S + Clone + Send + 'static,
     payload: Payload,
-) -> SocketAddr {
+) -> App {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let key = Key::generate();
     std::thread::spawn(move || {
         actix_web::rt::System::new().block_on(async move {
             let application = move || {
-                App::new()
+                let with_users = web::scope("/user")
+                    .wrap(IdentityMiddleware::default())
+                    .route("/start", web::get().to(sign_in))
+                    .route("/read", web::get().to(user_read))
+                    .route("/count", web::get().to(user_count));
+                actix_web::App::new()
                     .app_data(web::Data::new(payload.clone()))
                     .wrap(SessionMiddleware::new(store(), key.clone()))
                     .route("/start", web::get().to(start))
                     .route("/read", web::get().to(read))
                     .route("/count", web::get().to(count))
+                    .service(with_users)
             };
             let server = HttpServer::new(application)
                 .workers(2)
@@ -95,7 +102,7 @@ async fn site<S: SessionStore + 'static>(
             server.run().await.unwrap();
         });
     });
-    receiver.await.unwrap()
+    App::Listening(receiver.await.unwrap())
 }
 
 async fn start(session: Session, payload: web::Data<Payload>) -> &'static str {
@@ -108,14 +115,34 @@ async fn start(session: Session, payload: web::Data<Payload>) -> &'static str {
 
 async fn read(session: Session) -> String {
     let visits: Option<u64> = session.get(COUNTER).unwrap();
-    visits.unwrap_or_default().to_string()
+    visits.unwrap().to_string()
 }
 
 async fn count(session: Session) -> String {
     let visits: Option<u64> = session.get(COUNTER).unwrap();
-    let visits = visits.unwrap_or_default() + 1;
+    let visits = visits.unwrap() + 1;
     session.insert(COUNTER, visits).unwrap();
     visits.to_string()
+}
+
+async fn sign_in(
+    request: HttpRequest,
+    session: Session,
+    payload: web::Data<Payload>,
+) -> &'static str {
+    Identity::login(&request.extensions(), User::next().id).unwrap();
+    start(session, payload).await
+}
+
+/// actix-identity keeps the id alone, so it does not notice a new password.
+async fn user_read(identity: Identity, session: Session) -> String {
+    black_box(User::with_id(&identity.id().unwrap()));
+    read(session).await
+}
+
+async fn user_count(identity: Identity, session: Session) -> String {
+    black_box(User::with_id(&identity.id().unwrap()));
+    count(session).await
 }
 
 /// The sites on Redis and with sessions in the cookie. With the latter, a request does not see the

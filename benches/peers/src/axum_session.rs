@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::fmt::Debug;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ::axum_session::{
@@ -11,7 +10,7 @@ use ::axum_session::{
 use axum::Router;
 use axum::routing::get;
 use axum_session_redispool::SessionRedisPool;
-use benches::{COUNTER, Contender, Payload, Role, Site, Subject, Tier, serve};
+use benches::{App, COUNTER, Contender, Payload, Role, Site, Subject, Tier};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
@@ -92,7 +91,7 @@ pub(crate) fn redis() -> Contender {
     })
 }
 
-async fn site<P>(pool: Option<P>, payload: Payload) -> SocketAddr
+async fn site<P>(pool: Option<P>, payload: Payload) -> App
 where
     P: DatabasePool + Clone + Debug + Send + Sync + 'static,
 {
@@ -108,21 +107,21 @@ where
         .route("/start", get(start))
         .route("/read", get(read::<P>))
         .route("/count", get(count::<P>));
-    serve(routes.layer(SessionLayer::new(store.unwrap()))).await
+    App::Router(routes.layer(SessionLayer::new(store.unwrap())))
 }
 
 async fn read<P>(session: Session<P>) -> String
 where
     P: DatabasePool + Clone + Debug + Send + Sync + 'static,
 {
-    session.get::<u64>(COUNTER).unwrap_or_default().to_string()
+    session.get::<u64>(COUNTER).unwrap().to_string()
 }
 
 async fn count<P>(session: Session<P>) -> String
 where
     P: DatabasePool + Clone + Debug + Send + Sync + 'static,
 {
-    let visits = session.get::<u64>(COUNTER).unwrap_or_default() + 1;
+    let visits = session.get::<u64>(COUNTER).unwrap() + 1;
     session.set(COUNTER, visits);
     visits.to_string()
 }
@@ -141,4 +140,5 @@ pub(crate) fn sites() -> [Site; 2] {
             |setup| async move { site(Some(pool(&setup.redis)), setup.payload).await },
         ),
     ]
+    .map(Site::without_users)
 }

@@ -1,21 +1,30 @@
 //! tower-sessions: the memory store in the newest version, and the other stores in the newest
-//! version that supports them.
+//! version that supports them. Each has the version of axum-login that goes with it.
 
 use std::any::Any;
-use std::net::SocketAddr;
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::Router;
 use axum::routing::get;
-use benches::{COUNTER, Contender, Payload, Role, Setup, Site, Subject, Tier, Weight, serve};
+use benches::{
+    App, COUNTER, Contender, Payload, Role, Setup, Site, Subject, Tier, User, Weight, ignore,
+};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use time::{Duration, OffsetDateTime};
 
+#[derive(Clone, Debug)]
+struct Account(User);
+
+#[derive(Clone)]
+struct Accounts;
+
 /// Defines the subject for both versions, whose traits look the same but are different types.
 macro_rules! subject {
-    ($tower_sessions:ident) => {
+    ($tower_sessions:ident, $axum_login:ident) => {
         use super::*;
+        use ::$axum_login::{AuthManagerLayerBuilder, AuthSession, AuthUser, AuthnBackend};
         use ::$tower_sessions::session::{Id, Record};
         use ::$tower_sessions::{Session, SessionManagerLayer, SessionStore};
 
@@ -92,28 +101,75 @@ macro_rules! subject {
             Box::new(peer)
         }
 
-        async fn site(store: impl SessionStore + Clone, payload: Payload) -> SocketAddr {
+        impl AuthUser for Account {
+            type Id = String;
+
+            fn id(&self) -> String {
+                self.0.id.clone()
+            }
+
+            fn session_auth_hash(&self) -> &[u8] {
+                self.0.password_hash.as_bytes()
+            }
+        }
+
+        impl AuthnBackend for Accounts {
+            type User = Account;
+            type Credentials = ();
+            type Error = Infallible;
+
+            async fn authenticate(&self, (): ()) -> Result<Option<Account>, Infallible> {
+                Ok(None)
+            }
+
+            async fn get_user(&self, id: &String) -> Result<Option<Account>, Infallible> {
+                Ok(Some(Account(User::with_id(id))))
+            }
+        }
+
+        /// Only the routes below `/user` pay for axum-login.
+        async fn site(store: impl SessionStore + Clone, payload: Payload) -> App {
             let start = move |session: Session| async move {
                 for (name, value) in &payload.entries {
                     let value: Value = serde_json::from_str(value).unwrap();
                     session.insert(name, value).await.unwrap();
                 }
             };
+            let fill = start.clone();
+            let sign_in = move |auth: AuthSession<Accounts>, session: Session| async move {
+                log_in(auth).await;
+                fill(session).await;
+            };
+            let user_read = async |auth: AuthSession<Accounts>, session: Session| {
+                user(auth).await.unwrap();
+                read(session).await
+            };
+            let user_count = async |auth: AuthSession<Accounts>, session: Session| {
+                user(auth).await.unwrap();
+                count(session).await
+            };
+            let sessions = SessionManagerLayer::new(store);
+            let with_users = Router::new()
+                .route("/user/start", get(sign_in))
+                .route("/user/read", get(user_read))
+                .route("/user/count", get(user_count))
+                .layer(AuthManagerLayerBuilder::new(Accounts, sessions.clone()).build());
             let routes = Router::new()
                 .route("/start", get(start))
+                .route("/ignore", get(ignore))
                 .route("/read", get(read))
                 .route("/count", get(count));
-            serve(routes.layer(SessionManagerLayer::new(store))).await
+            App::Router(routes.layer(sessions).merge(with_users))
         }
 
         async fn read(session: Session) -> String {
             let visits: Option<u64> = session.get(COUNTER).await.unwrap();
-            visits.unwrap_or_default().to_string()
+            visits.unwrap().to_string()
         }
 
         async fn count(session: Session) -> String {
             let visits: Option<u64> = session.get(COUNTER).await.unwrap();
-            let visits = visits.unwrap_or_default() + 1;
+            let visits = visits.unwrap() + 1;
             session.insert(COUNTER, visits).await.unwrap();
             visits.to_string()
         }
@@ -122,7 +178,15 @@ macro_rules! subject {
 
 /// The newest version of tower-sessions.
 pub(crate) mod newest {
-    subject!(tower_sessions);
+    subject!(tower_sessions, axum_login);
+
+    async fn log_in(auth: AuthSession<Accounts>) {
+        auth.login(&Account(User::next())).await.unwrap();
+    }
+
+    async fn user(auth: AuthSession<Accounts>) -> Option<Account> {
+        auth.user().await
+    }
 
     pub(crate) fn memory() -> Contender {
         Contender::new("tower-sessions memory", Role::Peer, |setup| async move {
@@ -149,12 +213,13 @@ pub(crate) mod newest {
         Site::new("tower-sessions memory", Role::Peer, Tier::Memory, |setup| {
             site(::tower_sessions::MemoryStore::default(), setup.payload)
         })
+        .also_in_process()
     }
 }
 
 /// The newest version of tower-sessions that the published stores support.
 pub(crate) mod for_stores {
-    subject!(tower_sessions_for_stores);
+    subject!(tower_sessions_for_stores, axum_login_for_stores);
 
     use tower_sessions_redis_store::fred::prelude::{ClientLike as _, Config, Pool};
     use tower_sessions_sqlx_store::sqlx::{MySqlPool, PgPool};
@@ -164,6 +229,14 @@ pub(crate) mod for_stores {
     use tower_sessions_sqlx_store::{MySqlStore, PostgresStore, SqliteStore};
 
     use crate::sqlx_sqlite;
+
+    async fn log_in(mut auth: AuthSession<Accounts>) {
+        auth.login(&Account(User::next())).await.unwrap();
+    }
+
+    async fn user(auth: AuthSession<Accounts>) -> Option<Account> {
+        auth.user
+    }
 
     /// Opens the store with a pool of six connections, as in its documentation.
     async fn redis_store(url: &str) -> RedisStore {

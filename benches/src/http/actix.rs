@@ -1,15 +1,14 @@
 //! The same application on actix-web, with our middleware and without sessions.
 
-use std::net::SocketAddr;
-
-use actix_web::{App, HttpServer, web};
-use session_actix::{Session, SessionMiddleware, SessionRejection, Sessions};
+use actix_web::{HttpServer, web};
+use session_actix::{Current, SameOrigin, Session, SessionMiddleware};
 use session_core::store::SessionStore;
 use store_memory::MemoryStore;
-use store_redis::RedisStore;
 
-use super::{Site, SiteSetup, Tier};
-use crate::payload::{COUNTER, Payload};
+use super::app::{self, count, ignore, read, redis};
+use super::user::User;
+use super::{App, ROUTES, Site, SiteSetup, Tier};
+use crate::payload::Payload;
 use crate::subject::Role;
 
 /// Serves an application on two threads, like the sites on axum. A macro, because the type of an
@@ -26,7 +25,7 @@ macro_rules! serve {
                 server.run().await.unwrap();
             });
         });
-        async { receiver.await.unwrap() }
+        async { App::Listening(receiver.await.unwrap()) }
     }};
 }
 
@@ -34,69 +33,46 @@ impl Site {
     /// The sites on actix-web.
     pub(super) fn on_actix() -> [Self; 3] {
         [
+            Self::new("no session, actix-web", Role::Floor, Tier::None, |_| {
+                serve!(|| {
+                    let add =
+                        |app: actix_web::App<_>, route| app.route(route, web::get().to(ignore));
+                    ROUTES.into_iter().fold(actix_web::App::new(), add)
+                })
+            }),
+            Self::new("session-actix, memory", Role::Ours, Tier::Memory, |it| {
+                ours(MemoryStore::new(), it)
+            }),
             Self::new(
-                "no session at all, actix-web",
-                Role::Floor,
-                Tier::None,
-                |_| {
-                    let answer = || async { "1" };
-                    serve!(move || {
-                        App::new()
-                            .route("/read", web::get().to(answer))
-                            .route("/count", web::get().to(answer))
-                    })
-                },
-            ),
-            Self::new(
-                "session-actix, store-memory",
-                Role::Ours,
-                Tier::Memory,
-                |setup| ours(MemoryStore::new(), setup),
-            ),
-            Self::new(
-                "session-actix, store-redis",
+                "session-actix, Redis",
                 Role::Ours,
                 Tier::Redis,
-                |setup| async {
-                    ours(RedisStore::connect(&setup.redis).await.unwrap(), setup).await
-                },
+                |it| async { ours(redis(&it).await, it).await },
             ),
         ]
     }
 }
 
-async fn ours(store: impl SessionStore, setup: SiteSetup) -> SocketAddr {
-    let sessions = SessionMiddleware::new(Sessions::new(store));
+async fn ours(store: impl SessionStore, setup: SiteSetup) -> App {
+    let sessions = SessionMiddleware::new(app::sessions(store))
+        .with_proxies(1)
+        .with_same_origin(SameOrigin::new().with_forwarded(true));
+    let start = async |it: Session, payload: web::Data<Payload>| app::start(&it, &payload).await;
+    let user_read = async |_: Current<User>, it: Session| read(&it).await;
+    let user_count = async |_: Current<User>, it: Session| count(&it).await;
     let serving = serve!(move || {
-        App::new()
+        actix_web::App::new()
             .app_data(web::Data::new(setup.payload.clone()))
             .route("/start", web::get().to(start))
-            .route("/read", web::get().to(read))
-            .route("/count", web::get().to(count))
+            .route("/read", web::get().to(async |it: Session| read(&it).await))
+            .route(
+                "/count",
+                web::get().to(async |it: Session| count(&it).await),
+            )
+            .route("/user/start", web::get().to(start))
+            .route("/user/read", web::get().to(user_read))
+            .route("/user/count", web::get().to(user_count))
             .wrap(sessions.clone())
     });
     serving.await
-}
-
-async fn start(
-    session: Session,
-    payload: web::Data<Payload>,
-) -> Result<&'static str, SessionRejection> {
-    for (name, value) in &payload.entries {
-        let value: serde_json::Value = serde_json::from_str(value).unwrap();
-        session.insert(name.as_str(), &value).await?;
-    }
-    Ok("")
-}
-
-async fn read(session: Session) -> Result<String, SessionRejection> {
-    let visits: Option<u64> = session.get(COUNTER).await?;
-    Ok(visits.unwrap_or_default().to_string())
-}
-
-async fn count(session: Session) -> Result<String, SessionRejection> {
-    let visits: Option<u64> = session.get(COUNTER).await?;
-    let visits = visits.unwrap_or_default() + 1;
-    session.insert(COUNTER, &visits).await?;
-    Ok(visits.to_string())
 }

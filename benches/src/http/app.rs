@@ -1,107 +1,135 @@
 //! An application with our layer on our stores, and the same application without sessions.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::routing::get;
-use session_core::Sessions;
 use session_core::store::SessionStore;
-use session_tower::SessionLayer;
-use session_tower::{Session, SessionRejection};
+use session_core::{SessionHandle, Sessions};
+use session_tower::{Current, SameOrigin, Session, SessionLayer};
+use store_layers::Cached;
 use store_memory::MemoryStore;
 use store_postgres::PostgresStore;
 use store_redis::RedisStore;
 
-use super::{Site, SiteSetup, Tier};
+use super::user::{Accounts, User};
+use super::{App, IGNORE, ROUTES, Site, SiteSetup, Tier};
 use crate::payload::{COUNTER, Payload};
 use crate::subject::Role;
 
 impl Site {
-    /// The sites with our stores, and the one without sessions.
+    /// The sites with our stores, and those without sessions.
     #[must_use]
     pub fn all() -> Vec<Self> {
         let on_axum = [
-            Site::new("no session at all", Role::Floor, Tier::None, |_| {
-                let answer = || async { "1" };
-                serve(
-                    Router::new()
-                        .route("/read", get(answer))
-                        .route("/count", get(answer)),
-                )
-            }),
-            Site::new(
-                "session-tower, store-memory",
+            Self::new("no session, axum", Role::Floor, Tier::None, |_| async {
+                let routes = ROUTES.into_iter().chain([IGNORE]);
+                let add = |router: Router, route| router.route(route, get(ignore));
+                App::Router(routes.fold(Router::new(), add))
+            })
+            .also_in_process(),
+            Self::new(
+                "session-tower, memory",
                 Role::Ours,
                 Tier::Memory,
-                |setup| ours(MemoryStore::new(), setup),
-            ),
-            Site::new(
-                "session-tower, store-redis",
+                |it| async { ours(MemoryStore::new(), it) },
+            )
+            .also_in_process(),
+            Self::new(
+                "session-tower, Redis",
                 Role::Ours,
                 Tier::Redis,
-                |setup| async {
-                    ours(RedisStore::connect(&setup.redis).await.unwrap(), setup).await
-                },
+                |it| async { ours(redis(&it).await, it) },
             ),
-            Site::new(
-                "session-tower, store-postgres",
+            Self::new(
+                "session-tower, `Cached` Redis",
+                Role::Ours,
+                Tier::Redis,
+                |it| async { ours(cached(redis(&it).await), it) },
+            ),
+            Self::new(
+                "session-tower, PostgreSQL",
                 Role::Ours,
                 Tier::Postgres,
-                |setup| async {
-                    let builder = PostgresStore::builder(setup.postgres.as_str());
-                    builder.migrate().await.unwrap();
-                    ours(builder.connect().await.unwrap(), setup).await
-                },
+                |it| async { ours(postgres(&it).await, it) },
+            ),
+            Self::new(
+                "session-tower, `Cached` PostgreSQL",
+                Role::Ours,
+                Tier::Postgres,
+                |it| async { ours(cached(postgres(&it).await), it) },
             ),
         ];
         on_axum.into_iter().chain(Self::on_actix()).collect()
     }
 }
 
-async fn ours(store: impl SessionStore, setup: SiteSetup) -> SocketAddr {
-    let payload = Arc::new(setup.payload);
-    let routes = Router::new()
-        .route(
-            "/start",
-            get(move |session| start(session, Arc::clone(&payload))),
-        )
-        .route("/read", get(read))
-        .route("/count", get(count));
-    let layer = SessionLayer::new(Sessions::new(store));
-    serve(routes.layer(layer)).await
+pub(super) async fn redis(setup: &SiteSetup) -> RedisStore {
+    RedisStore::connect(&setup.redis).await.unwrap()
 }
 
-async fn start(session: Session, payload: Arc<Payload>) -> Result<&'static str, SessionRejection> {
+async fn postgres(setup: &SiteSetup) -> PostgresStore {
+    let builder = PostgresStore::builder(setup.postgres.as_str());
+    builder.migrate().await.unwrap();
+    builder.connect().await.unwrap()
+}
+
+fn cached<S: SessionStore>(store: S) -> Cached<S> {
+    let cached = Cached::builder(store, Duration::from_secs(10));
+    cached.start().unwrap()
+}
+
+fn ours(store: impl SessionStore, setup: SiteSetup) -> App {
+    let payload = Arc::new(setup.payload);
+    let start = get(|session: Session| async move { start(&session, &payload).await });
+    let routes = Router::new()
+        .route("/start", start.clone())
+        .route(IGNORE, get(ignore))
+        .route("/read", get(async |it: Session| read(&it).await))
+        .route("/count", get(async |it: Session| count(&it).await))
+        .route("/user/start", start)
+        .route(
+            "/user/read",
+            get(async |_: Current<User>, it: Session| read(&it).await),
+        )
+        .route(
+            "/user/count",
+            get(async |_: Current<User>, it: Session| count(&it).await),
+        );
+    let layer = SessionLayer::new(sessions(store))
+        .with_proxies(1)
+        .with_same_origin(SameOrigin::new().with_forwarded(true));
+    App::Router(routes.layer(layer))
+}
+
+pub(super) fn sessions(store: impl SessionStore) -> Sessions {
+    Sessions::builder(store).users(Accounts).build()
+}
+
+/// The handler of every site that does not use its session.
+pub async fn ignore() -> String {
+    1_u64.to_string()
+}
+
+pub(super) async fn start(session: &SessionHandle, payload: &Payload) -> &'static str {
+    session.sign_in_as(&User::next()).await.unwrap();
     for (name, value) in &payload.entries {
         let value: serde_json::Value = serde_json::from_str(value).unwrap();
-        session.insert(name.as_str(), &value).await?;
+        session.insert(name.as_str(), &value).await.unwrap();
     }
-    Ok("")
+    ""
 }
 
-/// Reads the counter.
-pub(crate) async fn read(session: Session) -> Result<String, SessionRejection> {
-    let visits: Option<u64> = session.get(COUNTER).await?;
-    Ok(visits.unwrap_or_default().to_string())
+pub(super) async fn read(session: &SessionHandle) -> String {
+    let visits: Option<u64> = session.get(COUNTER).await.unwrap();
+    visits.unwrap().to_string()
 }
 
 /// Reads and then writes, like the peers. `update` would count concurrent requests correctly.
-pub(crate) async fn count(session: Session) -> Result<String, SessionRejection> {
-    let visits: Option<u64> = session.get(COUNTER).await?;
-    let visits = visits.unwrap_or_default() + 1;
-    session.insert(COUNTER, &visits).await?;
-    Ok(visits.to_string())
-}
-
-/// Serves a router on a free port until the process ends.
-///
-/// # Panics
-///
-/// If there is no free port.
-pub async fn serve(router: Router) -> SocketAddr {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async { axum::serve(listener, router).await.unwrap() });
-    address
+pub(super) async fn count(session: &SessionHandle) -> String {
+    let visits: Option<u64> = session.get(COUNTER).await.unwrap();
+    let visits = visits.unwrap() + 1;
+    session.insert(COUNTER, &visits).await.unwrap();
+    visits.to_string()
 }

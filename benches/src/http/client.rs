@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
+use super::browser::Browser;
+
 /// A connection to a site.
 #[derive(Debug)]
 pub(super) struct Client(BufReader<TcpStream>);
@@ -14,31 +16,19 @@ impl Client {
         Self(BufReader::new(TcpStream::connect(address).await.unwrap()))
     }
 
-    /// Creates a session and returns its cookies.
-    pub(super) async fn start(&mut self) -> String {
-        let (cookies, _) = self.request("/start", "").await;
-        assert!(!cookies.is_empty(), "no session was made");
-        cookies.join("; ")
-    }
-
-    /// Returns the body of a response, whose status must be 200.
-    pub(super) async fn get(&mut self, path: &str, cookie: &str) -> String {
-        self.request(path, &format!("Cookie: {cookie}\r\n")).await.1
-    }
-
-    /// Returns the cookies that a response sets, and its body.
-    async fn request(&mut self, path: &str, headers: &str) -> (Vec<String>, String) {
-        let head = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n");
+    /// Returns the body of a response, whose status must be 200. The browser keeps its cookies.
+    pub(super) async fn get(&mut self, browser: &mut Browser, path: &str) -> String {
+        let head = browser.request(path);
         self.0.get_mut().write_all(head.as_bytes()).await.unwrap();
         let status = self.line().await;
-        let (mut cookies, mut length) = (Vec::new(), 0);
+        let mut length = 0;
         loop {
             let line = self.line().await;
             let Some((name, value)) = line.split_once(':') else {
                 break;
             };
             match name.to_ascii_lowercase().as_str() {
-                "set-cookie" => cookies.extend(value.trim().split(';').next().map(str::to_owned)),
+                "set-cookie" => browser.keep(value),
                 "content-length" => length = value.trim().parse().unwrap(),
                 _ => {}
             }
@@ -47,7 +37,7 @@ impl Client {
         self.0.read_exact(&mut body).await.unwrap();
         let body = String::from_utf8(body).unwrap();
         assert!(status.contains(" 200 "), "{path}: {status}: {body}");
-        (cookies, body)
+        body
     }
 
     async fn line(&mut self) -> String {

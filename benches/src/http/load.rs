@@ -1,8 +1,10 @@
 //! Load from `wrk`, which takes less CPU time than a client in this process.
 
 use std::net::SocketAddr;
+use std::process::Stdio;
 use std::time::Duration;
 
+use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
 
 /// The script for `wrk`. All connections use the sessions in turn. Its last line of output is read
@@ -10,9 +12,11 @@ use tokio::process::Command;
 const SCRIPT: &str = r#"
 local requests, at = {}, 0
 function init(arguments)
-  for cookie in io.lines(arguments[1]) do
-    requests[#requests + 1] = wrk.format("GET", nil, { Cookie = cookie })
+  for request in io.open(arguments[1]):read("*a"):gmatch(".-\r\n\r\n") do
+    requests[#requests + 1] = request
   end
+  io.write("ready\n")
+  io.flush()
 end
 function request()
   at = at % #requests + 1
@@ -26,7 +30,7 @@ function done(summary, latency)
 end
 "#;
 
-/// A site, and the cookies of its requests.
+/// A site, and its requests.
 #[derive(Debug)]
 pub(super) struct Load {
     address: SocketAddr,
@@ -45,32 +49,37 @@ pub(super) struct LoadMetrics {
 }
 
 impl Load {
-    pub(super) fn new(address: SocketAddr, cookies: &[String]) -> Self {
+    pub(super) fn new(address: SocketAddr, requests: &[String]) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("cookies"), cookies.join("\n")).unwrap();
+        std::fs::write(folder.path().join("requests"), requests.concat()).unwrap();
         std::fs::write(folder.path().join("script.lua"), SCRIPT).unwrap();
         Self { address, folder }
     }
 
-    pub(super) async fn run(&self, route: &str, connections: usize, time: Duration) -> LoadMetrics {
-        let output = Command::new("wrk")
+    pub(super) async fn run(&self, connections: usize, time: Duration) -> LoadMetrics {
+        let mut wrk = Command::new("wrk")
             .args(["--threads", "1", "--timeout", "10s"])
             .args(["--connections", &connections.to_string()])
-            .args(["--duration", &format!("{}s", time.as_secs().max(1))])
+            .args(["--duration", "10s"])
             .arg("--script")
             .arg(self.folder.path().join("script.lua"))
-            .arg(format!("http://{}/{route}", self.address))
+            .arg(format!("http://{}", self.address))
             .arg("--")
-            .arg(self.folder.path().join("cookies"))
+            .arg(self.folder.path().join("requests"))
             .kill_on_drop(true)
-            .output()
-            .await
+            .stdout(Stdio::piped())
+            .spawn()
             .expect("wrk runs: install Debian's wrk, or let cargo xtask bench do so");
+        // Its own duration is in whole seconds, but it also reports when it is interrupted.
+        wrk.stdout.as_mut().unwrap().read_u8().await.unwrap();
+        tokio::time::sleep(time).await;
+        let mut interrupt = Command::new("kill");
+        interrupt.args(["-INT", &wrk.id().unwrap().to_string()]);
+        interrupt.status().await.unwrap();
+        let output = wrk.wait_with_output().await.unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
-        LoadMetrics::read(&text).unwrap_or_else(|| {
-            let errors = String::from_utf8_lossy(&output.stderr);
-            panic!("not every request was answered as it should: {text}{errors}")
-        })
+        let metrics = LoadMetrics::read(&text);
+        metrics.unwrap_or_else(|| panic!("not every request was answered as it should: {text}"))
     }
 }
 

@@ -1,27 +1,34 @@
-//! The measurement of web applications, with requests from another process.
+//! Web applications, measured with a signed-in user's requests, in process and over the network.
 //!
 //! The other methods of `Site` are in `actix` and `app`.
 
 mod actix;
 mod app;
+mod browser;
 mod client;
+mod in_process;
+pub(crate) mod instructions;
 mod load;
+mod network;
+mod table;
+mod user;
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use axum::Router;
 use fastrand::Rng;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 
-pub use self::app::serve;
-pub(crate) use self::app::{count, read};
-use self::client::Client;
-use self::load::{Load, LoadMetrics};
+pub use self::app::ignore;
+use self::browser::Shape;
+pub use self::network::try_out;
+pub(crate) use self::table::tables;
+pub use self::user::User;
 use crate::group::{Filter, Service};
 use crate::payload::Payload;
-use crate::statistics::median;
 use crate::subject::Role;
 
 /// The name of this measurement in tables and filters.
@@ -29,8 +36,9 @@ pub const HTTP: &str = "http";
 
 /// A web application, with or without sessions.
 ///
-/// `GET /start` creates a session with a [`Payload`], `/read` returns its
-/// [`COUNTER`](crate::COUNTER), and `/count` adds one to the counter and returns it.
+/// `GET /start` creates a user's session with a [`Payload`], `/read` returns its
+/// [`COUNTER`](crate::COUNTER), `/count` adds one to the counter and returns it, and `/ignore` does
+/// not use the session. The routes below `/user` do the same for the current [`User`].
 pub struct Site {
     /// Its name in tables.
     pub name: &'static str,
@@ -40,10 +48,21 @@ pub struct Site {
     pub tier: Tier,
     /// Starts the site.
     pub open: OpenSite,
+    has_users: bool,
+    is_in_process: bool,
 }
 
-/// Starts an application and returns its address.
-pub type OpenSite = Box<dyn Fn(SiteSetup) -> BoxFuture<'static, SocketAddr> + Send + Sync>;
+/// A site that has been started.
+#[derive(Debug)]
+pub enum App {
+    /// An application on axum, which can also be called in this process.
+    Router(Router),
+    /// A server on this address.
+    Listening(SocketAddr),
+}
+
+/// Starts an application.
+pub type OpenSite = Box<dyn Fn(SiteSetup) -> BoxFuture<'static, App> + Send + Sync>;
 
 /// The place where a [`Site`] keeps its sessions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -72,6 +91,13 @@ pub struct SiteSetup {
     pub payload: Payload,
 }
 
+impl Tier {
+    /// Returns whether a filter such as `http/network/redis` selects the sites of this tier.
+    fn is_chosen(self, filter: &Filter) -> bool {
+        filter.chooses(&[HTTP, "network", &format!("{self:?}")])
+    }
+}
+
 impl Site {
     /// A site that `open` starts.
     pub fn new<F>(
@@ -81,14 +107,38 @@ impl Site {
         open: impl Fn(SiteSetup) -> F + Send + Sync + 'static,
     ) -> Self
     where
-        F: Future<Output = SocketAddr> + Send + 'static,
+        F: Future<Output = App> + Send + 'static,
     {
         Self {
             name,
             role,
             tier,
             open: Box::new(move |setup| Box::pin(open(setup))),
+            has_users: true,
+            is_in_process: false,
         }
+    }
+
+    /// Marks a site that has no routes below `/user`.
+    #[must_use]
+    pub fn without_users(self) -> Self {
+        Self {
+            has_users: false,
+            ..self
+        }
+    }
+
+    /// Marks a site on axum whose requests are also timed without a network.
+    #[must_use]
+    pub fn also_in_process(self) -> Self {
+        Self {
+            is_in_process: true,
+            ..self
+        }
+    }
+
+    fn has(&self, route: &str) -> bool {
+        self.has_users || !route.starts_with("/user/")
     }
 }
 
@@ -101,52 +151,85 @@ impl fmt::Debug for Site {
     }
 }
 
-/// The results of a site.
+/// The results of one route of a site.
 #[derive(Clone, Debug, Serialize)]
-pub struct SiteRow {
-    /// The route of the requests: `read` or `count`.
-    pub route: &'static str,
-    /// The site.
-    pub site: &'static str,
-    /// The site's role in the comparison.
-    pub role: Role,
-    /// The place of its sessions.
-    pub tier: Tier,
-    /// Requests a second: the median of the rounds.
-    pub rate: f64,
-    /// The median time of a request, in seconds.
-    pub p50: f64,
-    /// The 99th percentile of the time of a request, in seconds.
-    pub p99: f64,
+pub(crate) struct SiteRow {
+    site: &'static str,
+    role: Role,
+    tier: Tier,
+    route: &'static str,
+    /// The shape of requests in this process; `None` for those over the network.
+    shape: Option<Shape>,
+    /// For each round: the seconds of a request in this process, or the requests a second.
+    rounds: Vec<f64>,
+    /// The median and the 99th percentile of a request's seconds, over the network.
+    latency: Option<[f64; 2]>,
+    /// The instructions of a request in this process.
+    instructions: Option<f64>,
 }
 
-/// The measured routes.
-const ROUTES: [&str; 2] = ["read", "count"];
+impl SiteRow {
+    const fn new(site: &Site, route: &'static str, shape: Option<Shape>) -> Self {
+        Self {
+            site: site.name,
+            role: site.role,
+            tier: site.tier,
+            route,
+            shape,
+            rounds: Vec::new(),
+            latency: None,
+            instructions: None,
+        }
+    }
+}
+
+/// The route whose handler does not use the session. It is measured only in this process.
+const IGNORE: &str = "/ignore";
+/// The routes that use the session.
+const ROUTES: [&str; 4] = ["/read", "/count", "/user/read", "/user/count"];
 /// The number of connections, with one request at a time on each.
 const CONNECTIONS: usize = 32;
+
+/// The route that creates the session for a route.
+fn start_of(route: &str) -> String {
+    format!("{}/start", route.rsplit_once('/').unwrap().0)
+}
 
 /// The length of a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HttpLength {
-    /// The number of sessions, which requests use in turn.
-    pub(crate) sessions: usize,
-    /// The number of rounds, each with a turn for every site.
-    pub(crate) rounds: usize,
-    /// The length of a turn, in whole seconds.
-    pub(crate) turn: Duration,
+    /// The number of sessions, which requests over the network use in turn.
+    sessions: usize,
+    /// The number of rounds over the network, each with a turn for every route of every site.
+    rounds: usize,
+    turn: Duration,
+    rounds_in_process: usize,
 }
 
 impl HttpLength {
     pub(crate) const WHOLE: Self = Self {
         sessions: 1_000,
-        rounds: 7,
-        turn: Duration::from_secs(1),
+        rounds: 17,
+        turn: Duration::from_millis(280),
+        rounds_in_process: 400,
     };
     pub(crate) const QUICK: Self = Self {
         sessions: 200,
         rounds: 1,
-        turn: Duration::from_secs(1),
+        rounds_in_process: 40,
+        ..Self::WHOLE
     };
+}
+
+/// The turns of all rounds. Each round has a new order, so that nobody always runs in the wake of
+/// the same other one.
+fn turns(subjects: usize, rounds: usize, seed: u64) -> impl Iterator<Item = usize> {
+    let mut numbers = Rng::with_seed(seed);
+    (0..rounds).flat_map(move |_| {
+        let mut order: Vec<usize> = (0..subjects).collect();
+        numbers.shuffle(&mut order);
+        order
+    })
 }
 
 /// Runs the measurements that `filter` selects.
@@ -156,11 +239,7 @@ pub(crate) async fn measure(
     length: HttpLength,
     seed: u64,
 ) -> Vec<SiteRow> {
-    let routes: Vec<&str> = ROUTES
-        .into_iter()
-        .filter(|route| filter.chooses(&[HTTP, route]))
-        .collect();
-    if routes.is_empty() {
+    if !filter.chooses(&[HTTP]) {
         return Vec::new();
     }
     let (redis, postgres) = (
@@ -172,80 +251,12 @@ pub(crate) async fn measure(
         postgres: postgres.url(),
         payload: Payload::of(200),
     };
-    eprintln!("{HTTP}: filling");
-    let mut open = Vec::new();
-    for site in sites {
-        let address = (site.open)(setup.clone()).await;
-        let cookies = cookies(site, address, length.sessions).await;
-        open.push((site, Load::new(address, &cookies)));
-    }
     let mut rows = Vec::new();
-    for route in routes {
-        rows.extend(compare(&open, route, length, seed).await);
+    if filter.chooses(&[HTTP, "process"]) {
+        rows.extend(in_process::measure(sites, &setup, length, seed).await);
     }
+    let chosen = sites.iter().filter(|site| site.tier.is_chosen(filter));
+    rows.extend(network::measure(chosen, &setup, length, seed).await);
+    instructions::add_to(&mut rows, &setup);
     rows
-}
-
-/// Creates sessions and returns their cookies. A site without sessions gets some as well.
-async fn cookies(site: &Site, address: SocketAddr, sessions: usize) -> Vec<String> {
-    if site.tier == Tier::None {
-        return vec!["__Host-id=Zm9yIGEgc2l0ZSB0aGF0IGRvZXMgbm90IHJlYWQgaXQ".to_owned(); sessions];
-    }
-    let mut client = Client::connect(address).await;
-    let mut cookies = Vec::with_capacity(sessions);
-    for _ in 0..sessions {
-        cookies.push(client.start().await);
-    }
-    cookies
-}
-
-/// Measures one route of all sites, in rounds.
-async fn compare(
-    sites: &[(&Site, Load)],
-    route: &'static str,
-    length: HttpLength,
-    seed: u64,
-) -> Vec<SiteRow> {
-    let mut seen: Vec<Vec<LoadMetrics>> = vec![Vec::new(); sites.len()];
-    for round in 0..length.rounds {
-        let mut order: Vec<usize> = (0..sites.len()).collect();
-        Rng::with_seed(seed.wrapping_add(round as u64)).shuffle(&mut order);
-        for at in order {
-            let (site, load) = &sites[at];
-            eprintln!("{HTTP}/{route}, round {}: {}", round + 1, site.name);
-            seen[at].push(load.run(route, CONNECTIONS, length.turn).await);
-        }
-    }
-    let rows = sites.iter().zip(seen).map(|((site, _), seen)| {
-        let of = |metric: fn(&LoadMetrics) -> f64| {
-            let metrics: Vec<f64> = seen.iter().map(metric).collect();
-            median(&metrics).unwrap_or_default()
-        };
-        SiteRow {
-            route,
-            site: site.name,
-            role: site.role,
-            tier: site.tier,
-            rate: of(|loaded| loaded.rate),
-            p50: of(|loaded| loaded.p50),
-            p99: of(|loaded| loaded.p99),
-        }
-    });
-    rows.collect()
-}
-
-/// Calls every route of every site once, as a test.
-///
-/// # Panics
-///
-/// If a site returns a wrong counter.
-pub async fn try_out(sites: &[Site], setup: &SiteSetup) {
-    for site in sites.iter().filter(|site| site.tier != Tier::None) {
-        let mut client = Client::connect((site.open)(setup.clone()).await).await;
-        let cookie = client.start().await;
-        let before: u64 = client.get("/read", &cookie).await.parse().unwrap();
-        let counted: u64 = client.get("/count", &cookie).await.parse().unwrap();
-        let after: u64 = client.get("/read", &cookie).await.parse().unwrap();
-        assert_eq!((counted, after), (before + 1, before + 1), "{}", site.name);
-    }
 }

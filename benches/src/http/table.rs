@@ -1,0 +1,109 @@
+//! The results of the sites as Markdown tables. A ratio is taken in each round, and shown as the
+//! median with the quartiles.
+
+use std::fmt::Write as _;
+
+use super::{ROUTES, SiteRow};
+use crate::statistics::{median, percentile, shown};
+use crate::subject::Role;
+
+pub(crate) fn tables(rows: &[SiteRow]) -> String {
+    let (in_process, network): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.shape.is_some());
+    let mut text = in_process_table(&in_process);
+    for route in ROUTES {
+        let rows = network.iter().copied().filter(|row| row.route == route);
+        text += &network_table(&rows.collect::<Vec<_>>());
+    }
+    text
+}
+
+/// What our layer and the peer's add to the bare router.
+fn in_process_table(rows: &[&SiteRow]) -> String {
+    let mut lines = String::new();
+    for ours in rows.iter().filter(|row| row.role == Role::Ours) {
+        let find = |role| {
+            let mut rows = rows.iter().copied();
+            rows.find(|row| (row.role, row.route, row.shape) == (role, ours.route, ours.shape))
+        };
+        let bare = find(Role::Floor).unwrap();
+        let added = |row: &SiteRow| pairwise(&row.rounds, &bare.rounds, |own, bare| own - bare);
+        let instructions = |row: &SiteRow| row.instructions.unwrap() - bare.instructions.unwrap();
+        let cost = |row: &SiteRow| {
+            let micros = median(&added(row)).unwrap() * 1e6;
+            format!("{} | {:.0}", shown(micros), instructions(row))
+        };
+        let peer = find(Role::Peer).map_or("| | |".to_owned(), |peer| {
+            let (time, count) = (
+                ratios(&added(ours), &added(peer)),
+                instructions(ours) / instructions(peer),
+            );
+            format!("{} | {time} | {}", cost(peer), shown(count))
+        });
+        let (route, shape) = (ours.route, ours.shape.unwrap().name());
+        let _ = writeln!(lines, "| `{route}`, {shape} | {} | {peer} |", cost(ours));
+    }
+    let head = "in process, over the bare router | µs | instructions | tower-sessions: µs | \
+                instructions | time, to tower-sessions | instructions, to tower-sessions";
+    table(head, &lines)
+}
+
+/// All sites on one route, and ours beside the two fastest peers on the same store.
+fn network_table(rows: &[&SiteRow]) -> String {
+    let rate = |row: &SiteRow| median(&row.rounds).unwrap();
+    let mut lines = String::new();
+    for row in rows {
+        let is_peer = |peer: &&SiteRow| (peer.role, peer.tier) == (Role::Peer, row.tier);
+        let mut peers: Vec<&SiteRow> = rows.iter().copied().filter(is_peer).collect();
+        peers.sort_by(|one, other| rate(other).total_cmp(&rate(one)));
+        let [best, second] = [0, 1].map(|rank| match peers.get(rank) {
+            Some(peer) if row.role == Role::Ours => {
+                format!("{} to {}", ratios(&row.rounds, &peer.rounds), peer.site)
+            }
+            _ => String::new(),
+        });
+        let [p50, p99] = row.latency.unwrap().map(|seconds| shown(seconds * 1e6));
+        let instructions = row.instructions.map(shown).unwrap_or_default();
+        let (site, rate) = (row.site, shown(rate(row) / 1e3));
+        let _ = writeln!(
+            lines,
+            "| {site} | {rate} | {p50} | {p99} | {instructions} | {best} | {second} |"
+        );
+    }
+    let route = rows.first().map_or("", |row| row.route);
+    let head = format!(
+        "http, `{route}` | thousand a second | p50 µs | p99 µs | instructions in process | \
+         to the best peer | to the second best"
+    );
+    table(&head, &lines)
+}
+
+fn table(head: &str, lines: &str) -> String {
+    if lines.is_empty() {
+        return String::new();
+    }
+    let rule = "---|".repeat(head.split('|').count());
+    format!("| {head} |\n|{rule}\n{lines}\n")
+}
+
+fn pairwise(own: &[f64], other: &[f64], combine: fn(f64, f64) -> f64) -> Vec<f64> {
+    let pairs = own.iter().zip(other);
+    pairs.map(|(own, other)| combine(*own, *other)).collect()
+}
+
+/// Formats the ratios of the rounds: `1.05 (0.98–1.12)`.
+fn ratios(own: &[f64], other: &[f64]) -> String {
+    let ratios = pairwise(own, other, |own, other| own / other);
+    let [low, middle, high] = [25, 50, 75].map(|at| shown(percentile(&ratios, at).unwrap()));
+    format!("{middle} ({low}–{high})")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ratio_is_taken_within_each_round() {
+        let (own, other) = ([2.0, 30.0, 100.0, 8.0], [1.0, 10.0, 100.0, 2.0]);
+        assert_eq!(ratios(&own, &other), "2.00 (1.00–3.00)");
+    }
+}
