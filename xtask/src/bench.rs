@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::process;
-use crate::tools::{MARIADB, POSTGRES, REDIS, VALKEY, WRK};
+use crate::tools::{KILL, MARIADB, POSTGRES, REDIS, VALGRIND, VALKEY, WRK};
 use crate::workspace::Workspace;
 
 /// The timeout of a whole run, including the build with other projects' stores.
@@ -13,8 +13,9 @@ const LIMIT: Duration = Duration::from_secs(60 * 60);
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// The measurements to make: memory, redis/load, postgres/write/2KB/64, sqlite, http, cluster,
-    /// cluster/heal, tokens, bytes, growth; without it everything but growth
+    /// The measurements to make: memory, redis/load, postgres/write/2KB/64, sqlite, http,
+    /// http/process, http/network/redis, cluster, cluster/heal, tokens, bytes, growth; without it
+    /// everything but growth
     filter: Option<String>,
     /// A short form, for a look
     #[arg(long)]
@@ -36,7 +37,7 @@ pub(crate) struct Options {
 /// When a tool is missing, or the package of the peers does not build or run.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let workspace = Workspace::load()?;
-    for tool in [REDIS, POSTGRES, MARIADB, WRK] {
+    for tool in [REDIS, POSTGRES, MARIADB, WRK, KILL, VALGRIND] {
         tool.ensure(&workspace)?;
     }
     let manifest = workspace.root.join("benches/peers/Cargo.toml");

@@ -11,6 +11,7 @@ mod dependencies;
 mod footprint;
 mod fuzz;
 mod images;
+mod instructions;
 mod links;
 mod mutants;
 mod process;

@@ -6,11 +6,12 @@ use crate::programs::{self, Build, Program};
 use crate::tier::Tier;
 use crate::tools::{
     CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE, KILL, MARIADB, NGINX,
-    OPENSSL, PGBOUNCER, POSTGRES, PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, Tool,
+    OPENSSL, PGBOUNCER, POSTGRES, PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, Tool, VALGRIND,
 };
 use crate::workspace::Workspace;
 use crate::{
-    checks, dependencies, footprint, fuzz, links, releases, rust_version, statements, suites,
+    checks, dependencies, footprint, fuzz, instructions, links, releases, rust_version, statements,
+    suites,
 };
 
 /// One step of `cargo xtask test`.
@@ -245,6 +246,14 @@ pub(crate) const STEPS: &[Step] = &[
         needs: &[],
         decisive: false,
         run: footprint::check,
+    },
+    Step {
+        name: "instructions",
+        why: "a request that ignores, reads or writes its session has not grown by a tenth",
+        tier: Tier::Ci,
+        needs: &[VALGRIND],
+        decisive: false,
+        run: instructions::check,
     },
     Step {
         name: "dependencies",

@@ -1,10 +1,16 @@
 //! The programs that the steps need, and how to get those that are not there.
 
+mod install;
+
 use std::env;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub(crate) use self::install::is_root;
+use self::install::{
+    conda_folder, install_conda, install_crate, install_package, install_python, python_folder,
+};
 use crate::process;
 use crate::workspace::Workspace;
 
@@ -223,6 +229,13 @@ pub(crate) const IPTABLES: Tool = Tool {
     sources: &[Source::Debian],
 };
 
+/// Counts instructions.
+pub(crate) const VALGRIND: Tool = Tool {
+    name: "valgrind",
+    programs: &["valgrind"],
+    sources: &[Source::Debian],
+};
+
 /// A load of HTTP requests from a process of its own.
 pub(crate) const WRK: Tool = Tool {
     name: "wrk",
@@ -355,76 +368,6 @@ fn is_module(file: &Path) -> bool {
 fn is_executable(file: &Path) -> bool {
     file.metadata()
         .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
-}
-
-fn install_crate(workspace: &Workspace, name: &str, version: &str) -> Command {
-    // A debug build does the same work here, and is made in a fraction of the time.
-    let mut command = workspace.cargo(&["install", "--locked", "--debug", "--version", version]);
-    command.arg("--root").arg(workspace.tools()).arg(name);
-    command
-}
-
-/// The folder for this package of conda-forge: each version has one of its own.
-fn conda_folder(workspace: &Workspace, package: &str) -> PathBuf {
-    workspace.tools().join("conda").join(package)
-}
-
-/// The folder for this package of PyPI.
-fn python_folder(workspace: &Workspace, package: &str) -> PathBuf {
-    workspace.tools().join("python").join(package)
-}
-
-fn install_conda(workspace: &Workspace, package: &str, manager: &Path) -> Command {
-    let mut command = Command::new(manager);
-    command
-        .args(["create", "--yes", "--quiet", "--override-channels"])
-        .args(["--channel", "conda-forge", "--prefix"])
-        .arg(conda_folder(workspace, package))
-        .arg(package);
-    command
-}
-
-fn install_python(workspace: &Workspace, package: &str, pip: &Path) -> Command {
-    let mut command = Command::new(pip);
-    command.args(["install", "--quiet", "--no-deps", package, "--target"]);
-    command.arg(python_folder(workspace, package));
-    command
-}
-
-fn install_package(name: &str, root: bool, folders: &[PathBuf]) -> Result<Vec<Command>, String> {
-    let prefix: &[&str] = if root {
-        &["apt-get"]
-    } else {
-        &["sudo", "-n", "apt-get"]
-    };
-    if prefix
-        .iter()
-        .any(|word| !word.starts_with('-') && find(&[word], folders).is_none())
-    {
-        return Err(format!("{} is not there to install it", prefix.join(" ")));
-    }
-    Ok([
-        &["update"][..],
-        &["install", "-y", "--no-install-recommends", name],
-    ]
-    .into_iter()
-    .map(|args| {
-        let mut command = Command::new("env");
-        command
-            .arg("DEBIAN_FRONTEND=noninteractive")
-            .args(prefix)
-            .args(args);
-        command
-    })
-    .collect())
-}
-
-/// Returns true if this process runs as root.
-pub(crate) fn is_root() -> bool {
-    Command::new("id")
-        .arg("-u")
-        .output()
-        .is_ok_and(|output| output.stdout.trim_ascii() == b"0")
 }
 
 #[cfg(test)]

@@ -1,0 +1,81 @@
+//! The commands that install a program from each kind of source.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::find;
+use crate::workspace::Workspace;
+
+pub(super) fn install_crate(workspace: &Workspace, name: &str, version: &str) -> Command {
+    // A debug build does the same work here, and is made in a fraction of the time.
+    let mut command = workspace.cargo(&["install", "--locked", "--debug", "--version", version]);
+    command.arg("--root").arg(workspace.tools()).arg(name);
+    command
+}
+
+/// The folder for this package of conda-forge: each version has one of its own.
+pub(super) fn conda_folder(workspace: &Workspace, package: &str) -> PathBuf {
+    workspace.tools().join("conda").join(package)
+}
+
+/// The folder for this package of PyPI.
+pub(super) fn python_folder(workspace: &Workspace, package: &str) -> PathBuf {
+    workspace.tools().join("python").join(package)
+}
+
+pub(super) fn install_conda(workspace: &Workspace, package: &str, manager: &Path) -> Command {
+    let mut command = Command::new(manager);
+    command
+        .args(["create", "--yes", "--quiet", "--override-channels"])
+        .args(["--channel", "conda-forge", "--prefix"])
+        .arg(conda_folder(workspace, package))
+        .arg(package);
+    command
+}
+
+pub(super) fn install_python(workspace: &Workspace, package: &str, pip: &Path) -> Command {
+    let mut command = Command::new(pip);
+    command.args(["install", "--quiet", "--no-deps", package, "--target"]);
+    command.arg(python_folder(workspace, package));
+    command
+}
+
+pub(super) fn install_package(
+    name: &str,
+    root: bool,
+    folders: &[PathBuf],
+) -> Result<Vec<Command>, String> {
+    let prefix: &[&str] = if root {
+        &["apt-get"]
+    } else {
+        &["sudo", "-n", "apt-get"]
+    };
+    if prefix
+        .iter()
+        .any(|word| !word.starts_with('-') && find(&[word], folders).is_none())
+    {
+        return Err(format!("{} is not there to install it", prefix.join(" ")));
+    }
+    Ok([
+        &["update"][..],
+        &["install", "-y", "--no-install-recommends", name],
+    ]
+    .into_iter()
+    .map(|args| {
+        let mut command = Command::new("env");
+        command
+            .arg("DEBIAN_FRONTEND=noninteractive")
+            .args(prefix)
+            .args(args);
+        command
+    })
+    .collect())
+}
+
+/// Returns true if this process runs as root.
+pub(crate) fn is_root() -> bool {
+    Command::new("id")
+        .arg("-u")
+        .output()
+        .is_ok_and(|output| output.stdout.trim_ascii() == b"0")
+}
