@@ -53,8 +53,11 @@ impl Admin {
             Whose::User(name) => {
                 let (user, ended) = admin.end_user(&name).await?;
                 // The sign-out has done this if it could. In the application, it always can.
-                let refused = admin.refuse_adoption(Some(&user), to).await;
-                failed = refused.err().filter(|_| self.is_external);
+                match admin.refuse_adoption(Some(&user), to).await {
+                    // The user may have sessions that have not moved yet.
+                    Ok(true) if ended.is_empty() => return Ok(0),
+                    refused => failed = refused.err().filter(|_| self.is_external),
+                }
                 ended
             }
             Whose::Everybody => return admin.end_all(to).await,
@@ -140,14 +143,15 @@ impl Admin {
         Ok(number(ended))
     }
 
-    /// Keeps sessions of the application's former session system from moving in.
+    /// Keeps sessions of the application's former session system from moving in. Returns whether
+    /// there may be any.
     async fn refuse_adoption(
         &self,
         user: Option<&Subject>,
         to: &Sender<Reply>,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         let warning = match self.sessions.refuse_adoption(user).await {
-            Ok(false) => return Ok(()),
+            Ok(false) => return Ok(false),
             Ok(true) => {
                 "sessions in the former session system are not counted, and will not be adopted"
                     .to_owned()
@@ -159,7 +163,7 @@ impl Admin {
             }
             Err(error) => return Err(error.into()),
         };
-        reply(to, Reply::Warning(warning)).await
+        reply(to, Reply::Warning(warning)).await.map(|()| true)
     }
 
     async fn end_listed(&self, listed: Vec<(SessionId, Record)>) -> Result<usize, Failure> {
