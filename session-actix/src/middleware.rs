@@ -31,6 +31,16 @@ pub struct SessionMiddleware {
 
 session_http::middleware_settings!(SessionMiddleware);
 
+#[cfg(feature = "bound-cookies")]
+impl SessionMiddleware {
+    /// Binds the cookie of each sign-in to its device, if the browser can; see
+    /// [`Binding`](crate::Binding).
+    #[must_use]
+    pub fn with_binding(self, binding: crate::Binding) -> Self {
+        self.with(|transport| transport.with_binding(binding))
+    }
+}
+
 impl SessionMiddleware {
     #[cfg(any(
         feature = "actix-session-0-10",

@@ -17,6 +17,9 @@ pub use crate::session::{
     Commit, CommitOutcome, CookieAction, HandlerOutcome, MAX_PRESENTED, Named, Presented, Repeats,
     RequestOrigin,
 };
+// For `session-http`.
+#[doc(hidden)]
+pub use crate::session::{Proved, WithoutProof};
 // For `session-admin`.
 #[doc(hidden)]
 pub use crate::session::children_of;

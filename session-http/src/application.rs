@@ -9,6 +9,8 @@ pub use session_core::{
     Timeouts, Timestamp, TokenFormat, Users, Verdict, Verified,
 };
 
+#[cfg(feature = "bound-cookies")]
+pub use crate::{Binding, InvalidBinding};
 pub use crate::{
     CookieLifetime, CookieOptions, ErrorPage, HeaderCarrier, InvalidCookie, InvalidHeader,
     InvalidOrigin, PreviousCookie, Problem, Rejection, SameOrigin, SameSite, SessionCookie, Sticky,

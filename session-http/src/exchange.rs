@@ -71,6 +71,10 @@ impl<'t> Exchange<'t> {
     /// The problem to respond with, instead of calling a handler.
     #[doc(alias = "CSRF", alias = "check_csrf")]
     pub async fn guard(&self, session: &SessionHandle) -> Result<(), Problem> {
+        #[cfg(feature = "bound-cookies")]
+        if let Some(binding) = &self.transport.binding {
+            Box::pin(binding.guard(&self.request.head, session)).await?;
+        }
         let (head, by_default) = (&self.request.head, self.transport.cookie.is_for_all_sites());
         let token = head.text(Name::XCsrfToken).filter(|_| self.is_by_cookie());
         if (self.transport.same_origin).guards_unless_chosen(head, by_default) {
@@ -119,6 +123,13 @@ impl<'t> Exchange<'t> {
             (*head, document) = problem.response().into_parts();
             document
         });
+        #[cfg(feature = "bound-cookies")]
+        let document = match &self.transport.binding {
+            Some(it) => Box::pin(it.finish(self, session, &commit, head))
+                .await
+                .or(document),
+            None => document,
+        };
         self.write_with(|| session.sessions(), &commit, &mut head.headers);
         self.challenge(&commit, head.status, &mut head.headers);
         let problem = head.extensions.get().copied();

@@ -68,6 +68,8 @@
 
 mod adoption;
 pub mod application;
+#[cfg(feature = "bound-cookies")]
+mod binding;
 mod cookie;
 mod exchange;
 mod header;
@@ -81,6 +83,8 @@ pub mod tokens;
 mod transport;
 mod warning;
 
+#[cfg(feature = "bound-cookies")]
+pub use binding::{Binding, InvalidBinding};
 pub use cookie::{
     CookieLifetime, CookieOptions, InvalidCookie, PreviousCookie, SameSite, SessionCookie,
 };

@@ -64,6 +64,21 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         }
     }
 
+    /// Returns `true` if the session is bound to its device (DBSC), and the request has proved it.
+    pub const fn is_bound(&self) -> bool {
+        self.identity.is_bound
+    }
+
+    /// Requires a [bound](Self::is_bound) session. The page right after a sign-in is not bound yet,
+    /// and a request with an access token never is.
+    ///
+    /// # Errors
+    ///
+    /// A rejection of 403.
+    pub fn require_bound(&self) -> Result<(), Rejection> {
+        (self.is_bound().then_some(())).ok_or_else(|| Problem::NOT_BOUND.into())
+    }
+
     /// Requires that the sign-in or a confirmation was at most `age` ago, before a sensitive action
     /// (ASVS 5.0, 7.5.1 and 7.5.3).
     ///

@@ -71,6 +71,8 @@ pub struct Transport {
     pub(crate) clear_site_data: bool,
     pub(crate) sticky: Option<Sticky>,
     pub(crate) tokens: Option<Tokens>,
+    #[cfg(feature = "bound-cookies")]
+    pub(crate) binding: Option<crate::Binding>,
     pub(crate) adoption: Option<(PreviousCookie, Adoption)>,
     /// In its normal form: see [`base_path::normal`].
     pub(crate) base_path: String,
@@ -225,6 +227,8 @@ impl Transport {
             && self.adoption == outer.adoption
             && self.base_path == outer.base_path
             && self.error_page == outer.error_page;
+        #[cfg(feature = "bound-cookies")]
+        let is_same_else = is_same_else && self.binding == outer.binding;
         match (has_same_sessions && is_same_else, has_same_csrf) {
             (true, true) => Inside::Nothing,
             (true, false) => Inside::Guard,

@@ -53,6 +53,9 @@
 
 mod access;
 mod claims;
+#[cfg(feature = "public-keys")]
+#[doc(hidden)]
+pub mod dbsc;
 mod error;
 mod form;
 mod introspection;

@@ -28,6 +28,16 @@ pub struct SessionLayer {
 
 session_http::middleware_settings!(SessionLayer);
 
+#[cfg(feature = "bound-cookies")]
+impl SessionLayer {
+    /// Binds the cookie of each sign-in to its device, if the browser can; see
+    /// [`Binding`](crate::Binding).
+    #[must_use]
+    pub fn with_binding(self, binding: crate::Binding) -> Self {
+        self.with(|transport| transport.with_binding(binding))
+    }
+}
+
 #[cfg(any(feature = "tower-sessions-0-14", feature = "tower-sessions-0-15"))]
 impl SessionLayer {
     pub(crate) const fn sessions(&self) -> &Sessions {

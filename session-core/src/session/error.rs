@@ -103,6 +103,14 @@ pub enum SessionError {
     /// The call renews the cookie, and the request has an access token instead.
     #[error("a request with an access token has no cookie to renew")]
     NoCookie,
+    /// The session is bound to its device, which has not proved its key yet. Nobody is signed out:
+    /// the browser can try again.
+    #[error("the device has not proved the session's key yet")]
+    Unproven,
+    /// Another request's [refresh](crate::SessionHandle::refresh_once) of the entry has failed, or
+    /// the refresh takes too long. The entry is unchanged.
+    #[error("the entry could not be refreshed")]
+    NotRefreshed,
     /// The application has a bug.
     #[error("{detail}")]
     Usage {

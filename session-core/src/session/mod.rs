@@ -9,10 +9,12 @@
 //! | `linked/` | impersonation, web views, identity providers, refresh token rotation |
 //! | `adoption/` | moving in from another session system |
 //! | `bridge/` | the session as tower-sessions and actix-session see it |
+//! | `binding/` | sessions that are bound to a key on their device |
 //! | `observe/` | events, the log, metrics, health |
 
 mod adoption;
 mod auth;
+mod binding;
 pub(crate) mod bridge;
 mod builder;
 mod cleanup;
@@ -36,6 +38,8 @@ pub use auth::second_factor::{PendingSignIn, SecondFactor};
 pub use auth::sign_in::Verified;
 pub use auth::sign_in_options::SignIn;
 pub use auth::users::{BoxError, Users};
+pub use binding::enforce::WithoutProof;
+pub use binding::proof::Proved;
 pub use builder::SessionsBuilder;
 pub use error::SessionError;
 pub use linked::child::children_of;

@@ -24,6 +24,10 @@ use crate::value::JsonText;
 pub(crate) const ADOPTED: &str = "session:adopted";
 /// The user that the session's owner is impersonating, and the session for it.
 pub(crate) const IMPERSONATION: &str = "session:acting";
+/// The key of the session's device, and its bound cookies.
+pub(crate) const BOUND: &str = "session:bound";
+/// The time from which a request needs a bound cookie.
+pub(crate) const BOUND_FROM: &str = "session:bound-from";
 pub(crate) const CSRF: &str = "session:csrf";
 /// Marks a session that took the default timeouts, and so follows them when they are shortened.
 pub(crate) const DEFAULTS: &str = "session:defaults";
@@ -31,6 +35,8 @@ pub(crate) const DEFAULTS: &str = "session:defaults";
 pub(crate) const FACTORS: &str = "session:factors";
 /// The factors that the user has confirmed since, each with its last time.
 pub(crate) const CONFIRMED: &str = "session:confirmed";
+/// The beginning of the name of a lease: the right to refresh one entry.
+pub(crate) const LEASE: &str = "session:lease:";
 const LABELS: &str = "session:labels";
 /// The part that all the session's secrets share. It identifies an old secret that the record
 /// has dropped.

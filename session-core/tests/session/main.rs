@@ -29,6 +29,7 @@ mod long_requests;
 mod planted_cookies;
 mod providers;
 mod random_walks;
+mod refresh;
 mod renewal;
 mod replication_lag;
 mod rotation;

@@ -164,9 +164,30 @@ impl SessionCookie {
 
     /// Returns the `Set-Cookie` header that sets a marker cookie for this time.
     pub(crate) fn marker(&self, marker: Marker, time: Duration) -> Option<HeaderValue> {
-        let (name, attributes) = (&self.options.name, &self.attributes);
-        let (marker, seconds) = (marker.suffix(), time.as_secs());
-        HeaderValue::try_from(format!("{name}{marker}=1; {attributes}; Max-Age={seconds}")).ok()
+        self.companion(marker, "1", time)
+    }
+
+    /// As [`marker`](Self::marker), with a value.
+    pub(crate) fn companion(
+        &self,
+        marker: Marker,
+        value: &str,
+        time: Duration,
+    ) -> Option<HeaderValue> {
+        let (name, seconds) = (self.companion_name(marker), time.as_secs());
+        let text = format!("{name}={value}; {}; Max-Age={seconds}", self.attributes);
+        HeaderValue::try_from(text).ok().map(sensitive)
+    }
+
+    pub(crate) fn companion_name(&self, marker: Marker) -> String {
+        format!("{}{}", self.options.name, marker.suffix())
+    }
+
+    /// Returns `false` if a browser would refuse to bind this cookie, or other hosts would get it
+    /// without its proof.
+    #[cfg(feature = "bound-cookies")]
+    pub(crate) const fn can_be_bound(&self) -> bool {
+        self.options.domain.is_none() && !self.options.partitioned
     }
 
     /// Returns `true` if the request has this marker cookie.
@@ -252,6 +273,12 @@ pub(crate) enum Marker {
     Changed,
     /// The client was redirected to the sign-in page although somebody is signed in.
     SentToSignIn,
+    /// The client has proved its device's key.
+    #[cfg(feature = "bound-cookies")]
+    Bound,
+    /// The client was told to reload a page, so that it proves that key.
+    #[cfg(feature = "bound-cookies")]
+    Reloading,
 }
 
 impl Marker {
@@ -260,6 +287,10 @@ impl Marker {
         match self {
             Self::Changed => "-changed",
             Self::SentToSignIn => "-again",
+            #[cfg(feature = "bound-cookies")]
+            Self::Bound => "-bound",
+            #[cfg(feature = "bound-cookies")]
+            Self::Reloading => "-reloading",
         }
     }
 }

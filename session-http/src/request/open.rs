@@ -28,7 +28,7 @@ pub(crate) enum Carrier {
 pub(crate) struct Request {
     pub(crate) head: Head,
     pub(crate) carrier: Carrier,
-    verdict: OriginVerdict,
+    pub(crate) verdict: OriginVerdict,
     /// What the access token presents, if that is the carrier.
     by_token: Option<Presented>,
 }
@@ -85,6 +85,11 @@ impl Transport {
         } else {
             (Carrier::Cookie, self.same_origin.verdict(&head))
         };
+        #[cfg(feature = "bound-cookies")]
+        let verdict = match self.binding.is_some() && crate::Binding::is_reload(self, &head) {
+            true => OriginVerdict::Refused(CrossOrigin::FetchSite),
+            false => verdict,
+        };
         let request = Arc::new(Request {
             head,
             carrier,
@@ -117,6 +122,11 @@ impl Transport {
                 sessions.read(header.read(head).filter(|token| !token.is_empty()))
             }
             _ => self.in_cookies(sessions, head),
+        };
+        #[cfg(feature = "bound-cookies")]
+        let presented = match &self.binding {
+            Some(binding) => binding.present(presented, self, request),
+            None => presented,
         };
         let (origin, detail) = request.verdict.origin(head);
         // Frameworks serve `HEAD` with the handler of `GET`, and nobody sees that page either.

@@ -113,7 +113,11 @@ impl ErrorPage<'_> {
                 "This is too large to save",
                 "Go back, remove something, and try again.",
             ),
-            "unavailable" | "full" => (
+            "not-bound" => (
+                "This needs a protected device",
+                "Sign in again, with a browser that can bind your session to this device.",
+            ),
+            "unavailable" | "full" | "unproven" | "not-refreshed" => (
                 "We will be right back",
                 "This page is not available at the moment. Please try again in a few seconds.",
             ),

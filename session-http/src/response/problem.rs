@@ -210,6 +210,30 @@ impl Problem {
             "The session store is full",
         )
     };
+    /// 403: the route needs a session that is bound to its device.
+    pub const NOT_BOUND: Self = problem(
+        StatusCode::FORBIDDEN,
+        "not-bound",
+        "The session is not bound to its device",
+    );
+    #[cfg(feature = "bound-cookies")]
+    pub(crate) const PROOF_REFUSED: Self = problem(
+        StatusCode::FORBIDDEN,
+        "proof-refused",
+        "The proof of the device's key is not accepted",
+    );
+    /// 503: the browser has not proved the key of its bound session yet, and can try again.
+    pub const UNPROVEN: Self = Self {
+        kind: "unproven",
+        title: "The device has not proved its key yet",
+        ..Self::UNAVAILABLE
+    };
+    /// 503: another request's refresh of an entry has failed, or the refresh takes too long.
+    pub const NOT_REFRESHED: Self = Self {
+        kind: "not-refreshed",
+        title: "An entry of the session could not be refreshed",
+        ..Self::UNAVAILABLE
+    };
     /// The server has an internal error.
     pub const INTERNAL: Self = problem(
         StatusCode::INTERNAL_SERVER_ERROR,
@@ -399,6 +423,8 @@ impl From<&SessionError> for Problem {
             SessionError::SignInExpired => Self::SIGN_IN_EXPIRED,
             SessionError::TooManyAttempts => Self::TOO_MANY_ATTEMPTS,
             SessionError::Users(_) => Self::UNAVAILABLE,
+            SessionError::Unproven => Self::UNPROVEN,
+            SessionError::NotRefreshed => Self::NOT_REFRESHED,
             SessionError::UnknownUser => Self::UNKNOWN_USER,
             SessionError::NoCookie => Self::NO_COOKIE,
             SessionError::Usage { detail } => Self::INTERNAL.with_detail(detail),

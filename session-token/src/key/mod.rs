@@ -8,7 +8,7 @@ mod signing;
 mod verifying;
 
 #[cfg(feature = "public-keys")]
-pub(crate) use jwk::{key_set, read_set};
+pub(crate) use jwk::{Jwk, key_set, read_set};
 pub use secret::Secret;
 pub(crate) use secret::Signature;
 #[cfg(feature = "public-keys")]

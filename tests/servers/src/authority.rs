@@ -1,6 +1,11 @@
 //! Certificates for servers and nodes.
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, PublicKeyData as _,
+};
 
 /// A certificate authority that exists only in this process.
 #[derive(Debug)]
@@ -38,6 +43,17 @@ impl Authority {
     #[must_use]
     pub fn issue(&self, name: &str) -> (String, String) {
         self.issue_until(name, 2099)
+    }
+
+    /// The digest by which Chromium can be told to trust the certificate with this key.
+    ///
+    /// # Panics
+    ///
+    /// If it is no key in PEM.
+    #[must_use]
+    pub fn pin(key: &str) -> String {
+        let public = KeyPair::from_pem(key).unwrap().subject_public_key_info();
+        STANDARD.encode(digest(&SHA256, &public))
     }
 
     /// As [`Authority::issue`], valid until the start of a year.

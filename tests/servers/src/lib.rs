@@ -37,6 +37,7 @@
 mod authority;
 mod balancer;
 mod debian;
+mod device;
 mod disk;
 pub mod images;
 mod mysql;
@@ -53,6 +54,7 @@ mod server;
 
 pub use authority::Authority;
 pub use balancer::Balancer;
+pub use device::DeviceKey;
 pub use disk::SmallDisk;
 pub use mysql::{MySqlServer, mysql};
 pub use pooler::Pooler;

@@ -39,6 +39,10 @@ pub struct Device {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[doc(alias = "impersonating")]
     pub acting_as: Option<Subject>,
+    /// `true` if the session is bound to a key on its device, so that a copy of its cookies soon
+    /// opens nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_bound: bool,
 }
 
 impl Sessions {
@@ -90,6 +94,7 @@ impl Sessions {
                     false => record.expires_at(),
                 },
                 labels: reserved::labels(&record),
+                is_bound: record.get(reserved::BOUND_FROM).is_some(),
                 acting_as: impersonation.map(|impersonation| impersonation.subject),
             });
         }

@@ -28,6 +28,8 @@ pub struct Identity {
     pub factors: BTreeMap<String, Timestamp>,
     /// The time of the last [confirmation](SessionHandle::confirm), if there was one.
     pub confirmed_at: Option<Timestamp>,
+    /// `true` if the session is bound to its device, and this request has the bound cookie.
+    pub is_bound: bool,
 }
 
 /// Reads an entry that holds factors with their times.
@@ -72,6 +74,7 @@ impl Identity {
             authenticated_at: factors.values().copied().fold(signed_in_at, Ord::max),
             factors,
             confirmed_at,
+            is_bound: false,
         })
     }
 }
@@ -98,7 +101,13 @@ impl SessionHandle {
         // a token has only the confirmations from before it was issued.
         let presented = &self.inner.presented;
         let counts = |at| presented.vouched.is_none() || Some(at) <= presented.confirmed_at;
-        Ok(self.state(|state| Identity::with_confirmations(&state.live()?.record, counts)))
+        Ok(self.state(|state| {
+            let live = state.live()?;
+            Some(Identity {
+                is_bound: state.proven == Some(live.key_holder()),
+                ..Identity::with_confirmations(&live.record, counts)?
+            })
+        }))
     }
 
     /// Returns the subject that is signed in; during an [impersonation](Self::act_as), the

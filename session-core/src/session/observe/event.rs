@@ -82,6 +82,9 @@ pub enum EventKind {
     Confirmed,
     /// A session of the former system was [adopted](crate::Adoption).
     Adopted,
+    /// The cookie of a session that is bound to its device came without a valid bound cookie, or a
+    /// proof came from another key: the cookie may have been stolen.
+    Unproven,
 }
 
 impl EventKind {
@@ -101,6 +104,7 @@ impl EventKind {
             Self::SignInRefused => "sign_in_refused",
             Self::Confirmed => "confirmed",
             Self::Adopted => "adopted",
+            Self::Unproven => "unproven",
             Self::Renewed => "renewed",
             Self::UnknownToken => "unknown_token",
             Self::SupersededToken => "superseded_token",

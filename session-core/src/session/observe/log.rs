@@ -36,6 +36,7 @@ pub(crate) fn write(event: &Event) {
     }
     match event.kind {
         EventKind::ReuseSuspected
+        | EventKind::Unproven
         | EventKind::Unreadable
         | EventKind::Destroyed(EndCause::ReuseSuspected) => line!(warn),
         EventKind::SignedIn
@@ -60,6 +61,7 @@ fn text(event: &Event) -> String {
         EventKind::Destroyed(EndCause::SignOutOthers) => "signed out by another device".into(),
         EventKind::Destroyed(EndCause::UserGone) => "ended: the user is banned or deleted".into(),
         EventKind::Destroyed(EndCause::StampChanged) => "ended: the user's stamp changed".into(),
+        EventKind::Unproven => "the device's key was not proved: the cookie may be a copy".into(),
         kind => kind.name().replace('_', " "),
     }
 }

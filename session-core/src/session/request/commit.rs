@@ -56,6 +56,11 @@ pub struct Commit {
     /// `true` if the request has a cookie of the [former session system](crate::Adoption), and the
     /// response has to remove it.
     pub removes_former_cookie: bool,
+    /// `true` if the request lacks the bound cookie that its session requires.
+    pub is_unproven: bool,
+    /// After a sign-in, if sessions are bound to their devices: the challenge with which the browser
+    /// can register its key.
+    pub binding_challenge: Option<String>,
 }
 
 impl Commit {
@@ -71,6 +76,8 @@ impl Commit {
             has_token: false,
             lasts: None,
             removes_former_cookie: false,
+            is_unproven: false,
+            binding_challenge: None,
         }
     }
 }
@@ -198,6 +205,8 @@ impl SessionHandle {
             has_changed: state.has_changed,
             is_signed_in: state.saw_subject,
             has_token: state.has_token,
+            is_unproven: state.is_unproven,
+            binding_challenge: self.binding_challenge(state),
             removes_former_cookie: state.removes_former_cookie
                 && self.inner.presented.adoptable.is_some(),
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::id::SessionId;
 use crate::session::adoption::adopt::Adoptable;
+use crate::session::binding::enforce::BoundCookies;
 use crate::time::Timestamp;
 use crate::token::{SessionToken, TokenFormat};
 
@@ -33,6 +34,8 @@ pub struct Presented {
     pub(crate) cookies: Arc<[Box<str>]>,
     /// The cookies of the system that the application used before.
     pub(crate) adoptable: Option<Box<Adoptable>>,
+    /// Set if sessions are bound to their devices.
+    pub(crate) bound: Option<Box<BoundCookies>>,
     malformed: bool,
     pub(crate) prefetch: bool,
     pub(crate) leaves_idle: bool,

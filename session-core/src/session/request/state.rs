@@ -160,6 +160,10 @@ pub(crate) struct State {
     pub(crate) cookie: Cookie,
     /// `true` if the client no longer needs the cookie of the former session system.
     pub(crate) removes_former_cookie: bool,
+    /// The session whose bound cookie the request has.
+    pub(crate) proven: Option<SessionId>,
+    /// `true` if the request lacks the bound cookie that its session requires.
+    pub(crate) is_unproven: bool,
     /// `true` if this request created its session.
     pub(crate) is_new: bool,
     pub(crate) committed: bool,
@@ -192,6 +196,8 @@ impl State {
             pending: Change::new(),
             cookie: Cookie::None,
             removes_former_cookie: false,
+            proven: None,
+            is_unproven: false,
             is_new: false,
             committed,
             has_changed: false,
@@ -211,6 +217,8 @@ impl State {
         self.verdict = judgement.verdict;
         self.status = judgement.status;
         self.orphaned = judgement.orphaned;
+        self.proven = judgement.proven;
+        self.is_unproven = judgement.verdict == Verdict::Unproven;
         self.saw_subject |= self.live().is_some_and(|live| live.subject().is_some());
         match (judgement.former_cookie, self.live()) {
             (FormerCookie::Remove, _) => self.removes_former_cookie = true,
@@ -288,6 +296,7 @@ impl State {
     pub(crate) fn issue(&mut self, token: SessionToken, record: Record) {
         let live = Live::new(&token, record);
         self.orphaned = None;
+        self.is_unproven = false;
         self.saw_subject |= live.subject().is_some();
         self.cookie = Cookie::set(token, &live.record);
         self.status = Status::Live(live);

@@ -49,7 +49,9 @@ impl SessionHandle {
             .await
     }
 
-    /// Works as [`SessionHandle::update`], with an asynchronous `f`.
+    /// Works as [`SessionHandle::update`], with an asynchronous `f`. It may run several times, and on
+    /// several servers at once: to spend a provider's token, use
+    /// [`refresh_once`](Self::refresh_once).
     ///
     /// ```
     /// # test_example::visitor(async |session| {

@@ -8,6 +8,7 @@
 //! | belongs to a session that may be in a part of the store that does not respond | `Uncertain` | no session | a new session |
 //! | is not accepted, and the request is over a minute old: what replaced it may be forgotten | `Superseded` | no session, and stores nothing | 409 |
 //! | is older, forged or malformed, or its session is over | `Unknown` | no session | a new session |
+//! | belongs to a bound session, and has no proof | `Unproven` | no session | see `binding/enforce.rs` |
 //! | is missing | `None` | no session | a new session |
 //! | cannot be judged, because the store does not respond | none | 503 | 503 |
 //!
@@ -58,6 +59,9 @@ pub enum Verdict {
     /// respond ([`ErrorKind::Uncertain`]). The request continues without a session. Its cookie
     /// stays unless a write begins a new session.
     Uncertain,
+    /// The token is good, but its session is bound to a device, and the request has no valid bound
+    /// cookie. The request continues without a session.
+    Unproven,
 }
 
 /// What one token turned out to be.
@@ -110,6 +114,8 @@ pub(crate) struct Judgement {
     /// A live session for which a secret was presented that is no longer accepted.
     pub(crate) orphaned: Option<(SessionId, Record)>,
     pub(crate) former_cookie: FormerCookie,
+    /// The session whose bound cookie the request has.
+    pub(crate) proven: Option<SessionId>,
 }
 
 impl Judgement {
@@ -119,13 +125,14 @@ impl Judgement {
             status: Status::Live(live),
             orphaned: None,
             former_cookie: FormerCookie::Keep,
+            proven: None,
         }
     }
 
     /// No session. A change begins a new one, if the client can learn of it; or it is refused with
     /// `refusal`, if a new session would replace a newer cookie of the client, or hide from it that
     /// the session has ended.
-    fn none(verdict: Verdict, refusal: Option<Status>, presented: &Presented) -> Self {
+    pub(crate) fn none(verdict: Verdict, refusal: Option<Status>, presented: &Presented) -> Self {
         let status = match refusal {
             Some(_) if presented.is_safe => Status::Transient,
             Some(refusal) => refusal,
@@ -137,6 +144,7 @@ impl Judgement {
             status,
             orphaned: None,
             former_cookie: FormerCookie::Keep,
+            proven: None,
         }
     }
 }
@@ -148,12 +156,15 @@ impl Sessions {
         presented: &Presented,
         arrival: Arrival,
     ) -> Result<Judgement, SessionError> {
-        let own = self.judge_tokens(presented, arrival).await?;
-        match &presented.adoptable {
-            // Boxed, because it is rare, and would make the future of every load larger.
-            Some(it) => Box::pin(self.judge_adoptable(it, own, presented, arrival)).await,
-            None => Ok(own),
+        let mut judgement = self.judge_tokens(presented, arrival).await?;
+        // Both are boxed, because they are optional, and would make the future of every load larger.
+        if let Some(it) = &presented.adoptable {
+            judgement = Box::pin(self.judge_adoptable(it, judgement, presented, arrival)).await?;
         }
+        if let Some(it) = &presented.bound {
+            judgement = Box::pin(self.enforce_binding(it, judgement, presented, arrival)).await?;
+        }
+        Ok(judgement)
     }
 
     /// Judges all tokens of a request by the time at which it arrived: a secret that was acceptable

@@ -2,6 +2,7 @@
 
 mod adoption;
 mod base_path;
+mod binding;
 mod browsers;
 mod caching;
 mod cookies;
@@ -49,6 +50,7 @@ pub(crate) fn all() -> Vec<Case> {
         races::cases(),
         old_cookies::cases(),
         adoption::cases(),
+        binding::cases(),
         lifetimes::cases(),
         streams::cases(),
         tokens::cases(),

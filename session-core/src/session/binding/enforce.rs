@@ -1,0 +1,189 @@
+//! Judging the bound cookie of a request whose session's cookie is accepted.
+//!
+//! | the session | the bound cookie | the request |
+//! |---|---|---|
+//! | has no key, or its bound cookie has not come back yet | – | gets the session |
+//! | is bound | is valid | gets the session |
+//! | is bound | is unknown, but not expired | fails with [`SessionError::Unproven`] |
+//! | is bound | is missing or expired | is treated as [`WithoutProof`] says |
+
+use std::fmt;
+
+use super::{Binding, TRANSIT, expiry_of};
+use crate::id::SessionId;
+use crate::session::clock::Arrival;
+use crate::session::error::SessionError;
+use crate::session::observe::event::EventKind;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::presented::{MAX_PRESENTED, Presented};
+use crate::session::request::state::{Live, Status};
+use crate::session::request::verdict::{Judgement, Verdict};
+use crate::session::reserved::{self, BOUND, BOUND_FROM};
+use crate::session::sessions::Sessions;
+use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record};
+use crate::time::Timestamp;
+
+/// The treatment of a request for a bound session that has no valid bound cookie.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WithoutProof {
+    /// Using the session fails: the browser can prove its key if it tries again.
+    Retry,
+    /// There is no session, and nothing is stored: the browser may not have tried to prove its key.
+    Transient,
+    /// There is no session, and a write begins a new one: a browser with the key would have proved
+    /// it.
+    Anonymous,
+}
+
+/// The bound cookies of a request.
+#[derive(Clone)]
+pub(crate) struct BoundCookies {
+    texts: Vec<String>,
+    without_proof: WithoutProof,
+}
+
+impl fmt::Debug for BoundCookies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("BoundCookies(..)")
+    }
+}
+
+/// The result of comparing bound cookies with a record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    NotNeeded,
+    Valid,
+    /// A fail-over has lost it, it has not reached this node, or it is another session's.
+    Unknown,
+    Missing,
+}
+
+impl BoundCookies {
+    fn proof_for(&self, record: &Record, at: Timestamp) -> Proof {
+        let Some(binding) = reserved::read::<Binding>(record, BOUND) else {
+            return Proof::NotNeeded;
+        };
+        let unexpired = || self.texts.iter().filter(|it| expiry_of(it) > Some(at));
+        let is_required = reserved::read(record, BOUND_FROM).is_some_and(|from| at >= from);
+        match unexpired().any(|cookie| binding.has_issued(cookie)) {
+            true => Proof::Valid,
+            false if !is_required => Proof::NotNeeded,
+            false if unexpired().next().is_some() => Proof::Unknown,
+            false => Proof::Missing,
+        }
+    }
+}
+
+impl Presented {
+    /// Requires a bound cookie if the session has a key, and offers a binding after a sign-in.
+    /// `texts` are the values of that cookie. For `session-http`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_bound_cookies<'a>(
+        mut self,
+        texts: impl IntoIterator<Item = &'a [u8]>,
+        without_proof: WithoutProof,
+    ) -> Self {
+        let texts = texts.into_iter().filter_map(|it| str::from_utf8(it).ok());
+        let texts = texts.take(MAX_PRESENTED).map(str::to_owned).collect();
+        self.bound = Some(Box::new(BoundCookies {
+            texts,
+            without_proof,
+        }));
+        self
+    }
+}
+
+impl SessionHandle {
+    /// Returns `true` if using the session would fail with [`SessionError::Unproven`]. This does not
+    /// count as its use. For `session-http`.
+    #[doc(hidden)]
+    pub async fn awaits_proof(&self) -> bool {
+        let has_token = !self.inner.presented.is_empty();
+        has_token && matches!(self.peek().await, Err(SessionError::Unproven))
+    }
+}
+
+impl Live {
+    /// The session whose key counts for this one. An impersonation is in its parent's browser, and
+    /// a web view is not.
+    pub(crate) fn key_holder(&self) -> SessionId {
+        match self.actor() {
+            Some(_) => self.device_id(),
+            None => self.id,
+        }
+    }
+}
+
+impl Sessions {
+    /// Withdraws the session of a `judgement` unless the request has the proof that it needs.
+    pub(crate) async fn enforce_binding(
+        &self,
+        cookies: &BoundCookies,
+        mut judgement: Judgement,
+        presented: &Presented,
+        arrival: Arrival,
+    ) -> Result<Judgement, SessionError> {
+        let Status::Live(live) = &mut judgement.status else {
+            return Ok(judgement);
+        };
+        let (holder, at) = (live.key_holder(), self.time_of(arrival).await);
+        let load = async |freshness| match self.store().load(holder, freshness).await? {
+            LoadOutcome::Live(record) => Ok::<_, SessionError>(Some(record)),
+            LoadOutcome::Ended(_) | LoadOutcome::Absent => Ok(None),
+        };
+        let copy = match holder == live.id {
+            true => Some(live.record.clone()),
+            false => load(Freshness::Any).await?,
+        };
+        // A cached copy may be older than the cookie, or than the key.
+        let record = match copy.as_ref().map(|copy| cookies.proof_for(copy, at)) {
+            Some(Proof::Valid) => copy,
+            Some(Proof::NotNeeded) if cookies.texts.is_empty() => copy,
+            _ => load(Freshness::Source).await?,
+        };
+        let Some(record) = record else {
+            return Ok(Judgement::none(
+                Verdict::Unknown,
+                Some(Status::Ended),
+                presented,
+            ));
+        };
+
+        let status = match (cookies.proof_for(&record, at), cookies.without_proof) {
+            (Proof::NotNeeded, _) => return Ok(judgement),
+            (Proof::Valid, _) => {
+                let noted = self.require_proof_soon(holder, &record).await;
+                if let Some(noted) = noted.filter(|_| holder == live.id) {
+                    live.record = noted;
+                }
+                judgement.proven = Some(holder);
+                return Ok(judgement);
+            }
+            (Proof::Unknown, _) | (_, WithoutProof::Retry) => return Err(SessionError::Unproven),
+            (_, WithoutProof::Anonymous) if !presented.gets_no_cookie => Status::Empty,
+            _ => Status::Transient,
+        };
+        self.report_for_record(EventKind::Unproven, live.id, &live.record);
+        // As with an outdated cookie, a sign-out ends the session and a sign-in replaces it.
+        judgement.orphaned = Some((live.id, live.record.clone()));
+        (judgement.verdict, judgement.status) = (Verdict::Unproven, status);
+        Ok(judgement)
+    }
+
+    /// Begins to enforce a binding when its cookie first comes back: before that, the response to
+    /// the registration may have been lost. Returns the new record. After a failure, the next
+    /// request tries again.
+    async fn require_proof_soon(&self, id: SessionId, record: &Record) -> Option<Record> {
+        if record.get(BOUND_FROM).is_some() {
+            return None;
+        }
+        let (name, text) = reserved::entry(BOUND_FROM, &(self.now() + TRANSIT)).ok()?;
+        // Guarded, so that a stale copy does not open the window again.
+        let change = Change::new().set(name, text).guarded_by(record.revision());
+        match self.store().apply(id, &change, Some(record)).await.ok()? {
+            ApplyOutcome::Applied { record, .. } => Some(record),
+            ApplyOutcome::Conflict | ApplyOutcome::Absent => None,
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Refreshing an entry once across all servers, for a token that can be spent only once.
+//!
+//! The right to refresh is a lease in the session itself, taken by a guarded change. Whoever finds
+//! a lease polls the session until the value changes, or the lease is released or expires.
+
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures_util::FutureExt as _;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use tokio::time::{sleep, timeout};
+
+use super::handle::{SessionHandle, decode, encode, writable};
+use super::key::Named;
+use super::state::Live;
+use super::update::back_off;
+use crate::name::EntryName;
+use crate::session::error::SessionError;
+use crate::session::reserved::{self, LEASE};
+use crate::store::wait::Deadline;
+use crate::store::{Applied, Change, ErrorKind, Record};
+use crate::time::Timestamp;
+use crate::value::JsonText;
+
+/// The timeout of the application's refresh.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The life of a lease: the refresh, and the writes before and after it.
+const LEASE_LIFE: Duration = Duration::from_secs(15);
+/// The longest wait for a lease, and for the store to take the result.
+const PATIENCE: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+#[derive(Serialize, Deserialize)]
+struct Lease {
+    holder: u64,
+    until: Timestamp,
+}
+
+/// One call's attempt at refreshing an entry.
+struct Attempt {
+    session: SessionHandle,
+    name: EntryName,
+    lease: EntryName,
+    holder: u64,
+}
+
+/// The result of waiting for the lease.
+enum Turn<T> {
+    /// There is nothing left to refresh.
+    Done(Option<T>),
+    /// This call has the lease, for this value and its text.
+    Ours(T, String),
+}
+
+impl SessionHandle {
+    /// Returns an entry, after replacing it with the result of `refresh` if it `is_due`. However
+    /// many requests on however many servers call this at once, **one of them runs `refresh`,** and
+    /// the others wait for its result. Use it for an OAuth refresh token that its provider rotates.
+    ///
+    /// `refresh` runs on a task that outlives the request, for at most 10 s. Its result is stored
+    /// at once, unless the entry was replaced meanwhile. A value that is not due costs no call to
+    /// the store. With `store-cluster`, it is one refresh for each node.
+    ///
+    /// ```
+    /// # use session_core::{BoxError, Key, Timestamp};
+    /// # #[derive(serde::Serialize, serde::Deserialize)]
+    /// # struct Granted { access_token: String, refresh_token: String, expires_at: Timestamp }
+    /// # async fn ask_provider(_: String) -> Result<Granted, BoxError> { Err("refused".into()) }
+    /// # test_example::alice(async |session| {
+    /// const PROVIDER: Key<Granted> = Key::new("provider");
+    ///
+    /// let soon = session.sessions().now() + std::time::Duration::from_secs(30);
+    /// let is_due = move |held: &Granted| held.expires_at < soon;
+    /// let granted = session.refresh_once(PROVIDER, is_due, |held| ask_provider(held.refresh_token));
+    /// assert!(granted.await.is_ok_and(|granted| granted.is_none())); // there is no such entry yet
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The error of `refresh`, for the call that ran it; the old value stays.
+    /// [`SessionError::NotRefreshed`] for the calls that waited for it, or if it takes too long.
+    /// Otherwise as [`SessionHandle::save`].
+    #[doc(alias = "single flight", alias = "refresh token", alias = "lock")]
+    pub async fn refresh_once<T, E, F>(
+        &self,
+        key: impl Named<T>,
+        is_due: impl Fn(&T) -> bool + Send + Sync + 'static,
+        refresh: impl FnOnce(T) -> F + Send + 'static,
+    ) -> Result<Option<T>, E>
+    where
+        T: Serialize + DeserializeOwned + Send + 'static,
+        E: From<SessionError> + Send + 'static,
+        F: Future<Output = Result<T, E>> + Send + 'static,
+    {
+        let name = writable(key.name())?;
+        let text = self.text(name.as_str()).await?;
+        match self.decoded(&key, text.as_deref())? {
+            Some(held) if is_due(&held) => {}
+            held => return Ok(held),
+        }
+        self.save().await?;
+        let attempt = Attempt::new(self.clone(), name)?;
+        let task = tokio::spawn(async move {
+            match attempt.wait_for_turn(is_due).await? {
+                Turn::Done(value) => Ok(value),
+                Turn::Ours(held, text) => attempt.run(async { refresh(held).await }, &text).await,
+            }
+        });
+        match task.await {
+            Ok(result) => result,
+            Err(stopped) if stopped.is_panic() => resume_unwind(stopped.into_panic()),
+            Err(_) => Err(SessionError::NotRefreshed.into()),
+        }
+    }
+}
+
+impl Attempt {
+    fn new(session: SessionHandle, name: EntryName) -> Result<Self, SessionError> {
+        // A digest, because the entry's own name may be as long as a name can be.
+        let digest = Sha256::digest(name.as_str());
+        let digest = URL_SAFE_NO_PAD.encode(digest.get(..9).unwrap_or_default());
+        Ok(Self {
+            session,
+            name,
+            lease: EntryName::new(format!("{LEASE}{digest}"))?,
+            holder: u64::from_be_bytes(crate::random::bytes()),
+        })
+    }
+
+    async fn wait_for_turn<T: DeserializeOwned>(
+        &self,
+        is_due: impl Fn(&T) -> bool,
+    ) -> Result<Turn<T>, SessionError> {
+        let deadline = Deadline::after(PATIENCE);
+        // The text that another call was seen refreshing.
+        let mut awaited = None::<String>;
+        for attempt in (0..).take_while(|_| !deadline.has_passed()) {
+            // From the source, and tested again: somebody may have refreshed it already.
+            let live = self.session.reload().await?;
+            let Some(text) = live.record.get(self.name.as_str()) else {
+                return Ok(Turn::Done(None));
+            };
+            let held = decode(self.name.as_str(), text)?;
+            if awaited.as_ref().is_some_and(|it| it != text) || !is_due(&held) {
+                return Ok(Turn::Done(Some(held)));
+            }
+            let now = self.session.sessions().now();
+            match self.lease_in(&live) {
+                Some(it) if it.holder == self.holder && it.until > now + TIMEOUT => {
+                    return Ok(Turn::Ours(held, text.to_owned()));
+                }
+                Some(it) if it.holder != self.holder && it.until > now => {
+                    awaited = Some(text.to_owned());
+                    sleep(POLL_INTERVAL).await;
+                }
+                // Its holder has failed. The provider is not asked once for each waiting request.
+                None if awaited.is_some() => break,
+                _ => self.claim(&live, now, attempt).await?,
+            }
+        }
+        Err(SessionError::NotRefreshed)
+    }
+
+    /// Tries to write the lease. The next read shows whether that worked.
+    async fn claim(&self, live: &Live, now: Timestamp, attempt: u32) -> Result<(), SessionError> {
+        let (holder, until) = (self.holder, now + LEASE_LIFE);
+        let lease = encode(LEASE, &Lease { holder, until })?;
+        let change = Change::new().set(self.lease.clone(), lease);
+        let change = change.guarded_by(live.record.revision());
+        match self.session.apply(live, change).await {
+            Err(SessionError::Conflict) => back_off(attempt).await,
+            Err(SessionError::Store(error)) if error.applied() == Applied::Unknown => {
+                back_off(attempt).await;
+            }
+            applied => drop(applied?),
+        }
+        Ok(())
+    }
+
+    /// Runs the refresh of the value `before`, and releases the lease however it ends.
+    async fn run<T: Serialize + DeserializeOwned, E: From<SessionError>>(
+        &self,
+        refresh: impl Future<Output = Result<T, E>>,
+        before: &str,
+    ) -> Result<Option<T>, E> {
+        let result = AssertUnwindSafe(timeout(TIMEOUT, refresh)).catch_unwind();
+        let result = result.await.map(|result| {
+            let value = result.map_err(|_| SessionError::NotRefreshed)??;
+            let text = encode(self.name.as_str(), &value)?;
+            self.session
+                .check_size(&self.name, &text)
+                .map_err(SessionError::from)?;
+            Ok::<_, E>(text)
+        });
+        let text = result
+            .as_ref()
+            .ok()
+            .and_then(|it| it.as_ref().ok())
+            .cloned();
+        let stored = self.release(before, text).await;
+        result.unwrap_or_else(|panic| resume_unwind(panic))?;
+        let value = stored?.map(|text| decode(self.name.as_str(), &text));
+        Ok(value.transpose()?)
+    }
+
+    /// Stores the new value and removes the lease, in one change. Only this write is repeated,
+    /// never the refresh. Returns the entry's text afterwards.
+    async fn release(
+        &self,
+        before: &str,
+        after: Option<JsonText>,
+    ) -> Result<Option<String>, SessionError> {
+        let (deadline, mut attempt) = (Deadline::after(PATIENCE), 0);
+        loop {
+            let error = match self.release_once(before, after.as_ref()).await {
+                Ok(record) => return Ok(record.get(self.name.as_str()).map(str::to_owned)),
+                Err(error) => error,
+            };
+            let may_pass = match &error {
+                SessionError::Store(it) => {
+                    it.kind().is_outage() || it.kind() == ErrorKind::Uncertain
+                }
+                other => matches!(other, SessionError::Conflict),
+            };
+            if !may_pass || deadline.has_passed() {
+                return Err(error);
+            }
+            match error {
+                SessionError::Conflict => back_off(attempt).await,
+                _ => sleep(POLL_INTERVAL * 4).await,
+            }
+            attempt += 1;
+        }
+    }
+
+    async fn release_once(
+        &self,
+        before: &str,
+        after: Option<&JsonText>,
+    ) -> Result<Record, SessionError> {
+        let live = self.session.reload().await?;
+        let mut change = Change::new();
+        if self
+            .lease_in(&live)
+            .is_some_and(|it| it.holder == self.holder)
+        {
+            change = change.remove(self.lease.clone());
+        }
+        // If the application has replaced the entry, its value wins.
+        if let Some(after) = after.filter(|_| live.record.get(self.name.as_str()) == Some(before)) {
+            change = change.set(self.name.clone(), after.clone());
+        }
+        if !change.has_edits() {
+            return Ok(live.record);
+        }
+        let change = change.guarded_by(live.record.revision());
+        self.session.apply(&live, change).await
+    }
+
+    fn lease_in(&self, live: &Live) -> Option<Lease> {
+        reserved::read(&live.record, self.lease.as_str())
+    }
+}

@@ -1,0 +1,105 @@
+//! The route on which a browser registers its key, and proves it for each bound cookie.
+//!
+//! Chromium ends a binding for good after any 4xx but a 403 with a challenge, and that signs its
+//! user out. So whatever may pass is a 503.
+
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, SET_COOKIE};
+use http::{Method, Response};
+use serde_json::{Value, json};
+use session_core::adapter::Proved;
+use session_core::{SessionId, Sessions};
+use session_token::dbsc;
+
+use super::Binding;
+use crate::cookie::Marker;
+use crate::request::head::{Head, Name};
+use crate::response::problem::Problem;
+use crate::transport::Transport;
+
+const CHALLENGE: HeaderName = HeaderName::from_static("secure-session-challenge");
+
+/// Returns the string in a header. The draft has it in quotes, perhaps with parameters; Chromium
+/// sends it bare. Neither an id nor a proof has a character that would be escaped.
+fn string(head: &Head, name: Name) -> Option<&str> {
+    let text = head.text(name)?.trim_ascii();
+    match text.strip_prefix('"') {
+        Some(quoted) => Some(quoted.split_once('"')?.0),
+        None => text.split(';').next(),
+    }
+}
+
+impl Binding {
+    pub(crate) fn is_endpoint(&self, head: &Head) -> bool {
+        head.method == Method::POST && head.path() == self.path
+    }
+
+    /// Returns the endpoint's path as browsers see it.
+    pub(super) fn url(&self, transport: &Transport, head: &Head) -> String {
+        format!("{}{}", transport.base_path(head), self.path)
+    }
+
+    pub(super) async fn respond(
+        &self,
+        transport: &Transport,
+        sessions: &Sessions,
+        head: &Head,
+    ) -> Response<String> {
+        let proof = string(head, Name::SecureSessionResponse);
+        let id = string(head, Name::SecSecureSessionId).map(str::parse::<SessionId>);
+        let proved = match (id.as_ref(), proof.and_then(dbsc::registration)) {
+            (Some(Ok(id)), _) => {
+                let verify = proof.map(|proof| |key: &str| dbsc::signed_challenge(proof, key));
+                sessions.prove(*id, verify, self.life).await
+            }
+            (Some(Err(_)), _) => Ok(Proved::Ended),
+            (None, Some((key, challenge))) => sessions.bind(&challenge, &key, self.life).await,
+            (None, None) => Ok(Proved::Refused),
+        };
+        let id = id.and_then(Result::ok);
+        match proved {
+            Ok(Proved::Cookie(id, value)) => {
+                let mut response = instructions(&self.describe(id, transport, head));
+                let cookie = transport.cookie.companion(Marker::Bound, &value, self.life);
+                (response.headers_mut()).extend(cookie.map(|cookie| (SET_COOKIE, cookie)));
+                response
+            }
+            Ok(Proved::Challenge(challenge)) => {
+                let mut response = Problem::PROOF_REFUSED.response();
+                let value = id.map(|id| format!(r#""{challenge}";id="{id}""#));
+                let value = value.and_then(|value| HeaderValue::try_from(value).ok());
+                (response.headers_mut()).extend(value.map(|value| (CHALLENGE, value)));
+                response
+            }
+            Ok(Proved::Refused) => Problem::PROOF_REFUSED.response(),
+            Ok(Proved::Ended) => {
+                instructions(&json!({ "session_identifier": id, "continue": false }))
+            }
+            Err(_) => Problem::UNAVAILABLE.response(),
+        }
+    }
+
+    /// Tells the browser which cookie to keep fresh, and where.
+    fn describe(&self, id: SessionId, transport: &Transport, head: &Head) -> Value {
+        let cookie = &transport.cookie;
+        json!({
+            "session_identifier": id,
+            "refresh_url": self.url(transport, head),
+            "scope": { "include_site": false },
+            "credentials": [{
+                "type": "cookie",
+                "name": cookie.companion_name(Marker::Bound),
+                // If these differ from the cookie's own, every request causes a refresh.
+                "attributes": cookie.attributes(),
+            }],
+            "allowed_refresh_initiators": self.initiators,
+        })
+    }
+}
+
+fn instructions(json: &Value) -> Response<String> {
+    let mut response = Response::new(json.to_string());
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}

@@ -1,0 +1,130 @@
+//! Device Bound Session Credentials (DBSC), as the W3C's draft and Chromium speak them.
+//!
+//! | file | job |
+//! |---|---|
+//! | `endpoint` | the route on which a browser registers and proves its key |
+//! | `pages` | the part of the binding in all other requests and responses |
+
+mod endpoint;
+mod pages;
+
+use std::time::Duration;
+
+use crate::transport::Transport;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// The settings of bound cookies, with which a stolen cookie soon opens nothing. Give them to the
+/// middleware's `with_binding`.
+///
+/// After a sign-in, a browser with DBSC makes a key that cannot be exported. It has to prove that
+/// key every few minutes for a second, short-lived cookie. Other browsers notice nothing.
+///
+/// **Experimental:** the protocol is a draft, and this follows its changes.
+///
+/// ```
+/// use session_http::{Binding, Transport};
+/// # use std::time::Duration;
+///
+/// let binding = Binding::new().with_life(Duration::from_secs(5 * 60))?;
+/// let transport = Transport::new().with_binding(binding);
+/// # Ok::<(), session_http::InvalidBinding>(())
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "DBSC", alias = "device bound", alias = "cookie theft")]
+pub struct Binding {
+    life: Duration,
+    path: String,
+    initiators: Vec<String>,
+}
+
+/// A setting of [`Binding`] that cannot work.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidBinding {
+    /// Chromium signs only a few times in nine minutes, and refreshes two minutes early.
+    #[error("a bound cookie must last between 5 minutes and a day")]
+    Life,
+    /// The path is not absolute, or needs escapes.
+    #[error("{0:?} is not a path such as /session/binding")]
+    Path(String),
+    /// The text is not a host, or a pattern for hosts.
+    #[error("{0:?} is not a host such as app.example.com or *.example.com")]
+    Initiator(String),
+}
+
+impl Default for Binding {
+    fn default() -> Self {
+        Self {
+            life: 10 * MINUTE,
+            path: "/session/binding".to_owned(),
+            initiators: Vec::new(),
+        }
+    }
+}
+
+impl Binding {
+    /// Creates the default settings: a bound cookie of 10 minutes, from `/session/binding`.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets the life of the bound cookie. A copy of both cookies works for this long, and 30 s.
+    ///
+    /// # Errors
+    ///
+    /// If it is under 5 minutes, or over a day.
+    pub fn with_life(self, life: Duration) -> Result<Self, InvalidBinding> {
+        match (5 * MINUTE..=24 * 60 * MINUTE).contains(&life) {
+            true => Ok(Self { life, ..self }),
+            false => Err(InvalidBinding::Life),
+        }
+    }
+
+    /// Sets the path on which the middleware itself answers the browser's `POST`s. Requests for it
+    /// must reach the middleware, with no rate limiter and no authentication before it: any refusal
+    /// ends the binding, and so signs the user out.
+    ///
+    /// # Errors
+    ///
+    /// If it has anything but letters, digits and `-._~/`, or does not begin with one `/`.
+    pub fn with_path(self, path: &str) -> Result<Self, InvalidBinding> {
+        let path = path.to_owned();
+        match path.starts_with('/') && !path.starts_with("//") && is_made_of(&path, b"-._~/") {
+            true => Ok(Self { path, ..self }),
+            false => Err(InvalidBinding::Path(path)),
+        }
+    }
+
+    /// Lets pages of another host make the browser prove its key: a single-page application on
+    /// `app.example.com` that calls `api.example.com`. That host can then tell by timing whether
+    /// somebody is signed in.
+    ///
+    /// # Errors
+    ///
+    /// If it is not a host without a port, such as `app.example.com` or `*.example.com`.
+    pub fn with_initiator(mut self, host: &str) -> Result<Self, InvalidBinding> {
+        if !is_made_of(host.strip_prefix("*.").unwrap_or(host), b"-.") {
+            return Err(InvalidBinding::Initiator(host.to_owned()));
+        }
+        self.initiators.push(host.to_ascii_lowercase());
+        Ok(self)
+    }
+}
+
+fn is_made_of(text: &str, symbols: &[u8]) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || symbols.contains(&byte);
+    !text.is_empty() && text.bytes().all(is_allowed)
+}
+
+impl Transport {
+    /// Binds the cookie of each sign-in to its device, if the browser can. See [`Binding`].
+    #[must_use]
+    pub fn with_binding(self, binding: Binding) -> Self {
+        Self {
+            binding: Some(binding),
+            ..self
+        }
+    }
+}
