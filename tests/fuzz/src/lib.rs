@@ -16,16 +16,18 @@
     reason = "a broken law is a panic"
 )]
 
+mod binding;
 mod json;
 mod records;
 mod requests;
 mod tokens;
 
-use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
+use session_core::adapter::{Commit, CookieAction, HandlerOutcome, Presented};
 use session_core::{SessionHandle, Sessions, SignIn};
 use session_token::{Secret, Tokens};
 use store_memory::MemoryStore;
 
+pub use binding::binding;
 pub use json::json;
 pub use records::records;
 pub use requests::requests;
@@ -36,7 +38,8 @@ pub type Target = fn(&[u8]);
 
 /// The fuzz targets, each with the name of the folder of its corpus.
 pub fn targets() -> impl Iterator<Item = (&'static str, Target)> {
-    let targets: [(_, Target); 5] = [
+    let targets: [(_, Target); 6] = [
+        ("binding", binding),
         ("json", json),
         ("keys", keys),
         ("records", records),
@@ -70,12 +73,10 @@ impl Application {
         let signing_in = sessions.open(Presented::nothing());
         let ticket = sessions.begin_sign_in("alice").await.unwrap();
         signing_in.sign_in(SignIn::new(ticket)).await.unwrap();
-        let CookieAction::Set { token, .. } =
-            signing_in.commit(HandlerOutcome::Answered).await.cookie
-        else {
-            panic!("a sign-in sets a cookie");
-        };
-        let cookie = sessions.encode(&token);
+        let cookie = cookie_of(
+            &sessions,
+            &signing_in.commit(HandlerOutcome::Answered).await,
+        );
         let session = sessions.open(sessions.read([cookie.as_bytes()]));
         Self {
             tokens: tokens.build().unwrap(),
@@ -84,6 +85,13 @@ impl Application {
             session,
         }
     }
+}
+
+fn cookie_of(sessions: &Sessions, sign_in: &Commit) -> String {
+    let CookieAction::Set { token, .. } = &sign_in.cookie else {
+        panic!("a sign-in sets a cookie");
+    };
+    sessions.encode(token)
 }
 
 /// Runs a future with a runtime of this thread.

@@ -44,15 +44,25 @@ pub(crate) struct Chromium {
     browser: Browser,
     handler: JoinHandle<()>,
     profile: PathBuf,
+    flags: Vec<(&'static str, String)>,
 }
 
 impl Chromium {
     pub(crate) async fn start() -> Self {
+        Self::start_with(Vec::new()).await
+    }
+
+    pub(crate) async fn start_with(flags: Vec<(&'static str, String)>) -> Self {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let profile = Path::new(env!("CARGO_TARGET_TMPDIR"))
             .join(format!("chromium-{}-{number}", std::process::id()));
+        Self::launch(profile, flags).await
+    }
+
+    async fn launch(profile: PathBuf, flags: Vec<(&'static str, String)>) -> Self {
         let mut config = BrowserConfig::builder()
+            .args(flags.iter().map(|(name, value)| (*name, value.as_str())))
             .new_headless_mode()
             .no_sandbox()
             .arg((
@@ -74,7 +84,25 @@ impl Chromium {
             browser,
             handler,
             profile,
+            flags,
         }
+    }
+
+    /// An empty tab of the browser's own profile, which outlasts a restart.
+    pub(crate) async fn tab(&self) -> Tab {
+        let page = self.browser.new_page("about:blank").await.expect("a tab");
+        Tab { page }
+    }
+
+    pub(crate) async fn restart(mut self) -> Self {
+        self.quit().await;
+        Self::launch(self.profile, self.flags).await
+    }
+
+    async fn quit(&mut self) {
+        self.browser.close().await.expect("it closes");
+        self.browser.wait().await.expect("it ends");
+        self.handler.abort();
     }
 
     /// A browser of somebody else: its own cookies, its own cache.
@@ -91,9 +119,7 @@ impl Chromium {
     }
 
     pub(crate) async fn close(mut self) {
-        self.browser.close().await.expect("it closes");
-        self.browser.wait().await.expect("it ends");
-        self.handler.abort();
+        self.quit().await;
         // What is left of it is in the target folder.
         let _ = std::fs::remove_dir_all(&self.profile);
     }

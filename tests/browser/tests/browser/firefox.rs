@@ -98,7 +98,10 @@ impl Connection {
             calls: 0,
         };
         connection.read().await;
-        let session = connection.call("WebDriver:NewSession", json!({}));
+        let session = connection.call(
+            "WebDriver:NewSession",
+            json!({ "acceptInsecureCerts": true }),
+        );
         session.await.expect("a session");
         connection
     }

@@ -9,6 +9,7 @@
 )]
 
 mod any_tab;
+mod binding;
 mod chromium;
 mod firefox;
 mod htmx;
