@@ -26,6 +26,7 @@ const KINDS: &[Kind] = &[
     (2, |g| Move::TwoTabs(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoWrites(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoUpdates(g.browser(), g.rng.u8(..))),
+    (2, |g| Move::TwoRefreshes(g.browser(), g.rng.u8(..))),
     (2, |g| Move::Renew(g.browser())),
     (2, |g| Move::OpenStream(g.browser())),
     (2, |g| Move::ListDevices(g.device())),
@@ -43,6 +44,9 @@ const KINDS: &[Kind] = &[
     (7, |g| Move::EnterCode(g.any(), g.code())),
     (4, |g| Move::Return(g.browser(), g.former())),
     (4, |g| Move::Arrive(g.browser(), g.former(), g.rng.u8(..))),
+    (4, |g| Move::RegisterKey(g.browser())),
+    (4, |g| Move::ProveKey(g.any())),
+    (5, |g| Move::StealBound(g.any())),
     (5, |g| Move::EditUser(g.user(), g.edit())),
     (3, |g| Move::ChangePassword(g.device())),
     (3, |g| Move::Confirm(g.device(), g.factor())),
@@ -71,8 +75,8 @@ const KINDS: &[Kind] = &[
     (2, |_| Move::Probe),
     (2, |g| Move::List(g.via())),
     (2, |g| Move::Export(g.via(), g.user())),
-    (1, |g| Move::EndUser(g.via(), g.user())),
-    (1, |g| Move::EndSession(g.via(), g.any())),
+    (2, |g| Move::EndUser(g.via(), g.user())),
+    (2, |g| Move::EndSession(g.via(), g.any())),
     (1, |g| Move::EndAll(g.via())),
     (5, |g| Move::Wait(g.pick(&[2, 6, 20, 40, 70, 130]))),
     (3, |g| Move::Wait(60 * g.pick(&[6, 11, 16, 25, 50, 170]))),
@@ -98,6 +102,12 @@ const NEEDS: &[(&str, &str)] = &[
     ("RevokeToken", "PhoneSignIn"),
 ];
 
+/// Moves that do nothing without a feature. A story with the feature gets at least one of them.
+const OF_FEATURES: &[(Feature, &[&str])] = &[
+    (Feature::Adoption, &["Return", "Arrive"]),
+    (Feature::Binding, &["RegisterKey", "ProveKey", "StealBound"]),
+];
+
 const FEATURES: &[(Feature, f32)] = &[
     (Feature::Actix, 0.25),
     (Feature::Sharded, 0.25),
@@ -112,6 +122,7 @@ const FEATURES: &[(Feature, f32)] = &[
     (Feature::Users, 0.55),
     (Feature::EagerThief, 0.6),
     (Feature::Adoption, 0.4),
+    (Feature::Binding, 0.5),
 ];
 
 const PROCEDURES: &[Procedure] = &[
@@ -300,6 +311,11 @@ impl Generator {
             }
             _ => (browser, vec![SignIn(browser, login)]),
         };
+        if setup.has(Feature::Binding) && device == browser {
+            let after_sign_in =
+                moves.len() - usize::from(matches!(moves[..], [_, Impersonate(..)]));
+            moves.insert(after_sign_in, Move::RegisterKey(browser));
+        }
         moves.extend(self.pick(&[
             None,
             Some(Move::Write(device)),
@@ -314,9 +330,11 @@ impl Generator {
         let names = move_names();
         let mut chosen = self.some(&Vec::from_iter(names.iter().map(String::as_str)));
         chosen.push(self.pick(&["SignIn", "Read"]));
-        match setup.has(Feature::Adoption) {
-            true => chosen.push(self.pick(&["Return", "Arrive"])),
-            false => chosen.retain(|name| !["Return", "Arrive"].contains(name)),
+        for (feature, own) in OF_FEATURES {
+            match setup.has(*feature) {
+                true => chosen.push(self.pick(own)),
+                false => chosen.retain(|name| !own.contains(name)),
+            }
         }
         for (dependent, needed) in NEEDS {
             if chosen.contains(dependent) {

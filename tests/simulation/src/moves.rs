@@ -29,6 +29,8 @@ pub(crate) enum Move {
     TwoWrites(Device, u8),
     /// Two tabs add to one counter at once.
     TwoUpdates(Device, u8),
+    /// Two tabs refresh a provider's token at once.
+    TwoRefreshes(Device, u8),
     Renew(Device),
     OpenStream(Device),
     ListDevices(Device),
@@ -52,6 +54,14 @@ pub(crate) enum Move {
     Return(Device, Former),
     /// The same, and it loads two pages at once.
     Arrive(Device, Former, u8),
+
+    // Bound cookies: `play/binding.rs`.
+    /// A browser accepts the offer of its last sign-in. From then on it proves its key in time.
+    RegisterKey(Device),
+    /// One of these browsers does so ahead of time.
+    ProveKey(usize),
+    /// A thief waits until the bound cookie that was copied has expired, and tries a cookie.
+    StealBound(usize),
 
     // The application's users: `play/users.rs`.
     EditUser(User, Edit),
@@ -172,6 +182,7 @@ impl Move {
                 | Self::KeepReading(_)
                 | Self::StealBeforeExpiry(_)
                 | Self::StealAfterExpiry(_)
+                | Self::StealBound(_)
                 | Self::Deploy(_)
                 | Self::DeployEverywhere(_)
         )

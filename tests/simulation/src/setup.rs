@@ -10,6 +10,9 @@ pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 pub(crate) const HOUR: Duration = Duration::from_secs(60 * 60);
 
+/// The life of a bound cookie.
+pub(crate) const BOUND_LIFE: Duration = Duration::from_secs(15 * 60);
+
 /// The bound of every cache.
 pub(crate) const CACHE_BOUND: Duration = Duration::from_secs(5);
 
@@ -58,6 +61,8 @@ pub(crate) enum Feature {
     EagerThief,
     /// The site has replaced another session system, and adopts its sessions.
     Adoption,
+    /// Bound cookies.
+    Binding,
 }
 
 impl Setup {

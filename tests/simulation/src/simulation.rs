@@ -30,8 +30,8 @@ use crate::story::Story;
 use crate::world::Backend;
 
 /// The seeds of an ordinary run. They are fixed, so that a change is judged by the same stories.
-const MEMORY_SEEDS: Range<u64> = 0..1_000;
-const SQLITE_SEEDS: Range<u64> = 1_000..1_025;
+const MEMORY_SEEDS: Range<u64> = 0..1_200;
+const SQLITE_SEEDS: Range<u64> = 1_200..1_225;
 
 #[test]
 fn random_stories_keep_the_promises() {

@@ -44,8 +44,13 @@
 //!   password has changed (the same).
 //! - **E17** If a former session's first request fails, it may exist, and is adopted anew if it
 //!   ends before any request was served (`docs/moving-in.md`).
+//! - **E18** A bound cookie works for 30 s beyond its life, and is required from 30 s after it has
+//!   first come back (`docs/bound-cookies.md`).
+//! - **E19** If the store cannot take the result of `refresh_once` before its lease expires, the
+//!   old value is refreshed again (`docs/provider-tokens.md`).
 
 mod adoption;
+mod binding;
 mod credentials;
 mod lists;
 mod sessions;
@@ -56,6 +61,7 @@ mod users;
 use std::time::Duration;
 
 use self::adoption::Unmoved;
+pub(crate) use self::binding::BoundCookie;
 pub(crate) use self::credentials::{Credential, CredentialNo, Form};
 pub(crate) use self::lists::Seen;
 pub(crate) use self::sessions::{Kind, Session, SessionNo};

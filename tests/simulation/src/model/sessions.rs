@@ -4,7 +4,7 @@ use std::ops::{Range, RangeInclusive};
 
 use session_core::SessionId;
 
-use super::{End, Model, Moment, Proof, Stamp, Truth, Unmoved};
+use super::{BoundCookie, End, Model, Moment, Proof, Stamp, Truth, Unmoved};
 use crate::moves::{Claims, User};
 use crate::setup::{CACHE_BOUND, Lifetime, MINUTE, Storage};
 
@@ -29,6 +29,12 @@ pub(crate) struct Session {
     pub(crate) is_abandoned: bool,
     /// Set for a session of the former system, until it has certainly moved in.
     pub(crate) unmoved: Option<Unmoved>,
+    /// Whether a key is registered for it.
+    pub(crate) has_key: Truth,
+    /// The end of the time in which it needs no bound cookie.
+    pub(super) unbound: End,
+    /// Its first bound cookie, of which the thief has a copy.
+    pub(crate) copied: Option<BoundCookie>,
     pub(super) stamp: Stamp,
     pub(crate) proofs: Vec<Proof>,
 
@@ -119,6 +125,9 @@ impl Model<'_> {
             storage: self.server.storage,
             is_abandoned: false,
             unmoved: None,
+            has_key: Truth::No,
+            unbound: End::NEVER,
+            copied: None,
             stamp: Stamp::NONE,
             proofs: Vec::new(),
             began: self.now,

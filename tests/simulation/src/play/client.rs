@@ -1,7 +1,9 @@
 //! The state of a client: a browser, a phone or a thief.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::binding::Bound;
 use super::sign_in::KeptTicket;
 use super::sign_in_as::Pending;
 use crate::model::{CredentialNo, Form, Model, SessionNo};
@@ -25,6 +27,9 @@ pub(super) struct Client {
     /// The sign-ins that wait for a second factor: with `keep_ticket`, and with `sign_in_as`.
     pub(super) kept_ticket: Option<KeptTicket>,
     pub(super) pending: Option<Pending>,
+    /// The last offer of a binding, and its session.
+    pub(super) offer: Option<(SessionNo, String)>,
+    pub(super) bound: BTreeMap<SessionNo, Bound>,
     /// Responses that have yet to arrive.
     pub(super) late: Vec<Delivery>,
 }
@@ -35,6 +40,7 @@ pub(super) struct Delivery {
     /// `Some(None)` removes the cookie.
     pub(super) credential: Option<Option<CredentialNo>>,
     pub(super) refresh_token: Option<CredentialNo>,
+    pub(super) offer: Option<(SessionNo, String)>,
     /// The cookie that bypasses caches, as `name=value`, and its `Max-Age`.
     pub(super) bypass_cookie: Option<(String, Duration)>,
 }
@@ -67,6 +73,7 @@ impl Client {
     }
 
     pub(super) fn accept(&mut self, delivery: Delivery, now: Duration) {
+        self.offer = delivery.offer.or(self.offer.take());
         self.has_moved |= delivery.credential.is_some();
         self.credential = delivery.credential.unwrap_or(self.credential);
         self.refresh_token = delivery.refresh_token.or(self.refresh_token);

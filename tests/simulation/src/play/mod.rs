@@ -8,6 +8,7 @@ macro_rules! narrate {
 }
 
 mod adoption;
+mod binding;
 mod client;
 mod deploy;
 mod impersonation;
@@ -124,6 +125,7 @@ impl<'a> Player<'a> {
             if is_eager && step.action.lets_time_pass() {
                 self.audit(step.server).await?;
             }
+            self.prove_keys_in_time().await?;
             self.take(step).await?;
             if is_eager {
                 self.try_what_has_ended().await?;
@@ -165,6 +167,7 @@ impl<'a> Player<'a> {
             Move::TwoWrites(browser, seed) => self.two_writes(browser, seed).await,
             Move::TwoUpdates(browser, seed) => self.two_updates(browser, seed).await,
 
+            Move::TwoRefreshes(browser, seed) => self.two_refreshes(browser, seed).await,
             Move::Renew(browser) => self.renew(browser).await,
             Move::OpenStream(browser) => self.open_stream(browser).await,
             Move::ListDevices(device) => self.list_devices(device).await,
@@ -183,6 +186,10 @@ impl<'a> Player<'a> {
 
             Move::Return(browser, former) => self.return_with(browser, former).await,
             Move::Arrive(browser, former, seed) => self.arrive(browser, former, seed).await,
+
+            Move::RegisterKey(browser) => self.register_key(browser).await,
+            Move::ProveKey(nth) => self.prove_key(nth).await,
+            Move::StealBound(nth) => self.steal_bound(nth).await,
 
             Move::EditUser(user, edit) => self.edit_user(user, edit),
             Move::ChangePassword(device) => self.change_password(device).await,

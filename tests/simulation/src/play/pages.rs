@@ -1,6 +1,8 @@
 //! Moves that use a session.
 
 use std::future::{Ready, ready};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
@@ -13,7 +15,6 @@ use super::{Player, pick};
 use crate::model::{Checked, CredentialNo, End, Form, Kind, Truth, ensure};
 use crate::moves::Device;
 use crate::setup::{MINUTE, SECOND};
-use crate::story::Trouble;
 
 /// With four digits after it, this is a tilde and valid base64url, as encrypted values are.
 pub(super) const LOOKALIKE: &str = "~my-holiday-photos-of-summer-";
@@ -48,6 +49,7 @@ impl Player<'_> {
         for _ in 0..5 {
             self.finish_step().await?;
             self.wait(8 * MINUTE).await?;
+            self.prove_keys_in_time().await?;
             self.read(device).await?;
         }
         Ok(())
@@ -114,6 +116,57 @@ impl Player<'_> {
         Ok(())
     }
 
+    /// Stores a provider's token that is due, and lets two tabs find it.
+    pub(super) async fn two_refreshes(&mut self, browser: Device, seed: u8) -> Checked {
+        let due = format!("token {}", self.report.lines.len());
+        narrate!(self, "{browser} refreshes {due:?}, in two tabs at once");
+        // An entry for each move, because a lease may outlast a failure.
+        let stored = {
+            let name = due.clone();
+            async move |session: SessionHandle, _| session.insert(&*name, &0).await
+        };
+        let reply = self.request(browser, Route::Post, stored).await?;
+        let is_stored = self.expect_page("a write", &reply)? == Truth::Yes && self.is_delivered();
+
+        let calls = Arc::new(AtomicU32::new(0));
+        let send = |it: &mut Self, _| {
+            let (name, calls) = (due.clone(), Arc::clone(&calls));
+            let provider = async move |_| {
+                let call = calls.fetch_add(1, Ordering::Relaxed) + 1;
+                tokio::time::sleep(Duration::from_millis(seed.into())).await;
+                Ok::<_, SessionError>(call)
+            };
+            it.send(
+                browser,
+                Route::Post,
+                async move |session: SessionHandle, _| {
+                    session
+                        .refresh_once(&*name, |token: &u32| *token == 0, provider)
+                        .await
+                },
+            )
+        };
+        for exchange in self.at_once(seed, send).await {
+            let tab = self.receive(exchange)?;
+            self.expect_page("a refresh", &tab)?;
+            let has_token = is_stored && tab.opened.is_some() && tab.opened == reply.opened;
+            let is_fresh = |token: Option<u32>| token == Some(1) || (token.is_none() && !has_token);
+            let is_excused = self.model.is_troubled;
+            ensure!(
+                is_excused || tab.value.is_none_or(is_fresh),
+                "a tab misses the new token",
+                tab.value
+            );
+        }
+        // E19.
+        let may_repeat = self.world.network.has_failed();
+        ensure!(
+            calls.load(Ordering::Relaxed) <= 1 || may_repeat,
+            "a token is spent twice"
+        );
+        Ok(())
+    }
+
     pub(super) async fn two_writes(&mut self, browser: Device, seed: u8) -> Checked {
         let note = format!("note {:04}", self.report.lines.len());
         narrate!(
@@ -150,13 +203,9 @@ impl Player<'_> {
         };
         self.model.write(s, Some(note), happens);
         // A server with a cache sets a cookie that makes other servers bypass theirs.
-        let is_delivered = !matches!(
-            self.trouble,
-            Some(Trouble::ResponseLost | Trouble::ResponseLate)
-        );
         let bypasses_caches =
             self.server.settings.is_cached && matches!(device, Device::Browser(_));
-        if happens == Truth::Yes && bypasses_caches && is_delivered {
+        if happens == Truth::Yes && bypasses_caches && self.is_delivered() {
             self.client(device).written = Some((s, self.model.sessions[s].notes.len() - 1));
         }
         Ok(())

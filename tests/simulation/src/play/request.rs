@@ -12,8 +12,11 @@ use session_http::Rejection;
 use session_token::Tokens;
 
 use super::Player;
+use super::binding::BOUND_COOKIE;
 use super::client::{Delivery, SESSION_COOKIE};
-use crate::model::{Checked, CredentialNo, End, Form, Kind, Seen, SessionNo, Truth, ensure};
+use crate::model::{
+    BoundCookie, Checked, CredentialNo, End, Form, Kind, Seen, SessionNo, Truth, ensure,
+};
 use crate::moves::{Device, User};
 use crate::setup::SECOND;
 use crate::story::Trouble;
@@ -40,6 +43,7 @@ pub(super) struct Exchange<T> {
     presented: Option<CredentialNo>,
     /// Set if it was presented as a cookie of the former system.
     is_former: bool,
+    bound: Option<BoundCookie>,
     response: Response,
     /// `None` if the handler did not get as far as loading its session.
     seen: Option<Option<Seen>>,
@@ -145,6 +149,9 @@ impl Player<'_> {
         let presented = self.client(device).credential;
         let is_former = self.clients[&device].former_cookie(&self.model).is_some();
         let has_token = presented.is_some_and(|c| self.model.credentials[c].form != Form::Cookie);
+        let bound = self.bound_cookie_of(device);
+        let mut headers = self.clients[&device].headers(&self.model);
+        headers.extend(bound.as_ref().map(|it| ("cookie", it.text.clone())));
         let response = self.server.app.send(Request {
             path: match route {
                 Route::Checkout => "/checkout",
@@ -153,7 +160,7 @@ impl Player<'_> {
                 _ => "/",
             },
             is_get: route == Route::Get,
-            headers: self.clients[&device].headers(&self.model),
+            headers,
             body: String::new(),
             handler,
         });
@@ -165,6 +172,7 @@ impl Player<'_> {
                 route,
                 presented,
                 is_former,
+                bound,
                 response,
                 seen,
                 value,
@@ -181,6 +189,29 @@ impl Player<'_> {
 
         if let Some(c) = presented.filter(|_| exchange.is_former) {
             self.offer_for_adoption(c, seen.is_some() || outcome == Outcome::Done);
+        }
+
+        let is_cookie = |c: &CredentialNo| self.model.credentials[*c].form == Form::Cookie;
+        let of_cookie = presented
+            .filter(is_cookie)
+            .map(|c| self.model.credentials[c].session);
+        let is_proven = of_cookie.map_or(Truth::Yes, |s| {
+            self.model.is_proven(s, exchange.bound.as_ref())
+        });
+        let has_session = matches!(seen, Some(Some(_)));
+        ensure!(
+            !has_session || is_proven.allows(true),
+            "a bound session opens without a proof"
+        );
+        // Without its proof, a cookie counts for nothing. But the request may have failed after it.
+        let presented = presented.filter(|_| match is_proven {
+            Truth::Maybe => has_session || outcome == Outcome::Failed,
+            is_proven => is_proven == Truth::Yes,
+        });
+        if let (Some(s), Some(bound)) = (of_cookie, &exchange.bound) {
+            let is_alone = has_session && !self.world.network.is_slow();
+            self.model
+                .present_bound(s, bound, Truth::from(is_alone).max(Truth::Maybe));
         }
 
         // Promises 1, 2 and 4. `Bearer` refuses a request before its handler runs.
@@ -335,11 +366,13 @@ impl Player<'_> {
             let max_age = seconds.map(|it| Duration::from_secs(it.parse().unwrap()));
             match pair.split_once('=').unwrap() {
                 (SESSION_COOKIE, "") => delivery.credential = Some(None),
-                (former::COOKIE, "") => {}
+                (former::COOKIE, "") | (BOUND_COOKIE, _) => {}
                 (SESSION_COOKIE, text) => {
                     let c = self.new_cookie(text, presented);
                     delivery.credential = Some(Some(c));
                     self.cookies.push((c, max_age));
+                    let s = self.model.credentials[c].session;
+                    delivery.offer = response.challenge.clone().map(|offer| (s, offer));
                 }
                 _ => delivery.bypass_cookie = Some((pair.to_owned(), max_age.unwrap())),
             }

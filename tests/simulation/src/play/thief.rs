@@ -107,7 +107,7 @@ impl Player<'_> {
     }
 
     /// Takes a step that is narrated only if it fails.
-    async fn check_quietly(
+    pub(super) async fn check_quietly(
         &mut self,
         server: usize,
         step: impl AsyncFnOnce(&mut Self) -> Checked,
@@ -125,7 +125,7 @@ impl Player<'_> {
         (0..all.len()).filter(can_be_copied).collect()
     }
 
-    async fn try_stolen(&mut self, c: CredentialNo) -> Checked {
+    pub(super) async fn try_stolen(&mut self, c: CredentialNo) -> Checked {
         let credential = &self.model.credentials[c];
         let (form, session) = (credential.form, credential.session + 1);
         let name = form.name();

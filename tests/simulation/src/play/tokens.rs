@@ -173,7 +173,7 @@ impl Player<'_> {
         Ok(Delivery {
             credential: Some(access_token),
             refresh_token,
-            bypass_cookie: None,
+            ..Delivery::default()
         })
     }
 

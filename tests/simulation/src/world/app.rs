@@ -16,11 +16,11 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use parking_lot::Mutex;
-use session_core::{Adoption, SessionHandle};
-use session_http::Rejection;
+use session_core::SessionHandle;
+use session_http::{Rejection, Transport};
 use session_token::Tokens;
 
-use super::{former, provider};
+use super::provider;
 use crate::moves::Factor;
 use crate::setup::MINUTE;
 
@@ -38,8 +38,12 @@ pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) set_cookies: Vec<String>,
     pub(crate) cache_control: Option<String>,
+    /// The offer of a binding, or the challenge for its key.
+    pub(crate) challenge: Option<String>,
     pub(crate) body: String,
 }
+
+const CHALLENGES: [&str; 2] = ["secure-session-registration", "secure-session-challenge"];
 
 type Run = dyn FnOnce(SessionHandle, Tokens) -> BoxFuture<'static, Result<(), Rejection>> + Send;
 
@@ -73,7 +77,7 @@ impl App {
         self.0(request)
     }
 
-    pub(super) fn axum(tokens: Tokens, adoption: Option<Adoption>) -> Self {
+    pub(super) fn axum(tokens: &Tokens, transport: Transport) -> Self {
         use axum::body::{Body, Bytes, to_bytes};
         use axum::routing::{any, post};
         use axum::{Extension, Router};
@@ -99,10 +103,7 @@ impl App {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
         };
-        let mut layer = SessionLayer::new(tokens.sessions().clone()).with_tokens(tokens);
-        if let Some(adoption) = adoption {
-            layer = layer.with_adoption(former::COOKIE, adoption);
-        }
+        let layer = SessionLayer::new(tokens.sessions().clone()).with_transport(transport);
         let router = Router::new()
             .route("/", any(page))
             .route("/api", any(api))
@@ -128,10 +129,12 @@ impl App {
                 let (head, body) = response.await.unwrap().into_parts();
                 let cookies = head.headers.get_all("set-cookie").iter();
                 let cache_control = head.headers.get("cache-control");
+                let challenge = CHALLENGES.iter().find_map(|name| head.headers.get(*name));
                 Response {
                     status: head.status.as_u16(),
                     set_cookies: cookies.map(|value| text(value.as_bytes())).collect(),
                     cache_control: cache_control.map(|value| text(value.as_bytes())),
+                    challenge: challenge.map(|value| text(value.as_bytes())),
                     body: text(&to_bytes(body, usize::MAX).await.unwrap()),
                 }
             }
@@ -139,7 +142,7 @@ impl App {
         }))
     }
 
-    pub(super) async fn actix(tokens: Tokens, adoption: Option<Adoption>) -> Self {
+    pub(super) async fn actix(tokens: &Tokens, transport: Transport) -> Self {
         use actix_web::HttpMessage as _;
         use actix_web::body::to_bytes;
         use actix_web::dev::Service as _;
@@ -168,10 +171,7 @@ impl App {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
         };
-        let mut layer = SessionMiddleware::new(tokens.sessions().clone()).with_tokens(tokens);
-        if let Some(adoption) = adoption {
-            layer = layer.with_adoption(former::COOKIE, adoption);
-        }
+        let layer = SessionMiddleware::new(tokens.sessions().clone()).with_transport(transport);
         let app = actix_web::App::new()
             .route("/", to(page))
             .route("/api", to(api))
@@ -202,10 +202,14 @@ impl App {
                 };
                 let cookies = response.headers().get_all("set-cookie");
                 let cache_control = response.headers().get("cache-control");
+                let challenge = CHALLENGES
+                    .iter()
+                    .find_map(|name| response.headers().get(*name));
                 Response {
                     status: response.status().as_u16(),
                     set_cookies: cookies.map(|value| text(value.as_bytes())).collect(),
                     cache_control: cache_control.map(|value| text(value.as_bytes())),
+                    challenge: challenge.map(|value| text(value.as_bytes())),
                     body: text(&to_bytes(response.into_body()).await.unwrap()),
                 }
             }

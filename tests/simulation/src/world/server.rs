@@ -6,13 +6,16 @@ use std::sync::Arc;
 use serde_json::json;
 use session_core::store::SharedStore;
 use session_core::{Event, LimitPolicy, Sessions, SignInLimit, Timeouts};
+use session_http::{Binding, Transport};
 use session_token::{Secret, Tokens};
 use store_layers::{Cached, Draining, Encrypted, EncryptionKey, Sharded};
 
 use super::app::App;
 use super::network::StoreNo;
-use super::{Row, World};
-use crate::setup::{CACHE_BOUND, Feature, Keys, Lifetime, MINUTE, Settings, Storage, Stores};
+use super::{Row, World, former};
+use crate::setup::{
+    BOUND_LIFE, CACHE_BOUND, Feature, Keys, Lifetime, MINUTE, Settings, Storage, Stores,
+};
 
 /// The layers on which every move must be played in an ordinary run.
 pub(crate) const LAYERS: [&str; 8] = [
@@ -76,9 +79,10 @@ impl World<'_> {
             .limit(self.limit())
             .build();
         let tokens = self.tokens(&sessions, settings);
+        let transport = self.transport(&tokens);
         let app = match self.setup.has(Feature::Actix) {
-            true => App::actix(tokens.clone(), self.adoption()).await,
-            false => App::axum(tokens.clone(), self.adoption()),
+            true => App::actix(&tokens, transport).await,
+            false => App::axum(&tokens, transport),
         };
         let layers = [
             self.setup.has(Feature::Actix),
@@ -129,6 +133,17 @@ impl World<'_> {
         match self.setup.has(Feature::Sharded) {
             true => Arc::new(Sharded::new(shards).unwrap()),
             false => shards.next().unwrap(),
+        }
+    }
+
+    fn transport(&self, tokens: &Tokens) -> Transport {
+        let mut transport = Transport::new().with_tokens(tokens.clone());
+        if let Some(adoption) = self.adoption() {
+            transport = transport.with_adoption(tokens.sessions(), former::COOKIE, adoption);
+        }
+        match self.setup.has(Feature::Binding) {
+            true => transport.with_binding(Binding::new().with_life(BOUND_LIFE).unwrap()),
+            false => transport,
         }
     }
 
