@@ -3,7 +3,7 @@
 export const STEPS = [
   {
     title: "The web forgets you",
-    text: "To a web server, every request comes from a stranger. Ask twice who you are.",
+    text: "To a web server, every request comes from an anonymous visitor. Ask twice who you are.",
     button: "Ask twice",
     run: "askTwice",
   },

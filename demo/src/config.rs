@@ -140,6 +140,12 @@ pub struct Config {
     #[arg(long)]
     pub insecure_cookies: bool,
 
+    /// Binds each sign-in to its device (DBSC), so that copied cookies soon open nothing. Browsers
+    /// do this only over HTTPS, so put a proxy with a certificate in front. "My devices" shows which
+    /// devices are bound.
+    #[arg(long, conflicts_with = "insecure_cookies")]
+    pub bound_cookies: bool,
+
     /// Serves the `sessions` command on a socket at this path: sessions --store app:PATH list.
     #[cfg(unix)]
     #[arg(long, value_name = "PATH")]

@@ -201,6 +201,7 @@ impl Listener {
                 EventKind::ReuseSuspected => {
                     Some("An old secret was presented: the cookie may have been stolen")
                 }
+                EventKind::Unproven => Some("A copy of the cookie was refused: it lacks the key"),
                 EventKind::WriteRefused => Some("A late write was refused"),
                 _ => None,
             };

@@ -57,6 +57,9 @@ fn router(app: App) -> Router {
     if let Some(sticky) = app.sticky() {
         without_csrf_check = without_csrf_check.with_sticky(sticky.clone());
     }
+    if app.config().bound_cookies {
+        without_csrf_check = without_csrf_check.with_binding(session_tower::Binding::new());
+    }
     let session = without_csrf_check.clone().with_same_origin(same_origin);
 
     let mut with_session = Router::new()

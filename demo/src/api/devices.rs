@@ -25,6 +25,8 @@ pub(crate) struct DeviceView {
     labels: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     acting_as: Option<Subject>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_bound: bool,
 }
 
 impl From<Device> for DeviceView {
@@ -37,6 +39,7 @@ impl From<Device> for DeviceView {
             expires_at: device.expires_at,
             labels: device.labels,
             acting_as: device.acting_as,
+            is_bound: device.is_bound,
         }
     }
 }
