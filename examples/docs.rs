@@ -25,6 +25,8 @@ pages! {
     FromTowerSessions: "../docs/from-tower-sessions.md",
     FromActixSession: "../docs/from-actix-session.md",
     MovingIn: "../docs/moving-in.md",
+    BoundCookies: "../docs/bound-cookies.md",
+    ProviderTokens: "../docs/provider-tokens.md",
     Scale: "../docs/scale.md",
     SessionsCommand: "../docs/sessions-command.md",
     StickySessions: "../docs/sticky-sessions.md",

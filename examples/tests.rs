@@ -8,6 +8,8 @@ mod api;
 mod b2b;
 #[path = "b2b/tests.rs"]
 mod b2b_tests;
+#[path = "bff.rs"]
+mod bff;
 #[path = "counter.rs"]
 mod counter;
 #[path = "devices.rs"]
@@ -40,12 +42,17 @@ mod testing;
 #[path = "web_view.rs"]
 mod web_view;
 
+use std::future::ready;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use axum::body::Body;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use futures_util::future::join_all;
 use http::{HeaderMap, Method, Request, StatusCode};
+use serde_json::json;
 use session_core::store::{Clock as _, SessionStore};
 use session_tower::testing::{TestApp, TestClient};
 use session_tower::tokens::{IdentityProvider, Secret};
@@ -62,6 +69,14 @@ fn with_users(
     app: impl FnOnce(Sessions) -> Router,
 ) -> TestApp {
     TestApp::with_sessions(Sessions::builder(store).users(users).build(), app)
+}
+
+/// A database in a file of its own, with the store for the sessions.
+async fn database() -> (tempfile::TempDir, String, SqliteStore) {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("app.db").display().to_string();
+    let store = SqliteStore::open(&file).await.unwrap();
+    (folder, file, store)
 }
 
 #[tokio::test]
@@ -180,7 +195,7 @@ async fn api_signs_in_the_id_however_the_name_is_typed_and_does_not_tell_which_n
         api::app(sessions).unwrap()
     });
     let attempt = async |user: &str, password: &str| {
-        let credentials = serde_json::json!({"user": user, "password": password});
+        let credentials = json!({"user": user, "password": password});
         let request = Request::post("/sign-in")
             .header("origin", "https://app.example.com")
             .header("content-type", "application/json");
@@ -299,11 +314,54 @@ async fn oauth_signs_in_whom_the_provider_names_and_only_the_browser_that_began(
 }
 
 #[tokio::test]
+async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses_it() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let provider = bff::Provider {
+        address: format!("http://{}", listener.local_addr().unwrap()),
+        client: ("shop".to_owned(), "secret".to_owned()),
+        http: reqwest::Client::new(),
+    };
+    // It answers the sign-in and one refresh.
+    let calls = Arc::new(AtomicU32::new(0));
+    let token = move || {
+        ready(Json(match calls.fetch_add(1, Ordering::Relaxed) {
+            0 | 1 => json!({ "access_token": "a", "refresh_token": "r", "expires_in": 300 }),
+            _ => json!({ "error": "invalid_grant" }),
+        }))
+    };
+    let user = get(Json(json!({ "sub": "17" })));
+    let stand_in = Router::new()
+        .route("/token/", post(token))
+        .route("/userinfo/", user);
+    tokio::spawn(axum::serve(listener, stand_in).into_future());
+    let clock = ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let app = TestApp::new(store, |sessions| bff::app(sessions, provider).unwrap());
+
+    let browser = app.client();
+    let sent = browser.get("/sign-in").await;
+    let state = sent
+        .location()
+        .split('&')
+        .find(|it| it.starts_with("state="));
+    let finish = format!("/finish?code=1&{}", state.unwrap());
+    assert_eq!(app.client().post(&finish, &()).await.status(), 403);
+    assert_eq!(browser.post(&finish, &()).await.status(), 200);
+    clock.advance(Duration::from_secs(300));
+    for reply in join_all((0..5).map(|_| browser.get("/api"))).await {
+        assert_eq!(reply.text(), r#"{"sub":"17"}"#);
+    }
+    clock.advance(Duration::from_secs(300));
+    assert_eq!(browser.get("/api").await.status(), 401);
+    assert!(app.sessions().devices_of(17).await.unwrap().is_empty());
+}
+
+#[tokio::test]
 async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage() {
     let old = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = format!("http://{}", old.local_addr().unwrap());
     let view = async |headers: HeaderMap| match headers["cookie"] == "sessionid=live" {
-        true => Ok(Json(serde_json::json!({
+        true => Ok(Json(json!({
             "key": KEY, "user": "17", "remember": true, "entries": { "cart": ["a book"] }
         }))),
         false => Err(StatusCode::NO_CONTENT),

@@ -1,19 +1,13 @@
 //! The ported examples do what they say.
 
+use std::time::Duration;
+
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use store_sqlite::SqliteStore;
+use session_tower::testing::TestApp;
 use test_intercept::{Intercept, Script, Verb};
 
-use super::{ported_oauth2, ported_sqlite, refuses_alike, with_users};
-
-/// A database in a file of its own, with the store for the sessions.
-async fn database() -> (tempfile::TempDir, String, SqliteStore) {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("app.db").display().to_string();
-    let store = SqliteStore::open(&file).await.unwrap();
-    (folder, file, store)
-}
+use super::{database, ported_oauth2, ported_sqlite, refuses_alike, with_users};
 
 #[tokio::test]
 async fn ported_sqlite_signs_in_the_users_of_its_table() {

@@ -29,6 +29,7 @@ macro_rules! pages {
             "keys": "docs/on-call.md#the-key-of-cookies-and-tokens",
             "write-a-store": "docs/write-a-store.md",
             "`examples/api.rs`": "examples/api.rs",
+            "`examples/bff.rs`": "examples/bff.rs",
             "`examples/devices.rs`": "examples/devices.rs",
             "`examples/encrypted.rs`": "examples/encrypted.rs",
             "`examples/moving_in.rs`": "examples/moving_in.rs",
@@ -62,6 +63,9 @@ pages! {
     #[doc(alias = "impersonation")]
     acting_as_a_user: "../guide/acting-as-a-user.md",
     identity_providers: "../guide/identity-providers.md",
+    provider_tokens: "../guide/provider-tokens.md",
+    #[doc(alias = "DBSC")]
+    bound_cookies: "../guide/bound-cookies.md",
     encryption: "../guide/encryption.md",
     from_tower_sessions: "../guide/from-tower-sessions.md",
     from_actix_session: "../guide/from-actix-session.md",
