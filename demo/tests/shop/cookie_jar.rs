@@ -106,3 +106,21 @@ async fn curl_keeps_returns_and_deletes_the_host_cookie() {
     let curl = Curl::new(&server, "curl-host");
     keeps_returns_and_deletes(&server, &curl, "__Host-id", "TRUE").await;
 }
+
+#[tokio::test]
+async fn with_bound_cookies_the_devices_page_shows_which_devices_are_bound() {
+    let server = Server::start(&["--bound-cookies"]);
+    let (browser, key) = (server.client(), test_servers::DeviceKey::default());
+    let is_shown = async || {
+        let page = browser.get("/devices").send().await.unwrap();
+        page.text().await.unwrap().contains("bound to its key")
+    };
+    let signed_in = browser.try_sign_in("alice", false).await;
+    let offer = signed_in.headers()["secure-session-registration"].to_str();
+    assert!(!is_shown().await);
+    let registration = browser.request(reqwest::Method::POST, "/session/binding");
+    let registration = registration.header("secure-session-response", key.register(offer.unwrap()));
+    assert_eq!(registration.send().await.unwrap().status(), 200);
+    assert!(is_shown().await);
+    assert_eq!(browser.devices().await[0]["is_bound"], true);
+}
