@@ -73,7 +73,7 @@ macro_rules! version {
             use http::Extensions;
             use parking_lot::Mutex;
             use session_core::adapter::bridge::{Ending, Expiry, Mirror, OldSession};
-            use session_core::{BoxError, SessionError};
+            use session_core::{BoxError, SessionError, Timestamp};
             use $peer::session::{Id, Record};
             use $peer::session_store::{Error, Result as StoreResult};
             use $peer::{Session, SessionStore};
@@ -162,7 +162,9 @@ macro_rules! version {
                     is_finishing: AtomicBool::new(false),
                     is_deleted: AtomicBool::new(false),
                 });
-                let session = Session::new(store.id(), Arc::clone(&store), expiry);
+                // Without an id, `flush` would not reach this store. A random one opens nothing.
+                let id = (store.id()).or_else(|| store.mirror.has_orphaned().then(Id::default));
+                let session = Session::new(id, Arc::clone(&store), expiry);
                 extensions.insert(session.clone());
                 store.state.lock().session = Some(session);
                 store
@@ -224,7 +226,11 @@ macro_rules! version {
 
                 async fn load(&self, id: &Id) -> StoreResult<Option<Record>> {
                     let entries = self.report(self.mirror.load().await)?;
-                    let Some(expires_at) = self.mirror.expires_at() else {
+                    let orphaned = self
+                        .mirror
+                        .has_orphaned()
+                        .then_some(Timestamp::from_millis(0));
+                    let Some(expires_at) = self.mirror.expires_at().or(orphaned) else {
                         return Ok(None);
                     };
                     let data = entries.iter().map(|(name, text)| {

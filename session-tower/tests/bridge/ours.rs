@@ -46,10 +46,26 @@ async fn our_extractors_work_beside_theirs() {
 async fn a_real_id_with_a_wrong_secret_has_no_id() {
     let mut browser = Browser::new(&on(&Sessions::new(MemoryStore::new())));
     browser.run("login:alice").await;
-    let mut outdated = browser.clone();
-    browser.run("cycle").await;
     assert_ne!(browser.run("id").await, "");
-    assert_eq!(outdated.run("id,user").await, "");
+    for cookie in &mut browser.cookies {
+        // The token ends with its secret.
+        let end = cookie.len() - 4;
+        cookie.replace_range(end - 16..end, "AAAAAAAAAAAAAAAA");
+    }
+    assert_eq!(browser.run("id,user").await, "");
+}
+
+#[tokio::test]
+async fn an_outdated_cookie_opens_nothing_but_its_logout_ends_the_session() {
+    let mut owner = Browser::new(&on(&Sessions::new(MemoryStore::new())));
+    owner.run("login:alice,set:cart").await;
+    let mut thief = owner.clone();
+    thief.run("cycle").await;
+    assert_ne!(owner.run("id").await, thief.run("id").await);
+    assert_eq!(owner.run("user,get:cart").await, "");
+    assert_eq!(thief.run("user").await, "alice");
+    owner.run("logout").await;
+    assert_eq!(thief.run("user").await, "");
 }
 
 #[tokio::test]

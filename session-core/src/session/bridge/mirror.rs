@@ -79,6 +79,13 @@ impl Mirror {
         self.session.state(|state| Some(state.live()?.id))
     }
 
+    /// Returns `true` if the client's cookie opens no session, but a sign-out would end one: the
+    /// cookie is outdated, or lacks its proof.
+    #[must_use]
+    pub fn has_orphaned(&self) -> bool {
+        self.session.state(|state| state.orphaned.is_some())
+    }
+
     /// Returns the time at which the session ends unless it is used again.
     #[must_use]
     pub fn expires_at(&self) -> Option<Timestamp> {
