@@ -24,7 +24,8 @@ use crate::response::problem::Problem;
 use crate::transport::Transport;
 
 const REGISTRATION: HeaderName = HeaderName::from_static("secure-session-registration");
-/// The life of the marker that tells a reload from the user's own request.
+/// The life of the marker that tells a reload from the user's own request. It is not removed
+/// sooner, because redirects after the reload belong to the link, too.
 const RELOAD: Duration = Duration::from_secs(10);
 /// If the address has a fragment, the header `Refresh` only scrolls.
 const RELOADING: &str = "<!doctype html><title>One moment</title><a href=\"\">Continue</a>\
@@ -116,7 +117,6 @@ impl Binding {
         let markers = [
             (is_useless && has_bound).then_some((Marker::Bound, Duration::ZERO)),
             reloads.then_some((Marker::Reloading, RELOAD)),
-            (is_reload && !reloads).then_some((Marker::Reloading, Duration::ZERO)),
         ];
         for (marker, life) in markers.into_iter().flatten() {
             let cookie = transport.cookie.marker(marker, life);

@@ -286,7 +286,11 @@ impl SessionHandle {
     /// As [`SessionHandle::sign_out`].
     pub async fn destroy_keeping(&self, keep: Keep) -> Result<(), SessionError> {
         self.refuse_prefetch()?;
-        let loaded = self.load().await;
+        let loaded = match self.load().await {
+            // The session is known, and ending it needs no proof.
+            Err(SessionError::Unproven) => Ok(()),
+            loaded => loaded,
+        };
         self.run_uncancellable(|session| async move {
             let max = session.sessions().shared.visitor_bytes;
             // Somebody who signs out during an impersonation may leave the browser to others: both

@@ -116,7 +116,8 @@ impl Live {
 }
 
 impl Sessions {
-    /// Withdraws the session of a `judgement` unless the request has the proof that it needs.
+    /// Withdraws the session of a `judgement` unless the request has the proof that it needs. If
+    /// the request has to be tried again, its session stays [`Status::NotLoaded`].
     pub(crate) async fn enforce_binding(
         &self,
         cookies: &BoundCookies,
@@ -160,11 +161,13 @@ impl Sessions {
                 judgement.proven = Some(holder);
                 return Ok(judgement);
             }
-            (Proof::Unknown, _) | (_, WithoutProof::Retry) => return Err(SessionError::Unproven),
+            (Proof::Unknown, _) | (_, WithoutProof::Retry) => Status::NotLoaded,
             (_, WithoutProof::Anonymous) if !presented.gets_no_cookie => Status::Empty,
             _ => Status::Transient,
         };
-        self.report_for_record(EventKind::Unproven, live.id, &live.record);
+        if !matches!(status, Status::NotLoaded) {
+            self.report_for_record(EventKind::Unproven, live.id, &live.record);
+        }
         // As with an outdated cookie, a sign-out ends the session and a sign-in replaces it.
         judgement.orphaned = Some((live.id, live.record.clone()));
         (judgement.verdict, judgement.status) = (Verdict::Unproven, status);

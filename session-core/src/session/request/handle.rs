@@ -294,16 +294,17 @@ impl SessionHandle {
         }
         // Boxed, so that the futures of handlers and of the layer stay small.
         let judgement = inner.sessions.judge(&inner.presented, inner.arrival);
-        let judgement = Box::pin(judgement).await.inspect_err(|error| {
-            self.state(|state| state.is_unproven = matches!(error, SessionError::Unproven));
-        })?;
+        let judgement = Box::pin(judgement).await?;
         self.state(|state| {
             // A sign-in does not wait for a load, and may have been faster.
             if matches!(state.status, Status::NotLoaded) {
                 state.open(judgement);
             }
-        });
-        Ok(())
+            match state.status {
+                Status::NotLoaded => Err(SessionError::Unproven),
+                _ => Ok(()),
+            }
+        })
     }
 
     /// Returns `true` if the request used its session, or tried to.

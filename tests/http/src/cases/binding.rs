@@ -23,6 +23,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_lost_response_at_any_step_locks_nobody_out,
         a_proof_is_no_use_of_the_session_and_an_ended_one_ends_the_binding,
         an_outage_or_a_skipped_proof_is_a_503_that_replaces_no_cookie,
+        a_sign_out_does_not_wait_for_a_proof,
         a_link_from_another_site_reloads_once_and_stays_another_sites,
         a_browser_that_has_lost_its_key_can_sign_in_again,
         an_unknown_bound_cookie_is_removed_so_that_the_browser_gets_a_new_one,
@@ -275,6 +276,14 @@ async fn an_outage_or_a_skipped_proof_is_a_503_that_replaces_no_cookie(given: Gi
     assert_eq!(status(&world, &browser.cookies()).await, 200);
 }
 
+async fn a_sign_out_does_not_wait_for_a_proof(given: Given) {
+    let world = world(given).await;
+    let browser = Browser::bound(&world).await;
+    let skipped = with(post("/"), &browser.own).header("secure-session-skipped", "quota_exceeded");
+    assert_eq!(world.play(skipped, sign_out).await.status(), 200);
+    assert_eq!(world.how_many("alice").await, 0);
+}
+
 async fn a_link_from_another_site_reloads_once_and_stays_another_sites(given: Given) {
     let world = world(given).await;
     let browser = Browser::bound(&world).await;
@@ -290,6 +299,8 @@ async fn a_link_from_another_site_reloads_once_and_stays_another_sites(given: Gi
     };
     let signed_in = world.play(reload(&browser.cookies()), as_alice).await;
     assert_eq!(signed_in.status(), 403);
+    // The marker stays, for a redirect that follows.
+    assert_eq!(set_cookies(&signed_in), [""; 0]);
     let without_key = world.request(reload(&browser.own)).await;
     assert!(!without_key.headers().contains_key("refresh"));
 
