@@ -191,7 +191,11 @@ impl Model<'_> {
             if self.counts(s) && session.is_presented {
                 let refuses = self.setup.has(Feature::LimitRefuses);
                 ensure!(!refuses, "a limit that should refuse evicts a session");
-                let mut older = self.counted(user).into_iter().filter(|other| *other < s);
+                // A former session has its number before it moves in.
+                let is_older = |it: &SessionNo| {
+                    *it < s && self.sessions[*it].began.earliest <= session.began.earliest
+                };
+                let mut older = self.counted(user).into_iter().filter(is_older);
                 let is_oldest = older.all(|it| evicted.contains(&it) || Some(it) == replaces);
                 ensure!(is_oldest, "the limit spares an older session");
             }
