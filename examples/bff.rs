@@ -56,9 +56,12 @@ impl Provider {
                 .map(str::to_owned)
                 .ok_or(Problem::INTERNAL)
         };
+        let held = form.iter().find(|(name, _)| *name == "refresh_token");
+        let held = held.map(|(_, token)| token.to_string());
         Ok(Granted {
             access_token: text("access_token")?,
-            refresh_token: text("refresh_token")?,
+            // A provider that does not rotate it may leave it out.
+            refresh_token: text("refresh_token").or(held.ok_or(Problem::INTERNAL))?,
             expires_at: now + Duration::from_secs(reply["expires_in"].as_u64().unwrap_or(0)),
         })
     }

@@ -23,6 +23,7 @@ struct OldSession {
     key: String,
     user: Option<String>,
     remember: bool,
+    seconds_left: u64,
     entries: BTreeMap<String, Value>,
 }
 
@@ -33,7 +34,7 @@ async fn ask(request: reqwest::RequestBuilder) -> Result<Option<Adopted>, BoxErr
         return Ok(None);
     }
     let old: OldSession = response.json().await?;
-    let mut adopted = Adopted::new(old.key);
+    let mut adopted = Adopted::new(old.key).expires_in(Duration::from_secs(old.seconds_left));
     if let Some(user) = old.user {
         adopted = adopted.user(user);
     }

@@ -362,7 +362,8 @@ async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage()
     let address = format!("http://{}", old.local_addr().unwrap());
     let view = async |headers: HeaderMap| match headers["cookie"] == "sessionid=live" {
         true => Ok(Json(json!({
-            "key": KEY, "user": "17", "remember": true, "entries": { "cart": ["a book"] }
+            "key": KEY, "user": "17", "remember": true, "seconds_left": 60,
+            "entries": { "cart": ["a book"] }
         }))),
         false => Err(StatusCode::NO_CONTENT),
     };

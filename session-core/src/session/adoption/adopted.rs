@@ -95,8 +95,8 @@ impl Adopted {
     }
 
     /// Makes the cookie outlive the browser, as "remember me" does. Without
-    /// [`timeouts`](Self::timeouts), the session then has no idle timeout, and lasts as long as it
-    /// would have in the former system.
+    /// [`timeouts`](Self::timeouts), the session then has no idle timeout, and lasts for the
+    /// adoption's whole lifetime, unless [`expires_in`](Self::expires_in) is shorter.
     pub const fn remember(mut self) -> Self {
         self.is_remembered = true;
         self
