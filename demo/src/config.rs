@@ -141,8 +141,8 @@ pub struct Config {
     pub insecure_cookies: bool,
 
     /// Binds each sign-in to its device (DBSC), so that copied cookies soon open nothing. Browsers
-    /// do this only over HTTPS, so put a proxy with a certificate in front. "My devices" shows which
-    /// devices are bound.
+    /// do this only over HTTPS, so put a proxy with a certificate in front. "My devices" shows
+    /// which devices are bound.
     #[arg(long, conflicts_with = "insecure_cookies")]
     pub bound_cookies: bool,
 

@@ -60,7 +60,8 @@ impl Binding {
     ) -> Presented {
         let head = &request.head;
         let is_listed = !self.initiators.is_empty() && request.verdict == OriginVerdict::Allowed;
-        // A browser that still has an expired cookie, because its clock was set back, has not tried.
+        // A browser that still has an expired cookie, because its clock was set back, has not
+        // tried.
         let has_tried =
             (is_own(head) || is_listed) && !transport.cookie.has_marker(Marker::Bound, head);
         let without_proof = if is_link(head) || head.has(Name::SecureSessionSkipped) {

@@ -95,8 +95,8 @@ impl Presented {
 }
 
 impl SessionHandle {
-    /// Returns `true` if using the session would fail with [`SessionError::Unproven`]. This does not
-    /// count as its use. For `session-http`.
+    /// Returns `true` if using the session would fail with [`SessionError::Unproven`]. This does
+    /// not count as its use. For `session-http`.
     #[doc(hidden)]
     pub async fn awaits_proof(&self) -> bool {
         let has_token = !self.inner.presented.is_empty();

@@ -58,8 +58,8 @@ pub struct Commit {
     pub removes_former_cookie: bool,
     /// `true` if the request lacks the bound cookie that its session requires.
     pub is_unproven: bool,
-    /// After a sign-in, if sessions are bound to their devices: the challenge with which the browser
-    /// can register its key.
+    /// After a sign-in, if sessions are bound to their devices: the challenge with which the
+    /// browser can register its key.
     pub binding_challenge: Option<String>,
 }
 

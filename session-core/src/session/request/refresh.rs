@@ -75,7 +75,8 @@ impl SessionHandle {
     ///
     /// let soon = session.sessions().now() + std::time::Duration::from_secs(30);
     /// let is_due = move |held: &Granted| held.expires_at < soon;
-    /// let granted = session.refresh_once(PROVIDER, is_due, |held| ask_provider(held.refresh_token));
+    /// let refresh = |held: Granted| ask_provider(held.refresh_token);
+    /// let granted = session.refresh_once(PROVIDER, is_due, refresh);
     /// assert!(granted.await.is_ok_and(|granted| granted.is_none())); // there is no such entry yet
     /// # Ok(()) });
     /// ```

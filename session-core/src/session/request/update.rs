@@ -49,8 +49,8 @@ impl SessionHandle {
             .await
     }
 
-    /// Works as [`SessionHandle::update`], with an asynchronous `f`. It may run several times, and on
-    /// several servers at once: to spend a provider's token, use
+    /// Works as [`SessionHandle::update`], with an asynchronous `f`. It may run several times, and
+    /// on several servers at once: to spend a provider's token, use
     /// [`refresh_once`](Self::refresh_once).
     ///
     /// ```

@@ -157,7 +157,8 @@ impl Sessions {
         arrival: Arrival,
     ) -> Result<Judgement, SessionError> {
         let mut judgement = self.judge_tokens(presented, arrival).await?;
-        // Both are boxed, because they are optional, and would make the future of every load larger.
+        // Both are boxed, because they are optional, and would make the future of every load
+        // larger.
         if let Some(it) = &presented.adoptable {
             judgement = Box::pin(self.judge_adoptable(it, judgement, presented, arrival)).await?;
         }
