@@ -48,9 +48,8 @@ async fn a_real_id_with_a_wrong_secret_has_no_id() {
     browser.run("login:alice").await;
     assert_ne!(browser.run("id").await, "");
     for cookie in &mut browser.cookies {
-        // The token ends with its secret.
-        let end = cookie.len() - 4;
-        cookie.replace_range(end - 16..end, "AAAAAAAAAAAAAAAA");
+        // The last 32 characters of a token are its secret.
+        cookie.replace_range(cookie.len() - 32.., &"A".repeat(32));
     }
     assert_eq!(browser.run("id,user").await, "");
 }

@@ -216,18 +216,19 @@ async fn the_owner_carries_on_through_everything_and_a_copy_of_the_cookies_does_
     assert_eq!(site.with_copy(&copy).await, ["nobody"; 2]);
     assert_eq!(site.unproven.swap(0, Ordering::Relaxed), 2);
 
+    // The browser's clock was set back, so it still has a cookie that has expired. This comes
+    // before the links, because a page of our own is not reloaded within 10 s of another reload.
+    site.clock.advance(EXPIRED);
+    tab.open(&site.url).await;
+    tab.says(OWNER).await;
+    site.unproven.store(0, Ordering::Relaxed);
+
     // A link from another site causes no proof, and neither does a redirect after it.
     for path in ["/", "/moved", "/#section"] {
         site.expire(&tab).await;
         site.follow_link(&tab, path).await;
         tab.says(OWNER).await;
     }
-
-    // The browser's clock was set back, so it still has a cookie that has expired.
-    site.clock.advance(EXPIRED);
-    tab.open(&site.url).await;
-    tab.says(OWNER).await;
-    site.unproven.store(0, Ordering::Relaxed);
 
     site.expire(&tab).await;
     site.store.fail_all(&[Verb::Apply], Fault::Refused);
