@@ -220,11 +220,13 @@ impl Tab {
             .await;
     }
 
-    /// Clicks where a person would: at the middle of what the selector names.
+    /// Clicks where a person would: at the middle of what the selector names, once it is shown.
     pub(crate) async fn click(&self, selector: &str) {
         with_timeout(selector, self.page.bring_to_front()).await;
-        self.shows(&format!("document.querySelector({selector:?}) !== null"))
-            .await;
+        self.shows(&format!(
+            "document.querySelector({selector:?})?.getClientRects().length > 0"
+        ))
+        .await;
         // Neither of these runs a script of the page's: that works where scripts are off.
         let element = with_timeout(selector, self.page.find_element(selector)).await;
         let node = element.backend_node_id;
