@@ -17,7 +17,7 @@ pub(crate) fn tables(rows: &[SiteRow]) -> String {
     text
 }
 
-/// What our layer and the peer's add to the bare router.
+/// The cost that our layer and the peer's add to the bare router.
 fn in_process_table(rows: &[&SiteRow]) -> String {
     let mut lines = String::new();
     for ours in rows.iter().filter(|row| row.role == Role::Ours) {

@@ -192,7 +192,7 @@ pub(crate) async fn ours() -> [Server; 2] {
 pub(crate) struct Browser {
     server: Server,
     pub(crate) cookies: Vec<String>,
-    /// Where the step `wait` waits.
+    /// The barrier at which the step `wait` waits.
     pub(crate) barrier: Arc<Barrier>,
 }
 

@@ -1,4 +1,4 @@
-//! What unchanged code gains on the bridge, and the bridge's settings.
+//! The guarantees that unchanged code gains on the bridge, and the bridge's settings.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;

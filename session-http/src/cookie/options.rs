@@ -69,7 +69,7 @@ pub struct CookieOptions {
     pub(super) former: Vec<PreviousCookie>,
 }
 
-/// Whether the application has set an option. Cookies that differ only in this are equal.
+/// A mark on an option that the application has set. Cookies that differ only in it are equal.
 #[derive(Clone, Copy, Debug, Eq)]
 pub(super) struct Chosen(bool);
 

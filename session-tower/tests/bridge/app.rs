@@ -163,7 +163,7 @@ pub(crate) fn bridged(bridge: Bridge) -> Router {
 pub(crate) struct Browser {
     pub(crate) app: Router,
     pub(crate) cookies: Vec<String>,
-    /// Where the step `wait` waits.
+    /// The barrier at which the step `wait` waits.
     pub(crate) barrier: Arc<Barrier>,
 }
 

@@ -45,7 +45,7 @@ pub struct Mirror {
 struct Peer {
     /// The entries that the peer was given, or has saved since. `None` until it reads them.
     snapshot: Option<Arc<Entries>>,
-    /// What the peer has asked for, until it is done.
+    /// The renewal or sign-out that the peer has asked for, until it is done.
     ending: Option<Ending>,
 }
 

@@ -12,11 +12,11 @@ use crate::time::Timestamp;
 /// The life of a session, in the terms of the peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// Until the browser is closed, or the session has not been used for this long.
+    /// The session ends when the browser is closed, or after this idle time.
     OnSessionEnd(Duration),
-    /// Until the session has not been used for this long.
+    /// The session ends after this idle time.
     OnInactivity(Duration),
-    /// Until this time.
+    /// The session ends at this time.
     At(Timestamp),
 }
 
