@@ -71,7 +71,7 @@ impl Sessions {
     ///
     /// Requires the feature `metrics`.
     pub async fn update_metrics(&self) {
-        user_from_row();
+        describe_metrics();
         // Exported as 0 from the start, so that the first one shows up as an increase.
         for kind in [
             EventKind::UnknownToken,
@@ -134,7 +134,7 @@ fn publish(figure: Figure) {
     }
 }
 
-fn user_from_row() {
+fn describe_metrics() {
     describe_counter!("session_events_total", "Session events by kind");
     describe_histogram!("session_store_call_seconds", "Time of the store's calls");
     describe_counter!(
