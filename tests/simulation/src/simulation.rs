@@ -32,15 +32,21 @@ use crate::world::Backend;
 /// The seeds of an ordinary run. They are fixed, so that a change is judged by the same stories.
 const MEMORY_SEEDS: Range<u64> = 0..1_200;
 const SQLITE_SEEDS: Range<u64> = 1_200..1_225;
+/// The part of the seeds in memory that the quick tier plays: too few for every pair of moves.
+const QUICK_SEEDS: Range<u64> = 0..300;
 
 #[test]
 fn random_stories_keep_the_promises() {
     if let Some(findings) = long_run() {
         return findings.assert_none();
     }
-    let findings = search("memory", MEMORY_SEEDS, Duration::MAX);
-    findings.assert_none();
-    findings.coverage.assert_complete();
+    if env::var("SESSION_TEST_TIER").is_ok_and(|tier| tier != "quick") {
+        let findings = search("memory", MEMORY_SEEDS, Duration::MAX);
+        findings.assert_none();
+        findings.coverage.assert_complete();
+    } else {
+        search("memory", QUICK_SEEDS, Duration::MAX).assert_none();
+    }
     search("sqlite", SQLITE_SEEDS, Duration::MAX).assert_none();
 }
 
