@@ -17,7 +17,7 @@ use session_core::store::{
 use crate::redis::error::{NAME, unexpected};
 use crate::redis::protocol::command::{COMMIT, Command, READ, SIGN_IN};
 use crate::redis::protocol::keys::slot_of_shard;
-use crate::redis::protocol::reply::loaded;
+use crate::redis::protocol::reply::{ScriptReply, loaded};
 use crate::shared::Shared;
 
 /// The number of bytes of each session that a list reads first. Sessions with many entries need
@@ -105,15 +105,17 @@ impl Server for Shared {
             }
             None => self.replacement(&it, slot),
         };
-        let mut reply = self.run_script(command, deadline).await?;
+        let mut reply = match self.client.run(command, deadline).await? {
+            Value::Okay => return Ok(Committed::Done),
+            reply => ScriptReply::read(reply, true)?,
+        };
         match reply.next() {
             Some(Value::Okay) => Ok(Committed::Done),
-            Some(Value::Int(0)) => Ok(Committed::ClockDiffers(reply.time(&self.clock))),
+            Some(Value::Int(0)) => Ok(Committed::ClockDiffers(reply.now)),
             // Only the script for one session says what it found instead.
             Some(Value::Int(1)) => Ok(Committed::Missed(None)),
             Some(stored) => {
-                let now = reply.time(&self.clock);
-                let found = Snapshot::new(now).with_session(loaded(stored, Some(now)));
+                let found = Snapshot::new(reply.now).with_session(loaded(stored, Some(reply.now)));
                 Ok(Committed::Missed(Some(Box::new(found))))
             }
             None => Err(unexpected(true)),
@@ -148,7 +150,7 @@ impl Shared {
 
         // The reply names nothing: its parts come in the order of the keys.
         let mut reply = self.run_script(command, deadline).await?;
-        let mut found = Snapshot::new(reply.time(&self.clock));
+        let mut found = Snapshot::new(reply.now);
         if scope.session.is_some() {
             let value = reply.next().unwrap_or_default();
             found.session = loaded(value, Some(found.now));

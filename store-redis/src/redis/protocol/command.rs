@@ -28,7 +28,7 @@ pub(crate) struct SendOptions {
 
 /// The initial capacity of a script's call, in bytes: enough for a small session, so that the
 /// buffer is not reallocated.
-const SCRIPT_CAPACITY: usize = 768;
+const SCRIPT_CAPACITY: usize = 1024;
 
 impl Command {
     /// A command of Redis itself, on a key, with room for `bytes` of further arguments.

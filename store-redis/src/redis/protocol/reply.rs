@@ -1,7 +1,6 @@
 //! The replies of scripts, and stored sessions.
 
 use redis::Value;
-use session_core::store::commit::ServerClock;
 use session_core::store::record::SecretHash;
 use session_core::store::{
     Ended, ErrorKind, LoadOutcome, REMEMBERED, Record, SessionId, StoreError, Timestamp,
@@ -11,8 +10,7 @@ use crate::redis::error::{NAME, unexpected};
 
 /// The reply of a script: the time at which it ran, then its results.
 pub(crate) struct ScriptReply {
-    /// `None` if the script did not need the time.
-    pub(crate) now: Option<Timestamp>,
+    pub(crate) now: Timestamp,
     rest: std::vec::IntoIter<Value>,
     writes: bool,
 }
@@ -23,20 +21,12 @@ impl ScriptReply {
             return Err(unexpected(writes));
         };
         let mut reply = Self {
-            now: None,
+            now: Timestamp::MIN,
             rest: values.into_iter(),
             writes,
         };
-        reply.now = match reply.number()? {
-            0 => None,
-            now => Some(Timestamp::from_millis(now)),
-        };
+        reply.now = Timestamp::from_millis(reply.number()?);
         Ok(reply)
-    }
-
-    /// The server's time, or else what it probably was.
-    pub(crate) fn time(&self, clock: &ServerClock) -> Timestamp {
-        self.now.unwrap_or_else(|| clock.estimate())
     }
 
     /// The next result, if there is one.

@@ -13,8 +13,8 @@
 --    first and last offset follow. It is compared, because the caller's copy may have the same
 --    revision and other bytes: it may be encrypted with another key.
 --
--- The reply has the time, or 0, then OK; 0 if the clock differs; or what is stored if that has
--- changed.
+-- The reply has the time, then OK; 0 if the clock differs; or what is stored if that has changed.
+-- If the time was not needed, the reply is a plain OK, which is faster to write and to parse.
 
 local call, key, before, next, terms = redis.call, KEYS[1], ARGV[4], ARGV[5], ARGV[6]
 local expire, expiry = 'PEXPIREAT', 'PXAT'
@@ -73,4 +73,4 @@ end
 if publish == 'publish' then
     call('PUBLISH', channel, 'renewed ' .. key:sub(-32))
 end
-return { now or 0, { ok = 'OK' } }
+return now and { now, { ok = 'OK' } } or { ok = 'OK' }
