@@ -161,7 +161,7 @@ impl<'t> Exchange<'t> {
             && self.request.head.names_port()
             && self.presents_token()
             && !(self.transport.parse(session.sessions(), &self.request).1).is_malformed()
-            && matches!(session.verdict().await, Ok(Verdict::Unknown))
+            && matches!(Box::pin(session.verdict()).await, Ok(Verdict::Unknown))
         {
             warning::of_shared_cookie(&self.transport.cookie);
         }

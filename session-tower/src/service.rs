@@ -2,7 +2,6 @@
 //! [`require_sign_in`](crate::require_sign_in), for code that has to name them.
 
 use std::iter::empty;
-use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -75,8 +74,7 @@ where
         if let Some((Inside::Nothing, _)) = outer {
             return Box::pin(async move { inner.call(request).await });
         }
-        let peer = head::peer(&request);
-        let sessions = self.sessions.for_client(Client::new(peer, None));
+        let sessions = (self.sessions).for_client(Client::new(head::peer(&request), None));
         let transport = Arc::clone(&self.transport);
         Box::pin(async move {
             let (exchange, session) = transport.open(sessions, head::read(&request), empty());
@@ -94,13 +92,7 @@ where
             }
             let response = match exchange.guard(&session).await {
                 Ok(()) => {
-                    open(
-                        request.extensions_mut(),
-                        &transport,
-                        &exchange,
-                        &session,
-                        peer,
-                    );
+                    open(&mut request, &transport, &exchange, &session);
                     // Called on its first poll, where a panic is caught. What is passed on to
                     // another function would take room in this future twice.
                     let response = lazy(|_| inner.call(request)).flatten();
@@ -124,24 +116,25 @@ where
     // A panic drops everything the handler held but the session, whose state is consistent between
     // calls.
     let response = AssertUnwindSafe(session.keep_alive_during(response)).catch_unwind();
-    match response.await {
-        Ok(Ok(response)) => Ok(response),
-        Ok(Err(error)) => {
-            session.commit(HandlerOutcome::Failed).await;
-            Err(error)
-        }
-        Err(panic) => Ok(response::of(Problem::of_panic(&*panic).response())),
-    }
+    let error = match response.await {
+        Ok(Ok(response)) => return Ok(response),
+        Ok(Err(error)) => error,
+        Err(panic) => return Ok(response::of(Problem::of_panic(&*panic).response())),
+    };
+    session.commit(HandlerOutcome::Failed).await;
+    Err(error)
 }
 
 /// Makes the session and its tokens available to extractors.
-fn open(
-    extensions: &mut Extensions,
+fn open<B>(
+    request: &mut Request<B>,
     transport: &Arc<Transport>,
     exchange: &Exchange<'_>,
     session: &SessionHandle,
-    peer: Option<IpAddr>,
 ) {
+    let client = || exchange.client(head::peer(request));
+    let tokens = exchange.tokens().map(|tokens| tokens.for_client(client()));
+    let extensions = request.extensions_mut();
     if let Some(outer) = extensions.insert(Arc::clone(transport)) {
         // Those of the layer around this one are for its own routes. Others come from the
         // application.
@@ -151,8 +144,8 @@ fn open(
         }
     }
     extensions.insert(session.clone());
-    if let Some(tokens) = exchange.tokens() {
-        extensions.insert(tokens.for_client(exchange.client(peer)));
+    if let Some(tokens) = tokens {
+        extensions.insert(tokens);
     }
     if let Some(credential) = exchange.credential() {
         extensions.insert(credential.clone());

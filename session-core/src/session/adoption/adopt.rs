@@ -59,7 +59,7 @@ pub(crate) enum FormerCookie {
     #[default]
     Keep,
     /// It has opened the session, so the client is sent this token.
-    Exchange(SessionToken),
+    Exchange(Box<SessionToken>),
     /// Ours has come back, or it opens nothing.
     Remove,
 }
@@ -112,7 +112,7 @@ impl Sessions {
         let mut judgement = self.judge_tokens(&derived, arrival).await?;
         judgement.orphaned = judgement.orphaned.or(own.orphaned);
         Ok(match judgement.verdict {
-            Verdict::Accepted => with(FormerCookie::Exchange(token), judgement),
+            Verdict::Accepted => with(FormerCookie::Exchange(Box::new(token)), judgement),
             Verdict::Unknown => with(FormerCookie::Remove, judgement),
             _ => judgement,
         })

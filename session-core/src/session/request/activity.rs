@@ -15,7 +15,7 @@ use super::handle::SessionHandle;
 use super::state::Live;
 use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
-use crate::store::record::SecretState;
+use crate::store::record::{SecretState, Slot};
 use crate::store::{Change, Freshness, LoadOutcome, StoreError};
 use crate::time::Timestamp;
 
@@ -233,15 +233,15 @@ impl SessionHandle {
         let Some(interval) = self.sessions().lifetime(&live.record).renewal else {
             return false;
         };
-        let slot = live.record.slots().find(|slot| slot.hash == live.secret);
-        live.own.is_some()
+        let is_old =
+            |slot: &Slot| slot.state != SecretState::Former && now >= slot.issued_at + interval;
+        // The age comes first: it nearly always decides, and is the cheapest to check.
+        (live.record.slots().filter(is_old)).any(|slot| slot.hash == live.secret)
+            && live.own.is_some()
             && live.presented.is_some()
             && live.subject().is_some()
             && !self.inner.presented.prefetch
             && !self.leaves_idle()
-            && slot.is_some_and(|slot| {
-                slot.state != SecretState::Former && now >= slot.issued_at + interval
-            })
     }
 }
 

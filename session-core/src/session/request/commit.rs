@@ -132,19 +132,19 @@ impl SessionHandle {
     /// # Ok(()) });
     /// ```
     pub async fn commit(&self, handler: HandlerOutcome) -> Commit {
-        match self.commit_unopened().or_else(|| self.commit_unchanged()) {
-            Some(commit) => commit,
-            // Boxed, so that a request that only reads does not have to hold this future.
-            None => Box::pin(self.commit_changes(handler)).await,
+        if let Some(commit) = self.commit_unopened().or_else(|| self.commit_unchanged()) {
+            return commit;
         }
+        // Boxed, so that a request that only reads does not have to hold this future.
+        Box::pin(self.commit_changes(handler)).await
     }
 
     /// Commits the request if there is nothing to store. Returns `None` if there is, or if an
     /// immediate operation is still in progress.
     fn commit_unchanged(&self) -> Option<Commit> {
-        let _guard = self.try_lock_operations()?;
         self.state(|state| {
-            let is_unchanged = state.pending.is_empty()
+            let is_unchanged = !self.is_operating()
+                && state.pending.is_empty()
                 && state.live().is_none_or(|live| self.has_nothing_due(live));
             is_unchanged.then(|| {
                 state.committed = true;
@@ -237,9 +237,8 @@ impl SessionHandle {
     /// Returns whether [`SessionHandle::save`] has nothing to do. An immediate operation that is
     /// in progress may still leave something.
     fn has_nothing_to_save(&self) -> bool {
-        let guard = self.try_lock_operations();
         let is_open = |state: &State| !matches!(state.status, Status::Superseded | Status::Ended);
-        guard.is_some() && self.state(|state| is_open(state) && !state.pending.has_edits())
+        self.state(|state| !self.is_operating() && is_open(state) && !state.pending.has_edits())
     }
 
     pub(crate) async fn save_now(&self) -> Result<(), SessionError> {

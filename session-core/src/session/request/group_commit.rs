@@ -4,8 +4,7 @@
 //! a few at a time go to the store, and the others wait here and are merged. This is above the
 //! store, so it works with every store and layer.
 
-use std::collections::hash_map::{Entry, HashMap};
-use std::hash::{Hash, Hasher};
+use std::collections::btree_map::{BTreeMap, Entry};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -25,21 +24,14 @@ const WAITING: usize = 4096;
 
 /// What changes must have in common to be merged: the session, and the secrets that they present
 /// and promote. So the request of a revoked cookie cannot join that of a valid one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key(SessionId, [Option<[u8; 32]>; 2]);
-
-/// A session has few secrets, and hashing them would take a twentieth of a request that writes.
-impl Hash for Key {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.0.hash(hasher);
-    }
-}
 
 type Reply = Result<ApplyOutcome, StoreError>;
 
 /// The queues of the sessions that are being changed.
 #[derive(Debug, Default)]
-pub(crate) struct Queues(Mutex<HashMap<Key, Queue>>);
+pub(crate) struct Queues(Mutex<BTreeMap<Key, Queue>>);
 
 #[derive(Debug, Default)]
 struct Queue {

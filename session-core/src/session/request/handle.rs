@@ -383,9 +383,10 @@ impl SessionHandle {
         }
     }
 
-    /// Takes the lock of immediate operations, if no immediate operation is in progress.
-    pub(crate) fn try_lock_operations(&self) -> Option<SemaphorePermit<'_>> {
-        self.inner.operations.try_acquire().ok()
+    /// Returns `true` if an immediate operation is in progress. Ask while the state is locked: one
+    /// that begins afterwards then finds the state as the caller leaves it.
+    pub(crate) fn is_operating(&self) -> bool {
+        self.inner.operations.available_permits() == 0
     }
 
     pub(crate) async fn lock_operations(&self) -> Option<SemaphorePermit<'_>> {

@@ -35,8 +35,8 @@ pub(crate) struct Live {
     /// The state of the presented secret when it was loaded; `None` if this request created the
     /// secret.
     pub(crate) presented: Option<SecretState>,
-    /// The link to the parent, if this is a child session.
-    pub(crate) link: Option<ChildLink>,
+    /// The link to the parent, if this is a child session. Boxed, because few are.
+    pub(crate) link: Option<Box<ChildLink>>,
 }
 
 impl Live {
@@ -224,7 +224,7 @@ impl State {
             (FormerCookie::Remove, _) => self.removes_former_cookie = true,
             // A secret that was replaced must not overwrite the cookie that replaced it.
             (FormerCookie::Exchange(token), Some(live)) if live.record.slots().count() == 1 => {
-                self.cookie = Cookie::set(token, &live.record);
+                self.cookie = Cookie::set(*token, &live.record);
             }
             (FormerCookie::Exchange(_) | FormerCookie::Keep, _) => {}
         }
