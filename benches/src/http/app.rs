@@ -14,7 +14,7 @@ use store_postgres::PostgresStore;
 use store_redis::RedisStore;
 
 use super::user::{Accounts, User};
-use super::{App, IGNORE, ROUTES, Site, SiteSetup, Tier};
+use super::{App, IGNORE, ROUTES, Site, SiteSetup, Tier, minimal, raw_redis};
 use crate::payload::{COUNTER, Payload};
 use crate::subject::Role;
 
@@ -61,7 +61,40 @@ impl Site {
                 |it| async { ours(cached(postgres(&it).await), it) },
             ),
         ];
-        on_axum.into_iter().chain(Self::on_actix()).collect()
+        let sites = on_axum.into_iter().chain(Self::on_actix());
+        sites.chain(Self::limits()).collect()
+    }
+
+    /// The sites that show how fast ours could become.
+    fn limits() -> [Self; 4] {
+        [
+            Self::new(
+                "minimal layer, memory",
+                Role::Floor,
+                Tier::Memory,
+                |it| async { minimal(MemoryStore::new(), it) },
+            )
+            .also_in_process(),
+            Self::new(
+                "minimal layer, Redis",
+                Role::Floor,
+                Tier::Redis,
+                |it| async { minimal(redis(&it).await, it) },
+            ),
+            Self::new(
+                "minimal layer, `Cached` Redis",
+                Role::Floor,
+                Tier::Redis,
+                |it| async { minimal(cached(redis(&it).await), it) },
+            ),
+            Self::new(
+                "no layer, raw redis-rs",
+                Role::Floor,
+                Tier::Redis,
+                raw_redis::app,
+            ),
+        ]
+        .map(Self::without_users)
     }
 }
 
@@ -101,6 +134,14 @@ fn ours(store: impl SessionStore, setup: SiteSetup) -> App {
         .with_proxies(1)
         .with_same_origin(SameOrigin::new().with_forwarded(true));
     App::Router(routes.layer(layer))
+}
+
+/// Only `/start` has our layer.
+fn minimal(store: impl SessionStore, setup: SiteSetup) -> App {
+    let (store, payload) = (Arc::new(store), Arc::new(setup.payload));
+    let start = get(|session: Session| async move { start(&session, &payload).await });
+    let layer = SessionLayer::new(sessions(Arc::clone(&store)));
+    App::Router(minimal::routes(store).route("/start", start.layer(layer)))
 }
 
 pub(super) fn sessions(store: impl SessionStore) -> Sessions {

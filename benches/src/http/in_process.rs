@@ -77,7 +77,7 @@ pub(super) async fn measure(
             panic!("{} has no router", site.name);
         };
         for shape in Shape::ALL {
-            for route in [IGNORE].into_iter().chain(ROUTES) {
+            for route in [IGNORE].into_iter().chain(ROUTES).filter(|it| site.has(it)) {
                 let visitor = Visitor::new(&router, site.tier, route, shape).await;
                 cases.push((SiteRow::new(site, route, Some(shape)), visitor));
             }

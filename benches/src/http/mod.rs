@@ -9,7 +9,9 @@ mod client;
 mod in_process;
 pub(crate) mod instructions;
 mod load;
+mod minimal;
 mod network;
+mod raw_redis;
 mod table;
 mod user;
 

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use super::{ROUTES, SiteRow};
+use super::{ROUTES, SiteRow, Tier};
 use crate::statistics::{median, percentile, shown};
 use crate::subject::Role;
 
@@ -17,30 +17,38 @@ pub(crate) fn tables(rows: &[SiteRow]) -> String {
     text
 }
 
-/// The cost that our layer and the peer's add to the bare router.
+/// Returns `true` for our sites, and for the floors that have sessions.
+fn is_compared(row: &SiteRow) -> bool {
+    row.role != Role::Peer && row.tier != Tier::None
+}
+
+/// The cost that our layers and the peer's add to the bare router.
 fn in_process_table(rows: &[&SiteRow]) -> String {
     let mut lines = String::new();
-    for ours in rows.iter().filter(|row| row.role == Role::Ours) {
-        let find = |role| {
-            let mut rows = rows.iter().copied();
-            rows.find(|row| (row.role, row.route, row.shape) == (role, ours.route, ours.shape))
-        };
-        let bare = find(Role::Floor).unwrap();
+    for ours in rows.iter().filter(|row| is_compared(row)) {
+        let is_alike = |row: &&SiteRow| (row.route, row.shape) == (ours.route, ours.shape);
+        let alike = || rows.iter().copied().filter(is_alike);
+        let bare = alike().find(|row| row.tier == Tier::None).unwrap();
         let added = |row: &SiteRow| pairwise(&row.rounds, &bare.rounds, |own, bare| own - bare);
         let instructions = |row: &SiteRow| row.instructions.unwrap() - bare.instructions.unwrap();
         let cost = |row: &SiteRow| {
             let micros = median(&added(row)).unwrap() * 1e6;
             format!("{} | {:.0}", shown(micros), instructions(row))
         };
-        let peer = find(Role::Peer).map_or("| | |".to_owned(), |peer| {
+        let peer = alike().find(|row| row.role == Role::Peer);
+        let peer = peer.map_or("| | |".to_owned(), |peer| {
             let (time, count) = (
                 ratios(&added(ours), &added(peer)),
                 instructions(ours) / instructions(peer),
             );
             format!("{} | {time} | {}", cost(peer), shown(count))
         });
-        let (route, shape) = (ours.route, ours.shape.unwrap().name());
-        let _ = writeln!(lines, "| `{route}`, {shape} | {} | {peer} |", cost(ours));
+        let (site, route, shape) = (ours.site, ours.route, ours.shape.unwrap().name());
+        let _ = writeln!(
+            lines,
+            "| {site}: `{route}`, {shape} | {} | {peer} |",
+            cost(ours)
+        );
     }
     let head = "in process, over the bare router | µs | instructions | tower-sessions: µs | \
                 instructions | time, to tower-sessions | instructions, to tower-sessions";
@@ -56,7 +64,7 @@ fn network_table(rows: &[&SiteRow]) -> String {
         let mut peers: Vec<&SiteRow> = rows.iter().copied().filter(is_peer).collect();
         peers.sort_by(|one, other| rate(other).total_cmp(&rate(one)));
         let [best, second] = [0, 1].map(|rank| match peers.get(rank) {
-            Some(peer) if row.role == Role::Ours => {
+            Some(peer) if is_compared(row) => {
                 format!("{} to {}", ratios(&row.rounds, &peer.rounds), peer.site)
             }
             _ => String::new(),
