@@ -1,16 +1,19 @@
 //! The conformance suite on a single replica behind a lock.
 
+use std::collections::BTreeMap;
 use std::future::ready;
+use std::iter::successors;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use session_conformance::{Opened, Outcome, Suite};
 use session_core::ManualClock;
-use session_core::store::Clock as _;
+use session_core::store::{Clock as _, SessionId, Timestamp};
 use test_histories::with_histories;
 
 use super::store::{Host, ReplicaStore};
+use crate::replica::row::Row;
 use crate::replica::{Effects, Now, Replica, ReplicaError, ReplicaOptions};
 use crate::state::Incarnation;
 
@@ -19,8 +22,37 @@ use crate::state::Incarnation;
 struct Single {
     clock: ManualClock,
     replica: Arc<Mutex<Replica>>,
-    /// What happens to the replica before each step.
-    before: fn(&mut Replica),
+    /// If set, the sessions arrive again before each step.
+    arrivals: Option<Arc<Mutex<Arrivals>>>,
+}
+
+/// The predecessor of each session at its sign-in.
+#[derive(Debug, Default)]
+struct Arrivals(BTreeMap<SessionId, SessionId>);
+
+impl Arrivals {
+    /// Lets the replica enforce the limits again, as if its sessions came from another node.
+    ///
+    /// A chain of predecessors that loses a session in its middle counts twice from then on. Its
+    /// subject may really be over the limit, and is left out.
+    fn repeat(&mut self, replica: &mut Replica, now: Timestamp) {
+        let mut live = BTreeMap::new();
+        for (id, row) in replica.table.after(None) {
+            let Row::Live(packed) = row else { continue };
+            let header = packed.at_sign_in().header();
+            self.0.extend(header.predecessor.map(|it| (id, it)));
+            let owner = header.owner.filter(|_| packed.record.is_live(now));
+            live.extend(owner.map(|owner| (id, owner.subject)));
+        }
+        replica.arrived = live.values().cloned().collect();
+        for (id, subject) in &live {
+            let chain = successors(Some(id), |id| self.0.get(id)).take(self.0.len() + 1);
+            let mut after_gap = chain.skip_while(|id| live.contains_key(id));
+            if after_gap.any(|id| live.contains_key(id)) {
+                replica.arrived.remove(subject);
+            }
+        }
+    }
 }
 
 impl Host for Single {
@@ -34,7 +66,9 @@ impl Host for Single {
             uptime: Duration::ZERO,
         };
         let mut effects = Effects::new();
-        (self.before)(&mut replica);
+        if let Some(arrivals) = &self.arrivals {
+            arrivals.lock().repeat(&mut replica, now.wall);
+        }
         replica.tick(now, &mut effects);
         step(&mut replica, now, &mut effects)
     }
@@ -43,7 +77,7 @@ impl Host for Single {
 fn single(
     clock: ManualClock,
     max_sessions: usize,
-    before: fn(&mut Replica),
+    arrivals: Option<Arc<Mutex<Arrivals>>>,
 ) -> ReplicaStore<Single> {
     let mut replica = Replica::new(ReplicaOptions {
         max_sessions,
@@ -53,7 +87,7 @@ fn single(
     let host = Single {
         clock: clock.clone(),
         replica: Arc::new(Mutex::new(replica)),
-        before,
+        arrivals,
     };
     ReplicaStore::new(host, clock)
 }
@@ -63,10 +97,10 @@ fn one_replica_keeps_the_contract() {
     let clock = ManualClock::default();
     let (given, bounded) = (clock.clone(), clock.clone());
     let suite = Suite::new(move || {
-        let store = single(given.clone(), usize::MAX, |_| ());
+        let store = single(given.clone(), usize::MAX, None);
         async move { Opened::from(store.clone()).with_handle(store) }
     })
-    .bounded(move |max| ready(single(bounded.clone(), max, |_| ())))
+    .bounded(move |max| ready(single(bounded.clone(), max, None)))
     .clock(clock);
     let mut passed = 0;
     let mut failed = Vec::new();
@@ -85,12 +119,10 @@ fn one_replica_keeps_the_contract() {
 fn enforcing_the_limit_again_evicts_none_that_signed_in_one_after_another() {
     let clock = ManualClock::default();
     let given = clock.clone();
-    let hold_all = |replica: &mut Replica| {
-        let rows = replica.table.after(None);
-        let owners = rows.filter_map(|(_, row)| row.record()?.header().owner);
-        replica.arrived = owners.map(|owner| owner.subject).collect();
+    let open = move || {
+        let store = single(given.clone(), usize::MAX, Some(Arc::default()));
+        ready(Opened::from(store))
     };
-    let open = move || ready(Opened::from(single(given.clone(), usize::MAX, hold_all)));
     let [random, ..] = test_histories::CASES;
     let suite = with_histories(Suite::new(open).clock(clock));
     assert_eq!(suite.run_case(random), Outcome::Passed);
