@@ -346,13 +346,17 @@ impl Connection {
         if let Some(known_nearly_full) = self.known_nearly_full() {
             return Ok(known_nearly_full);
         }
-        // Meanwhile, other calls use the last reply.
-        self.memory.lock().1 = Deadline::after(MAX_AGE);
+        let valid_until = Deadline::after(MAX_AGE);
+        // Meanwhile, other calls use the last reply, but only if it admits them: it may be hours
+        // old.
+        if let (false, until) = &mut *self.memory.lock() {
+            *until = valid_until;
+        }
         let info = self.info(Some("memory")).await?;
         let info = ServerInfo::new(&info);
         self.in_use.check_eviction(&self.address, &info);
         let is_nearly_full = info.is_nearly_full();
-        self.memory.lock().0 = is_nearly_full;
+        *self.memory.lock() = (is_nearly_full, valid_until);
         Ok(is_nearly_full)
     }
 

@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::time::Duration;
 
 use session_core::ErrorKind;
 use test_servers::RedisServer;
@@ -33,7 +34,13 @@ async fn a_server_out_of_memory_refuses_what_is_new_and_ends_what_is_to_end() {
     // A touch needs no memory.
     let grows = ["create", "write", "sign_in", "save", "count"];
     refused(&outcomes, &grows, ErrorKind::Full);
+    // The store asks for the use of memory once a second. From then on it refuses visitors
+    // itself, until it asks again.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let error = fixture.store.create(None).await.err().unwrap();
+    assert_eq!(error.kind(), ErrorKind::Full);
     done(&fixture, &["CONFIG", "SET", "maxmemory", "0"]);
+    tokio::time::sleep(Duration::from_secs(1)).await;
     fixture.recovers().await;
     fixture.holds().await;
 }
