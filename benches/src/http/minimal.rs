@@ -2,8 +2,8 @@
 //!
 //! The layer copies the request's head and notes the time. The handler then does, in a straight
 //! line, what no request can leave out: it decodes the cookie, calls the store, checks the secret,
-//! and keeps the response from caches. There is no handle, so there are no locks, renewals,
-//! retries, timeouts, events or metrics.
+//! and keeps the response from caches. There is no handle, so there are no locks, touches,
+//! renewals, retries, timeouts, events or metrics, and no write makes the browser bypass `Cached`.
 
 use std::hint::black_box;
 use std::sync::Arc;

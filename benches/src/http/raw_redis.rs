@@ -1,7 +1,7 @@
-//! A counter on Redis without a layer or a store: the limit of any write that loses no change.
+//! A counter on Redis without a layer or a store: the least that a conditional write costs.
 //!
 //! The cookie is the key. A read is a `GET`, and a write is the shortest script that compares and
-//! sets.
+//! sets. A conflict is not retried: the load uses a thousand sessions in turn, and has hardly any.
 
 use axum::Router;
 use axum::extract::Request;

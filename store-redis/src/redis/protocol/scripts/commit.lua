@@ -14,7 +14,7 @@
 --    revision and other bytes: it may be encrypted with another key.
 --
 -- The reply has the time, then OK; 0 if the clock differs; or what is stored if that has changed.
--- If the time was not needed, the reply is a plain OK, which is faster to write and to parse.
+-- A write that did not need the time is answered with a plain OK, which is faster to parse.
 
 local call, key, before, next, terms = redis.call, KEYS[1], ARGV[4], ARGV[5], ARGV[6]
 local expire, expiry = 'PEXPIREAT', 'PXAT'
