@@ -12,7 +12,7 @@ use crate::workspace::Workspace;
 
 /// Builds the documentation of the public crates.
 pub(crate) fn documentation(workspace: &Workspace) -> Command {
-    let mut command = workspace.cargo(&["doc", "--no-deps", "--lib", "--all-features"]);
+    let mut command = workspace.cargo(&["doc", "--no-deps", "--lib", "--all-features", "--quiet"]);
     for member in workspace.public() {
         command.args(["--package", &member.name]);
     }
@@ -45,8 +45,14 @@ pub(crate) fn lints(context: &Context) -> Report {
 pub(crate) fn packages(context: &Context) -> Report {
     let mut command = context.workspace.cargo(&["publish", "--dry-run"]);
     command.args(["--workspace", "--allow-dirty"]);
-    // Else every package would compile all its dependencies in a folder of its own.
-    command.env("CARGO_TARGET_DIR", &context.workspace.target);
+    // One folder for all packages, so that they share their dependencies; but not that of the
+    // tests, whose programs they would replace.
+    command.env(
+        "CARGO_TARGET_DIR",
+        context.workspace.target.join("packages"),
+    );
+    // A package does not have the workspace's profile.
+    command.env("CARGO_PROFILE_DEV_DEBUG", "false");
     run(&mut command)
 }
 

@@ -1,5 +1,6 @@
 //! The test programs of the workspace: built once, and run several at a time.
 
+use std::cmp::Reverse;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
@@ -104,6 +105,9 @@ pub(crate) fn build(context: &Context) -> Result<Build, String> {
         }
     })
     .map_err(|why| format!("it does not compile ({why}): see above"))?;
+    // The largest programs tend to run longest. If one started last, it would end up alone.
+    let size = |program: &Program| program.file.metadata().map_or(0, |file| file.len());
+    build.programs.sort_by_cached_key(|it| Reverse(size(it)));
     Ok(build)
 }
 

@@ -1,12 +1,12 @@
-//! `cargo xtask test`: runs the steps in order, and prints the result of each and one line of
-//! counts.
+//! `cargo xtask test`: runs the steps, and prints the result of each and one line of counts.
 
 use std::num::NonZeroUsize;
-use std::thread::available_parallelism;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, available_parallelism};
 use std::time::Duration;
 
 use crate::process::now;
-use crate::steps::{Context, Report, STEPS, Step};
+use crate::steps::{Context, Report, STEPS, Stage, Step};
 use crate::tier::Tier;
 use crate::workspace::Workspace;
 
@@ -115,38 +115,56 @@ fn list() -> String {
 /// The name of a step, its report, and the time that it took.
 type Outcome<'a> = (&'a str, Report, Duration);
 
-/// Runs each step and prints its result. A decisive failure ends the run.
-fn run<'a>(steps: &[&'a Step], context: &Context, mut say: impl FnMut(String)) -> Vec<Outcome<'a>> {
-    let mut results = Vec::new();
-    for (position, step) in steps.iter().enumerate() {
-        let progress = format!("[{}/{}] {}", position + 1, steps.len(), step.name);
-        say(format!("{progress} ..."));
-        let started = now();
-        let missing = step
-            .needs
-            .iter()
-            .find_map(|tool| tool.ensure(&context.workspace).err());
-        let report = match missing {
-            None => (step.run)(context),
-            Some(why) => Report::check(Err(why)),
-        };
-        let time = started.elapsed();
-        // The summary has room for only a few of them.
-        if report.failures.len() > 1 {
-            report.failures.iter().cloned().for_each(&mut say);
+/// Runs the steps, stage by stage. A decisive failure ends the run.
+fn run<'a>(steps: &[&'a Step], context: &Context, say: impl Fn(String) + Sync) -> Vec<Outcome<'a>> {
+    let is_hopeless = AtomicBool::new(false);
+    let run_stage = |stage| {
+        let mut results = Vec::new();
+        for (position, step) in steps.iter().enumerate() {
+            if step.stage == stage && !is_hopeless.load(Ordering::Relaxed) {
+                let label = format!("[{}/{}] {}", position + 1, steps.len(), step.name);
+                let (report, time) = run_step(step, &label, context, &say);
+                is_hopeless.fetch_or(step.decisive && report.failed > 0, Ordering::Relaxed);
+                results.push((step.name, report, time));
+            }
         }
-        say(format!(
-            "{progress}: {}, {}",
-            verdict(&report),
-            seconds(time)
-        ));
-        let is_hopeless = step.decisive && report.failed > 0;
-        results.push((step.name, report, time));
-        if is_hopeless {
-            break;
-        }
-    }
+        results
+    };
+    let mut results = run_stage(Stage::First);
+    let mut background = Vec::new();
+    thread::scope(|scope| {
+        scope.spawn(|| background = run_stage(Stage::Background));
+        results.extend(run_stage(Stage::Tests));
+    });
+    results.extend(background);
+    results.extend(run_stage(Stage::Last));
     results
+}
+
+/// Installs what a step needs, runs it, and prints its result.
+fn run_step(
+    step: &Step,
+    label: &str,
+    context: &Context,
+    say: impl Fn(String),
+) -> (Report, Duration) {
+    say(format!("{label} ..."));
+    let started = now();
+    let missing = step
+        .needs
+        .iter()
+        .find_map(|tool| tool.ensure(&context.workspace).err());
+    let report = match missing {
+        None => (step.run)(context),
+        Some(why) => Report::check(Err(why)),
+    };
+    let time = started.elapsed();
+    // The summary has room for only a few of them.
+    if report.failures.len() > 1 {
+        report.failures.iter().cloned().for_each(&say);
+    }
+    say(format!("{label}: {}, {}", verdict(&report), seconds(time)));
+    (report, time)
 }
 
 fn verdict(report: &Report) -> String {
@@ -223,6 +241,8 @@ fn summary(results: &[Outcome<'_>], time: Duration, with_reasons: bool) -> Vec<S
 
 #[cfg(test)]
 mod tests {
+    use std::sync::{Condvar, Mutex, mpsc};
+
     use super::*;
     use crate::workspace::tests::example;
 
@@ -231,9 +251,17 @@ mod tests {
             name,
             why: "",
             tier: Tier::Quick,
+            stage: Stage::First,
             needs: &[],
             decisive,
             run,
+        }
+    }
+
+    fn staged(name: &'static str, stage: Stage, run: fn(&Context) -> Report) -> Step {
+        Step {
+            stage,
+            ..step(name, false, run)
         }
     }
 
@@ -252,9 +280,10 @@ mod tests {
 
     fn outcome(steps: &[Step]) -> (Vec<String>, Vec<String>) {
         let context = Context::new(example(), Tier::Quick, 1);
-        let mut said = Vec::new();
+        let (say, said) = mpsc::channel();
         let steps: Vec<_> = steps.iter().collect();
-        let mut results = run(&steps, &context, |line| said.push(line));
+        let mut results = run(&steps, &context, |line| say.send(line).expect("sent"));
+        let said = said.try_iter().collect();
         for (_, _, time) in &mut results {
             *time = Duration::from_secs(1);
         }
@@ -311,13 +340,43 @@ mod tests {
 
     #[test]
     fn a_decisive_failure_ends_the_run() {
-        let (said, summary) = outcome(&[step("build", true, bad), step("tests", false, good)]);
+        let (said, summary) = outcome(&[
+            step("build", true, bad),
+            step("lints", false, good),
+            staged("tests", Stage::Tests, good),
+            staged("docs", Stage::Background, good),
+            staged("timing", Stage::Last, good),
+        ]);
         assert_eq!(said.len(), 2);
         assert_eq!(summary[0], "FAILED: build: see above");
         assert_eq!(
             summary.last().map(String::as_str),
             Some("0 passed, 1 failed, 0 skipped")
         );
+    }
+
+    #[test]
+    fn the_background_runs_beside_the_tests_and_its_failures_count() {
+        /// Passes only if another call is under way at the same time.
+        fn meet(_: &Context) -> Report {
+            static ARRIVED: Mutex<u32> = Mutex::new(0);
+            static CHANGED: Condvar = Condvar::new();
+            let mut arrived = ARRIVED.lock().expect("locked");
+            *arrived += 1;
+            CHANGED.notify_all();
+            let met = CHANGED.wait_timeout_while(arrived, Duration::from_secs(30), |it| *it < 2);
+            assert!(!met.expect("locked").1.timed_out(), "it ran alone");
+            Report::check(Ok(()))
+        }
+        let (said, summary) = outcome(&[
+            staged("timing", Stage::Last, good),
+            staged("tests", Stage::Tests, meet),
+            staged("docs", Stage::Background, meet),
+            staged("features", Stage::Background, bad),
+        ]);
+        assert_eq!(said[6], "[1/4] timing ...", "{said:?}");
+        assert_eq!(summary[0], "FAILED: features: see above");
+        assert_eq!(summary[3], "7 passed, 1 failed, 1 skipped");
     }
 
     fn chosen(arguments: &[&str]) -> Vec<&'static str> {

@@ -6,6 +6,7 @@ use std::env;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 
 pub(crate) use self::install::is_root;
 use self::install::{
@@ -274,6 +275,9 @@ impl Tool {
                 obstacles.join("; ")
             ));
         }
+        // Steps run side by side, but a second apt-get would fail.
+        static INSTALLING: Mutex<()> = Mutex::new(());
+        let _guard = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
         println!("{} is not on this machine. Installing it:", self.name);
         for command in &mut plan {
             println!("    {}", process::shown(command));
