@@ -38,8 +38,8 @@ pub(crate) enum Stage {
     First,
     /// Runs the programs that were built. They often wait, for servers and timeouts.
     Tests,
-    /// Beside the tests, on the processors that those leave idle. Such a step must not replace a
-    /// program in `target/debug`.
+    /// Beside the tests, so that no processor is idle while they wait. Such a step must not replace
+    /// a program in `target/debug`.
     Background,
     /// After all others, on an idle machine.
     Last,
@@ -138,7 +138,7 @@ impl Report {
     }
 }
 
-/// The steps, in their order: what is quick and fails most often comes first. `system` waits the
+/// The steps, stage by stage: what is quick and fails most often comes first. `system` waits the
 /// most, so it comes early, while the background has work.
 pub(crate) const STEPS: &[Step] = &[
     Step {
