@@ -210,7 +210,8 @@ impl PostgresServer {
     }
 
     fn wait_until_ready(&self) -> Result<(), String> {
-        if until(|| self.is_ready()) {
+        // Each check for readiness starts a program, which would slow down `initdb`.
+        if until(|| self.process.path("made").exists()) && until(|| self.is_ready()) {
             Ok(())
         } else {
             Err(format!("Postgres is not ready: {}", self.process.log()))

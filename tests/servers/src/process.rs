@@ -15,11 +15,12 @@ use std::time::Duration;
 /// gone, it ends the program and removes the directory.
 ///
 /// A paused program has stopped when the command is done: on a busy machine its threads can still
-/// answer a moment after the signal.
+/// answer a moment after the signal. Its children are listed only once it has stopped, because it
+/// could still start one. A command that has waited for a minute fails.
 ///
-/// A killed program has closed its sockets when the command is done: a stopped program makes no
-/// unknown children, and they are waited for, too. What still runs is not started a second time,
-/// however long it takes to be ready. Its process id is forgotten, because another may get it.
+/// A killed program and its children have closed their sockets when the command is done. What still
+/// runs is not started a second time, however long it takes to be ready. Its process id is
+/// forgotten, because another may get it.
 ///
 /// Everything that would end this shell with a terminal's whole process group does not reach it: it
 /// has a group of its own.
@@ -37,27 +38,35 @@ all() {
 runs() {
     grep -qs '^State:[[:space:]]*[^ZX]' /proc/$1/status
 }
-stopped() {
+is_awake() {
+    grep -hs '^State:' /proc/$1/task/*/status | grep -qv '[TZX] ('
+}
+wait_while() {
+    condition=$1 tries=6000
+    shift
     for each in "$@"; do
-        while grep -hs '^State:' /proc/$each/task/*/status | grep -qv '[TZX] ('; do sleep 0.01; done
+        while $condition $each; do
+            [ $((tries -= 1)) -gt 0 ] || { answer="$action timed out on process $each"; return; }
+            sleep 0.01
+        done
     done
 }
-gone() {
-    for each in "$@"; do
-        while runs $each; do sleep 0.02; done
-    done
+stop() {
+    kill -STOP "$@"
+    wait_while is_awake "$@"
 }
 start "$@"
 echo done
 while read -r action; do
+    answer=done
     case $action in
-        pause) kill -STOP $(all); stopped $(all) ;;
+        pause) stop $pid; stop $(all) ;;
         resume) kill -CONT $(all) ;;
         reload) kill -HUP $pid ;;
-        kill) kill -STOP $pid; pids=$(all); kill -KILL $pids; wait $pid; gone $pids; pid= ;;
+        kill) stop $pid; pids=$(all); kill -KILL $pids; wait $pid; wait_while runs $pids; pid= ;;
         start) runs $pid || start "$@" ;;
     esac 2>>log
-    echo done
+    echo "$answer"
 done
 exec 2>/dev/null
 kill -CONT $(all)
@@ -199,7 +208,8 @@ impl Process {
     fn wait_for_answer(&mut self) -> Result<(), String> {
         let mut line = String::new();
         match self.answers.read_line(&mut line) {
-            Ok(length) if length > 0 => Ok(()),
+            Ok(_) if line == "done\n" => Ok(()),
+            Ok(1..) => Err(format!("{}: {}", line.trim_end(), self.log())),
             _ => Err(format!("the supervisor is gone: {}", self.log())),
         }
     }
@@ -295,4 +305,20 @@ pub async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
         asked
     })
     .await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Like PostgreSQL, which starts a process for each new connection.
+    #[test]
+    fn a_program_is_paused_while_it_starts_children() {
+        let forks = "for each in $(seq 300); do sleep 100 & done; wait";
+        let command = ["sh", "-c", forks].map(str::to_owned);
+        let mut process = Process::start(Directory::new(None).unwrap(), "TERM", &command).unwrap();
+        for action in ["pause", "resume"].repeat(4).into_iter().chain(["kill"]) {
+            assert_eq!(process.control(action), Ok(()));
+        }
+    }
 }
