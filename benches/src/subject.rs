@@ -114,7 +114,7 @@ pub type Open = Box<dyn Fn(Setup) -> BoxFuture<'static, Box<dyn Filled>> + Send 
 pub enum Role {
     /// A store of this workspace.
     Ours,
-    /// What ours is built on, or the least that could do its job.
+    /// A baseline: the library that ours is built on, or the least that could do its job.
     Floor,
     /// A published store of another project.
     Peer,
