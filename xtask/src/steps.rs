@@ -41,7 +41,8 @@ pub(crate) enum Stage {
     /// Beside the tests, so that no processor is idle while they wait. Such a step must not replace
     /// a program in `target/debug`.
     Background,
-    /// After all others, on an idle machine.
+    /// After all others, with the machine to itself: it measures time, or keeps every processor
+    /// busy for long.
     Last,
 }
 
@@ -362,7 +363,7 @@ pub(crate) const STEPS: &[Step] = &[
         name: "fuzz",
         why: "no input that libFuzzer generates in ten seconds breaks a parser, or a node of a cluster",
         tier: Tier::Release,
-        stage: Stage::Background,
+        stage: Stage::Last,
         needs: &[CXX],
         decisive: false,
         run: fuzz::step,
@@ -371,7 +372,7 @@ pub(crate) const STEPS: &[Step] = &[
         name: "packages",
         why: "every public crate can be packaged, and compiles alone from its package",
         tier: Tier::Release,
-        stage: Stage::Background,
+        stage: Stage::Last,
         needs: &[],
         decisive: false,
         run: checks::packages,
@@ -380,7 +381,7 @@ pub(crate) const STEPS: &[Step] = &[
         name: "features",
         why: "every public crate compiles with each of its features alone",
         tier: Tier::Release,
-        stage: Stage::Background,
+        stage: Stage::Last,
         needs: &[CARGO_HACK],
         decisive: false,
         run: checks::features,
