@@ -234,6 +234,8 @@ impl Client {
     pub(crate) fn with(base: &str, options: reqwest::ClientBuilder) -> Self {
         let jar = Arc::new(Jar::default());
         let http = options
+            // Otherwise each client reads the system's certificates, which blocks the thread.
+            .tls_certs_only([])
             .cookie_provider(Arc::clone(&jar))
             .redirect(reqwest::redirect::Policy::none())
             .timeout(LIMIT)
