@@ -84,7 +84,7 @@ impl Shared {
         }
         drop(beginning);
         let timed_out = || unavailable().because("too many large sessions are being read");
-        let loading = deadline.within(Box::pin(self.load_large(id, deadline)));
+        let loading = Box::pin(deadline.within(self.load_large(id, deadline)));
         loading
             .await
             .unwrap_or_else(|| Err(timed_out().contention()))

@@ -71,8 +71,9 @@ pub struct Change {
     edits: BTreeMap<EntryName, Option<JsonText>>,
     touch: bool,
     presented: Option<SecretHash>,
-    promotion: Option<SecretHash>,
-    renewal: Option<Renewal>,
+    // Boxed, because they are rare, and every step of building a change moves it.
+    promotion: Option<Box<SecretHash>>,
+    renewal: Option<Box<Renewal>>,
     shortening: Option<Duration>,
     settles_predecessor: bool,
 }
@@ -161,7 +162,7 @@ impl Change {
         self.guard.is_none()
             && self.shortening.is_none()
             && !self.settles_predecessor
-            && self.renewal.is_none_or(|renewal| renewal.soft)
+            && self.renewal().is_none_or(|renewal| renewal.soft)
     }
 
     /// One change with the effect of these in their order, under a fresh revision. They must all
@@ -171,7 +172,7 @@ impl Change {
         Some(changes.fold(first, |earlier, later| Self {
             touch: earlier.touch || later.touch,
             // A soft renewal right after another one is skipped.
-            renewal: earlier.renewal.or(later.renewal),
+            renewal: earlier.renewal.clone().or_else(|| later.renewal.clone()),
             ..earlier.followed_by(later)
         }))
     }
@@ -180,7 +181,7 @@ impl Change {
     #[must_use]
     pub fn promote(self, secret: SecretHash) -> Self {
         Self {
-            promotion: Some(secret),
+            promotion: Some(Box::new(secret)),
             ..self
         }
     }
@@ -189,7 +190,7 @@ impl Change {
     #[must_use]
     pub fn renew(self, renewal: Renewal) -> Self {
         Self {
-            renewal: Some(renewal),
+            renewal: Some(Box::new(renewal)),
             ..self
         }
     }
@@ -285,13 +286,19 @@ impl Change {
     /// The secret to make the current one.
     #[must_use]
     pub const fn promotion(&self) -> Option<&SecretHash> {
-        self.promotion.as_ref()
+        match &self.promotion {
+            Some(secret) => Some(secret),
+            None => None,
+        }
     }
 
     /// The secret to add.
     #[must_use]
     pub const fn renewal(&self) -> Option<&Renewal> {
-        self.renewal.as_ref()
+        match &self.renewal {
+            Some(renewal) => Some(renewal),
+            None => None,
+        }
     }
 
     /// The longest time that the session may live from now.

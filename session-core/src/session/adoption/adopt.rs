@@ -107,8 +107,8 @@ impl Sessions {
         };
         let token = self.adopt(adopted, &adoptable.adoption, presented).await?;
         let mut derived = presented.clone();
-        derived.tokens = vec![token.clone()];
-        derived.former.clear();
+        derived.tokens = Box::new([token.clone()]);
+        derived.former = Box::default();
         let mut judgement = self.judge_tokens(&derived, arrival).await?;
         judgement.orphaned = judgement.orphaned.or(own.orphaned);
         Ok(match judgement.verdict {

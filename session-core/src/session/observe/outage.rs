@@ -120,9 +120,10 @@ impl Outages {
         operation: Operation,
         now: impl Fn() -> Timestamp,
     ) -> impl Iterator<Item = OutageReport> {
-        let trackers = [&self.availability, &self.capacity];
-        let report = trackers.map(|tracker| tracker.succeeded(operation, &now));
-        report.into_iter().flatten()
+        let availability = self.availability.succeeded(operation, &now);
+        availability
+            .into_iter()
+            .chain(self.capacity.succeeded(operation, &now))
     }
 
     /// Notes that a call has failed. Errors that concern a single session are not an outage.

@@ -2,13 +2,14 @@
 //! alive.
 
 use std::convert::Infallible;
+use std::future::poll_fn;
 use std::panic::catch_unwind;
 use std::pin::pin;
 use std::sync::atomic::Ordering;
+use std::task::Poll;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use futures_util::future::{Either, lazy, select};
+use futures_util::future::{Either, select};
 use tokio::time::Sleep;
 
 use super::handle::SessionHandle;
@@ -124,11 +125,16 @@ impl SessionHandle {
     /// ```
     pub async fn keep_alive_during<F: Future>(&self, handler: F) -> F::Output {
         // Most handlers are done before anything has to be kept alive.
-        let keep_alive = lazy(|_| Box::pin(self.keep_alive())).flatten();
-        match select(pin!(handler), pin!(keep_alive)).await {
-            Either::Left((output, _)) => output,
-            Either::Right((never, _)) => match never {},
-        }
+        let (mut handler, mut keep_alive) = (pin!(handler), None);
+        poll_fn(|context| {
+            let output = handler.as_mut().poll(context);
+            if output.is_pending() {
+                let keep_alive = keep_alive.get_or_insert_with(|| Box::pin(self.keep_alive()));
+                let Poll::<Infallible>::Pending = keep_alive.as_mut().poll(context);
+            }
+            output
+        })
+        .await
     }
 
     async fn keep_alive(&self) -> Infallible {
@@ -181,6 +187,10 @@ impl SessionHandle {
     /// Adds the secret that was used to a change, and the use of the session if it is due to be
     /// recorded.
     pub(crate) fn with_use(&self, change: Change, live: &Live) -> Change {
+        self.with_use_at(change, live, self.sessions().now())
+    }
+
+    pub(super) fn with_use_at(&self, change: Change, live: &Live, now: Timestamp) -> Change {
         let change = match live.unrecorded_presentation() {
             Some(secret) => change.promote(secret),
             None => change,
@@ -189,7 +199,7 @@ impl SessionHandle {
             Some(_) => change.presenting(live.secret),
             None => change,
         };
-        if self.is_touch_due(live, self.sessions().now()) {
+        if self.is_touch_due(live, now) {
             change.touch()
         } else {
             change

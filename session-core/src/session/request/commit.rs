@@ -155,15 +155,24 @@ impl SessionHandle {
 
     async fn commit_changes(&self, handler: HandlerOutcome) -> Commit {
         let _guard = self.lock_operations().await;
-        let id = self.state(|state| {
+        let answered = handler == HandlerOutcome::Answered;
+        let live = self.state(|state| {
             // An edit that another task makes from now on would miss the commit.
             state.committed = true;
-            state.live().map(|live| live.id)
+            if !answered {
+                state.pending = Change::new();
+            }
+            state.live().cloned()
         });
-        let outcome = match self.write(handler).await {
+        let written = match &live {
+            Some(live) => self.write(live, answered).await,
+            // Rare paths are boxed to keep this future small: every request that writes copies it.
+            None => Box::pin(self.store_pending()).await,
+        };
+        let outcome = match written {
             Ok(()) => CommitOutcome::Done,
             Err(error @ SessionError::Ended) => {
-                self.note_end(error, id);
+                self.note_end(error, live.map(|live| live.id));
                 CommitOutcome::Ended
             }
             Err(SessionError::Store(error)) => CommitOutcome::Failed(error),
@@ -263,19 +272,12 @@ impl SessionHandle {
         error
     }
 
-    async fn write(&self, handler: HandlerOutcome) -> Result<(), SessionError> {
-        let answered = handler == HandlerOutcome::Answered;
-        if !answered {
-            self.state(|state| state.pending = Change::new());
-        }
-        let Status::Live(live) = self.state(|state| state.status.clone()) else {
-            // Rare paths are boxed to keep this future small: every request that writes copies it.
-            return Box::pin(self.store_pending()).await;
-        };
+    async fn write(&self, live: &Live, answered: bool) -> Result<(), SessionError> {
         let mut change = self.state(|state| std::mem::take(&mut state.pending));
         // Only lost edits are worth an error: the next request repeats everything else.
         let matters = change.has_edits();
-        let is_due = answered && self.is_renewal_due(&live, self.sessions().now());
+        let now = self.sessions().now();
+        let is_due = answered && self.is_renewal_due(live, now);
         let renewal = live.own.as_ref().filter(|_| is_due);
         let renewal = renewal.map(SessionSecret::next);
         if let Some(secret) = &renewal {
@@ -287,10 +289,10 @@ impl SessionHandle {
             });
             change = reserved::with_current_cookie(change, &live.record, &self.inner.presented)?;
         }
-        change = self.with_use(change, &live);
+        change = self.with_use_at(change, live, now);
         if !change.is_empty() {
-            match self.apply(&live, change).await {
-                Ok(record) => self.note_renewal(&live, renewal, &record),
+            match self.apply(live, change).await {
+                Ok(record) => self.note_renewal(live, renewal, &record),
                 Err(SessionError::Ended) if !matters => {
                     self.state(|state| state.note_ended(live.id));
                 }

@@ -129,10 +129,10 @@ impl SessionHandle {
         let name = writable(name)?;
         self.load().await?;
         if self.state(|state| state.text(name.as_str()) == Some(value.as_str())) {
-            return self.edit(|pending| pending).await;
+            return self.state(|state| state.try_edit(|pending| pending));
         }
         self.check_size(&name, &value)?;
-        self.edit(|pending| pending.set(name, value)).await
+        self.state(|state| state.try_edit(|pending| pending.set(name, value)))
     }
 
     /// Removes an entry at the commit, and returns its value.

@@ -48,7 +48,8 @@ struct Waiter {
 }
 
 enum Admission {
-    Send(Permit),
+    /// A change that cannot be merged needs no permit.
+    Send(Option<Permit>),
     Wait(oneshot::Receiver<Option<Reply>>),
     Refuse,
 }
@@ -61,22 +62,18 @@ impl Sessions {
         change: &Change,
         seen: &Record,
     ) -> Reply {
-        let admission = change
-            .can_merge()
-            .then(|| self.admit_change(id, change, seen));
-        let _permit = match admission {
-            None => None,
-            Some(Admission::Send(permit)) => Some(permit),
+        match self.admit_change(id, change, seen) {
+            Admission::Send(_permit) => retry::apply(self.store(), id, change, seen).await,
             // Boxed, because it is rare, and would make the future of every change larger.
-            Some(Admission::Wait(reply)) => {
-                return Box::pin(self.wait_for_group(reply, id, change, seen)).await;
-            }
-            Some(Admission::Refuse) => return Err(self.busy()),
-        };
-        retry::apply(self.store(), id, change, seen).await
+            Admission::Wait(reply) => Box::pin(self.wait_for_group(reply, id, change, seen)).await,
+            Admission::Refuse => Err(self.busy()),
+        }
     }
 
     fn admit_change(&self, id: SessionId, change: &Change, seen: &Record) -> Admission {
+        if !change.can_merge() {
+            return Admission::Send(None);
+        }
         let secrets = [change.presented(), change.promotion()];
         let key = Key(id, secrets.map(|it| it.map(|hash| *hash.as_bytes())));
         let mut queues = self.shared.queues.0.lock();
@@ -84,7 +81,7 @@ impl Sessions {
         if queue.in_flight < IN_FLIGHT {
             queue.in_flight += 1;
             let sessions = self.clone();
-            return Admission::Send(Permit { sessions, key });
+            return Admission::Send(Some(Permit { sessions, key }));
         }
         if queue.waiting.len() >= WAITING {
             return Admission::Refuse;

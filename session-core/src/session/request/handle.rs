@@ -276,25 +276,31 @@ impl SessionHandle {
     }
 
     /// Loads the session if it is not loaded yet. A failure is not remembered: the next use tries
-    /// again.
-    pub(crate) async fn load(&self) -> Result<(), SessionError> {
+    /// again. The call counts as use even before its future is polled.
+    pub(crate) fn load(&self) -> impl Future<Output = Result<(), SessionError>> {
         self.inner.used.store(true, Ordering::Relaxed);
-        self.peek().await
+        self.peek()
     }
 
     /// Loads the session without counting as the handler's use of it.
     pub(crate) async fn peek(&self) -> Result<(), SessionError> {
-        let inner = &self.inner;
-        if self.was_loaded() {
-            return Ok(());
-        }
-        let _loading = inner.loading.acquire().await;
         if self.was_loaded() {
             return Ok(());
         }
         // Boxed, so that the futures of handlers and of the layer stay small.
-        let judgement = inner.sessions.judge(&inner.presented, inner.arrival);
-        let judgement = Box::pin(judgement).await?;
+        Box::pin(self.load_once()).await
+    }
+
+    async fn load_once(&self) -> Result<(), SessionError> {
+        let inner = &self.inner;
+        let _loading = inner.loading.acquire().await;
+        if self.was_loaded() {
+            return Ok(());
+        }
+        let judgement = inner
+            .sessions
+            .judge(&inner.presented, inner.arrival)
+            .await?;
         self.state(|state| {
             // A sign-in does not wait for a load, and may have been faster.
             if matches!(state.status, Status::NotLoaded) {
@@ -325,19 +331,7 @@ impl SessionHandle {
         edit: impl FnOnce(crate::store::Change) -> crate::store::Change,
     ) -> Result<(), SessionError> {
         self.load().await?;
-        self.state(|state| {
-            if state.committed {
-                return Err(SessionError::Committed);
-            }
-            match state.status {
-                Status::Superseded => Err(SessionError::Superseded),
-                Status::Ended => Err(SessionError::Ended),
-                Status::NotLoaded | Status::Empty | Status::Transient | Status::Live(_) => {
-                    state.edit(edit);
-                    Ok(())
-                }
-            }
-        })
+        self.state(|state| state.try_edit(edit))
     }
 
     /// Checks a value against the store's limit, and a visitor's session against its own limit.

@@ -23,13 +23,14 @@ pub const MAX_PRESENTED: usize = 8;
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Presented {
-    pub(crate) tokens: Vec<SessionToken>,
+    // Every builder method moves this, which is cheapest up to 128 bytes: hence the thin pointers.
+    pub(crate) tokens: Box<[SessionToken]>,
     /// The session that a signed token identifies.
     pub(crate) vouched: Option<SessionId>,
     /// The last confirmation that this token was issued with.
     pub(crate) confirmed_at: Option<Timestamp>,
     /// Tokens under a former name of the cookie. They count only if none of `tokens` is accepted.
-    pub(crate) former: Vec<SessionToken>,
+    pub(crate) former: Box<[SessionToken]>,
     /// The names of the cookie that the tokens belong to, the current one first.
     pub(crate) cookies: Arc<[Box<str>]>,
     /// The cookies of the system that the application used before.
@@ -44,7 +45,7 @@ pub struct Presented {
     pub(crate) past_copies: bool,
     pub(crate) origin: RequestOrigin,
     pub(crate) origin_detail: &'static str,
-    pub(crate) compared: Option<Box<str>>,
+    pub(crate) compared: Option<Arc<String>>,
 }
 
 /// The origin of a request, as far as its adapter can tell. Signing in depends on it: otherwise
@@ -85,11 +86,9 @@ impl Presented {
     /// Sets the [last confirmation](crate::Identity::confirmed_at) that the signed token was issued
     /// with. Later ones do not count for its request.
     #[must_use]
-    pub fn with_confirmed_at(self, confirmed_at: Option<Timestamp>) -> Self {
-        Self {
-            confirmed_at,
-            ..self
-        }
+    pub fn with_confirmed_at(mut self, confirmed_at: Option<Timestamp>) -> Self {
+        self.confirmed_at = confirmed_at;
+        self
     }
 
     /// Decodes the texts that a request presents: the first [`MAX_PRESENTED`] different well-formed
@@ -109,94 +108,82 @@ impl Presented {
     /// to replace the current one.
     #[must_use]
     pub fn with_former<'a>(
-        self,
+        mut self,
         format: &TokenFormat,
         texts: impl IntoIterator<Item = &'a [u8]>,
     ) -> Self {
         let (former, malformed) = decode(format, texts);
-        Self {
-            former,
-            malformed: self.malformed || malformed,
-            ..self
-        }
+        self.former = former;
+        self.malformed |= malformed;
+        self
     }
 
     /// Sets the names of the cookie that the request's tokens belong to, the current one first. A
     /// session belongs to the cookie for which it was created: under the name of another one, its
     /// token opens nothing. Without this, it does not matter where a token comes from.
     #[must_use]
-    pub fn of_cookie(self, names: Arc<[Box<str>]>) -> Self {
-        Self {
-            cookies: names,
-            ..self
-        }
+    pub fn of_cookie(mut self, names: Arc<[Box<str>]>) -> Self {
+        self.cookies = names;
+        self
     }
 
     /// Sets whether the request only reads: its method is a safe one (RFC 9110, 9.2.1). Writes of
     /// such a request are not refused when a newer cookie has replaced the presented one.
     #[must_use]
-    pub fn with_safe_method(self, is_safe: bool) -> Self {
-        Self { is_safe, ..self }
+    pub fn with_safe_method(mut self, is_safe: bool) -> Self {
+        self.is_safe = is_safe;
+        self
     }
 
     /// Sets whether it is impossible to send a cookie back. If it is, no session is created for the
     /// request's writes.
     #[must_use]
     #[doc(alias = "without_cookie")]
-    pub fn without_answer(self, gets_no_cookie: bool) -> Self {
-        Self {
-            gets_no_cookie,
-            ..self
-        }
+    pub fn without_answer(mut self, gets_no_cookie: bool) -> Self {
+        self.gets_no_cookie = gets_no_cookie;
+        self
     }
 
     /// Sets whether the client has just changed its session, perhaps through another server. If it
     /// has, cached copies that may miss the change are bypassed.
     #[must_use]
     #[doc(alias = "bypass_cache")]
-    pub fn past_copies(self, past_copies: bool) -> Self {
-        Self {
-            past_copies,
-            ..self
-        }
+    pub fn past_copies(mut self, past_copies: bool) -> Self {
+        self.past_copies = past_copies;
+        self
     }
 
     /// Sets whether the request is a prefetch. The response to a prefetch may be thrown away, so
     /// the request renews nothing.
     #[must_use]
-    pub fn as_prefetch(self, prefetch: bool) -> Self {
-        Self { prefetch, ..self }
+    pub fn as_prefetch(mut self, prefetch: bool) -> Self {
+        self.prefetch = prefetch;
+        self
     }
 
     /// Sets whether the request does not count as use of the session, as after
     /// [`SessionHandle::leave_idle`](crate::SessionHandle::leave_idle).
     #[must_use]
-    pub fn leaving_idle(self, leaves_idle: bool) -> Self {
-        Self {
-            leaves_idle,
-            ..self
-        }
+    pub fn leaving_idle(mut self, leaves_idle: bool) -> Self {
+        self.leaves_idle = leaves_idle;
+        self
     }
 
     /// Sets the origin of the request; without this, it is the application itself. `detail` tells a
     /// developer what the request lacks, if anything, and which option fits.
     #[must_use]
-    pub fn with_origin(self, origin: RequestOrigin, detail: &'static str) -> Self {
-        Self {
-            origin,
-            origin_detail: detail,
-            ..self
-        }
+    pub fn with_origin(mut self, origin: RequestOrigin, detail: &'static str) -> Self {
+        self.origin = origin;
+        self.origin_detail = detail;
+        self
     }
 
     /// Adds the values of this request that did not fit together, for the log. They are not sent to
     /// the client.
     #[must_use]
-    pub fn with_compared(self, compared: impl Into<Box<str>>) -> Self {
-        Self {
-            compared: Some(compared.into()),
-            ..self
-        }
+    pub fn with_compared(mut self, compared: impl Into<Box<str>>) -> Self {
+        self.compared = Some(Arc::new(compared.into().into_string()));
+        self
     }
 
     /// Returns `true` if a text was presented that is not a token.
@@ -220,7 +207,7 @@ impl Presented {
 fn decode<'a>(
     format: &TokenFormat,
     texts: impl IntoIterator<Item = &'a [u8]>,
-) -> (Vec<SessionToken>, bool) {
+) -> (Box<[SessionToken]>, bool) {
     let (mut tokens, mut malformed) = (Vec::new(), false);
     let mut taken = [b"".as_slice(); MAX_PRESENTED];
     for text in texts {
@@ -228,6 +215,8 @@ fn decode<'a>(
             (Some(token), Some(free)) => {
                 *free = text;
                 if !taken.iter().take(tokens.len()).any(|taken| *taken == text) {
+                    // Spare capacity would cost a reallocation below.
+                    tokens.reserve_exact(1);
                     tokens.push(token);
                 }
             }
@@ -235,5 +224,5 @@ fn decode<'a>(
             (None, _) => malformed = true,
         }
     }
-    (tokens, malformed)
+    (tokens.into(), malformed)
 }

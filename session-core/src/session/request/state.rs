@@ -288,6 +288,22 @@ impl State {
         )
     }
 
+    /// Makes an edit, unless no commit could store it.
+    pub(crate) fn try_edit(
+        &mut self,
+        edit: impl FnOnce(Change) -> Change,
+    ) -> Result<(), SessionError> {
+        match self.status {
+            _ if self.committed => Err(SessionError::Committed),
+            Status::Superseded => Err(SessionError::Superseded),
+            Status::Ended => Err(SessionError::Ended),
+            Status::NotLoaded | Status::Empty | Status::Transient | Status::Live(_) => {
+                self.edit(edit);
+                Ok(())
+            }
+        }
+    }
+
     pub(crate) fn edit(&mut self, edit: impl FnOnce(Change) -> Change) {
         self.pending = edit(std::mem::take(&mut self.pending));
     }

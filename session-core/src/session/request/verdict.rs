@@ -31,7 +31,7 @@ use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::reserved::{is_of_cookie, is_of_lineage};
 use crate::session::sessions::{CorruptPolicy, ReusePolicy, Sessions};
 use crate::store::record::{REMEMBERED, Record, SecretVerdict};
-use crate::store::{ErrorKind, Freshness, LoadOutcome, StoreError, encryption};
+use crate::store::{Ended, ErrorKind, Freshness, LoadOutcome, StoreError, encryption};
 use crate::time::Timestamp;
 use crate::token::SessionToken;
 
@@ -94,6 +94,17 @@ impl Found {
                 Self::Reused(live.id, live.record)
             }
             SecretVerdict::Unknown => Self::Unknown,
+        }
+    }
+
+    /// Judges a token whose session has ended.
+    fn ended(token: &SessionToken, ended: &Ended, arrived_at: Timestamp) -> Self {
+        if ended.secrets.contains(&token.secret.hash()) && arrived_at < ended.at + REMEMBERED {
+            Self::Superseded(token.id, None)
+        } else if arrived_at < ended.at {
+            Self::Ended
+        } else {
+            Self::Unknown
         }
     }
 
@@ -194,7 +205,7 @@ impl Sessions {
         // The store may have forgotten by now what replaced the secret since the request arrived.
         let is_late = now >= arrived_at + REMEMBERED;
         let arrived_at = arrived_at.max(now - LONGEST_REQUEST);
-        let only = match presented.tokens.as_slice() {
+        let only = match &*presented.tokens {
             [only] => match self.find(only, presented, arrived_at, freshness).await {
                 Ok(Found::Accepted(live)) => return Ok(Judgement::accepted(live)),
                 found => Some(found),
@@ -352,62 +363,47 @@ impl Sessions {
         arrived_at: Timestamp,
         freshness: Freshness,
     ) -> Result<Found, StoreError> {
-        let found = self
-            .find_by_itself(token, presented, arrived_at, freshness)
-            .await?;
+        let mut from = freshness;
+        let found = loop {
+            let found = match self.load(token.id, from, Some(presented)).await {
+                Ok(LoadOutcome::Live(record)) => Found::of(token, record, arrived_at),
+                // A store reports a session as absent only after a read from the source.
+                Ok(LoadOutcome::Absent) => return Ok(Found::Unknown),
+                Ok(LoadOutcome::Ended(ended)) => {
+                    return Ok(Found::ended(token, &ended, arrived_at));
+                }
+                Err(error) => return self.after_failed_load(token.id, error),
+            };
+            // Likewise, a secret is only rejected after a read from the source.
+            if matches!(found, Found::Accepted(_)) || from == Freshness::Source {
+                break found;
+            }
+            from = Freshness::Source;
+        };
         if (found.record()).is_some_and(|record| !is_of_cookie(record, presented)) {
             return Ok(Found::Unknown);
         }
-        let Found::Accepted(live) = found else {
+        let Found::Accepted(live) = &found else {
             return Ok(found);
         };
-        match self.is_linked(&live, freshness).await {
-            Ok(true) => Ok(Found::Accepted(live)),
+        match self.is_linked(live, freshness).await {
+            Ok(true) => Ok(found),
             Ok(false) => Ok(Found::Unknown),
             Err(error) if error.kind() == ErrorKind::Uncertain => Ok(Found::Uncertain),
             Err(error) => Err(error),
         }
     }
 
-    /// Judges one token by its own session. A secret is only rejected after a read from the source.
-    /// A store reports a session as absent only after a read from the source, too.
-    async fn find_by_itself(
-        &self,
-        token: &SessionToken,
-        presented: &Presented,
-        arrived_at: Timestamp,
-        freshness: Freshness,
-    ) -> Result<Found, StoreError> {
-        let mut loaded = self.load(token.id, freshness, Some(presented)).await;
-        if let Ok(LoadOutcome::Live(record)) = loaded {
-            let found = Found::of(token, record, arrived_at);
-            if matches!(found, Found::Accepted(_)) || freshness == Freshness::Source {
-                return Ok(found);
-            }
-            loaded = self
-                .load(token.id, Freshness::Source, Some(presented))
-                .await;
+    /// Decides whether a request goes on although its session could not be loaded.
+    fn after_failed_load(&self, id: SessionId, error: StoreError) -> Result<Found, StoreError> {
+        if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) {
+            self.report(EventKind::Unreadable, Some(id), None);
         }
-        Ok(match loaded {
-            Ok(LoadOutcome::Live(record)) => Found::of(token, record, arrived_at),
-            Ok(LoadOutcome::Ended(ended))
-                if ended.secrets.contains(&token.secret.hash())
-                    && arrived_at < ended.at + REMEMBERED =>
-            {
-                Found::Superseded(token.id, None)
-            }
-            Ok(LoadOutcome::Ended(ended)) if arrived_at < ended.at => Found::Ended,
-            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Found::Unknown,
-            Err(error) if error.kind() == ErrorKind::Uncertain => Found::Uncertain,
-            Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) => {
-                self.report(EventKind::Unreadable, Some(token.id), None);
-                if !self.starts_anew_after(&error) {
-                    return Err(error);
-                }
-                Found::Unknown
-            }
-            Err(error) => return Err(error),
-        })
+        match error.kind() {
+            ErrorKind::Uncertain => Ok(Found::Uncertain),
+            _ if self.starts_anew_after(&error) => Ok(Found::Unknown),
+            _ => Err(error),
+        }
     }
 
     /// Selects the session with the later sign-in; an anonymous one only if both are anonymous.
