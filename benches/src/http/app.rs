@@ -13,8 +13,9 @@ use store_memory::MemoryStore;
 use store_postgres::PostgresStore;
 use store_redis::RedisStore;
 
+use super::raw_redis::RawRedis;
 use super::user::{Accounts, User};
-use super::{App, IGNORE, ROUTES, Site, SiteSetup, Tier, minimal, raw_redis};
+use super::{App, IGNORE, ROUTES, Site, SiteSetup, Tier, minimal};
 use crate::payload::{COUNTER, Payload};
 use crate::subject::Role;
 
@@ -66,7 +67,7 @@ impl Site {
     }
 
     /// The sites that show how fast ours could become.
-    fn limits() -> [Self; 4] {
+    fn limits() -> [Self; 5] {
         [
             Self::new(
                 "minimal layer, memory",
@@ -88,10 +89,16 @@ impl Site {
                 |it| async { minimal(cached(redis(&it).await), it) },
             ),
             Self::new(
-                "no layer, raw redis-rs",
+                "session-tower, raw redis-rs",
                 Role::Floor,
                 Tier::Redis,
-                raw_redis::app,
+                |it| async { ours(RawRedis::connect(&it.redis).await, it) },
+            ),
+            Self::new(
+                "minimal layer, raw redis-rs",
+                Role::Floor,
+                Tier::Redis,
+                |it| async { minimal(RawRedis::connect(&it.redis).await, it) },
             ),
         ]
         .map(Self::without_users)

@@ -1,11 +1,13 @@
 //! The least work that a session can be: the limit of any tuning of our layer.
 //!
-//! The layer copies the request's head and notes the time. The handler then does, in a straight
-//! line, what no request can leave out: it decodes the cookie, calls the store, checks the secret,
-//! and keeps the response from caches. There is no handle, so there are no locks, touches,
-//! renewals, retries, timeouts, events or metrics, and no write makes the browser bypass `Cached`.
+//! The layer copies the request's head, notes the time, and waits for the response. The handler
+//! does, in a straight line, what no request can leave out: it decodes the cookie, calls the store,
+//! checks the secret, and keeps the response from caches. There is no handle, so there are no
+//! locks, touches, renewals, retries, timeouts, events or metrics, and no write makes the browser
+//! bypass `Cached`.
 
 use std::hint::black_box;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use axum::Router;
@@ -14,11 +16,13 @@ use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, COOKIE, HeaderValue, VARY};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use session_core::store::record::SecretVerdict;
 use session_core::store::{ApplyOutcome, Change, Freshness, LoadOutcome, SessionStore};
 use session_core::{Clock as _, JsonText, SystemClock, Timestamp, TokenFormat};
 use session_tower::SameOrigin;
-use tower::util::MapRequestLayer;
+use tower::util::{MapFutureLayer, MapRequestLayer};
 
 use super::{IGNORE, ignore};
 use crate::payload::COUNTER;
@@ -31,7 +35,16 @@ pub(super) fn routes(store: impl SessionStore) -> Router {
         .route(IGNORE, get(ignore))
         .route("/read", get(move |request| visit(store, request, 0)))
         .route("/count", get(move |request| visit(store, request, 1)))
-        .layer(MapRequestLayer::new(note))
+        .layer((MapRequestLayer::new(note), MapFutureLayer::new(wait)))
+}
+
+/// Waits for the response as our layer must: the box is part of `SessionService`'s signature.
+fn wait<F: Future + Send + 'static>(response: F) -> BoxFuture<'static, F::Output> {
+    Box::pin(
+        AssertUnwindSafe(response)
+            .catch_unwind()
+            .map(Result::unwrap),
+    )
 }
 
 fn note(mut request: Request) -> Request {
@@ -69,7 +82,7 @@ async fn visit(store: &dyn SessionStore, request: Request, step: u64) -> Respons
 }
 
 /// Returns the value of the session's cookie.
-pub(super) fn cookie(headers: &HeaderMap) -> &[u8] {
+fn cookie(headers: &HeaderMap) -> &[u8] {
     let lines = headers.get_all(COOKIE).into_iter();
     let mut cookies = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     let own = cookies.find_map(|cookie| cookie.trim_ascii_start().strip_prefix(b"__Host-id="));
