@@ -23,7 +23,7 @@ pub const MAX_PRESENTED: usize = 8;
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Presented {
-    // Every builder method moves this, which is cheapest up to 128 bytes: hence the thin pointers.
+    // Every builder method moves this, which is cheapest up to 128 bytes: hence the compact types.
     pub(crate) tokens: Box<[SessionToken]>,
     /// The session that a signed token identifies.
     pub(crate) vouched: Option<SessionId>,
