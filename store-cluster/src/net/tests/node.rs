@@ -181,6 +181,14 @@ impl Node {
         eventually(is_seen, &format!("{what:?}")).await;
     }
 
+    /// Waits until this node has noticed the end of so many connections to `other`. Until then it
+    /// may write to the last of them, and such frames are lost.
+    pub(crate) async fn has_lost_connections(&self, other: &Self, count: usize) {
+        let closed = Seen::Closed(other.incarnation());
+        let lost = || self.seen().iter().filter(|seen| **seen == closed).count();
+        eventually(|| lost() == count, "the connection is closed").await;
+    }
+
     pub(crate) async fn is_linked_to(&self, other: &Self) {
         self.sees(&Seen::Opened(other.incarnation())).await;
         other.sees(&Seen::Opened(self.incarnation())).await;

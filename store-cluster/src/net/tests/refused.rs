@@ -225,8 +225,10 @@ async fn a_frame_of_a_member_that_is_too_long_or_cannot_be_decoded() {
     other.sends_bytes(node.incarnation(), oversized);
     node.sees(&Seen::Closed(other.incarnation())).await;
     assert_eq!(node.mesh.counters.read().oversized, 1);
+    other.has_lost_connections(&node, 1).await;
     other.sends(&node, FIRST_OF_SESSIONS, b"malformed");
     eventually(|| node.mesh.counters.read().malformed == 1, "it is refused").await;
+    other.has_lost_connections(&node, 2).await;
     other.sends(&node, FIRST_OF_SESSIONS, b"sound");
     let sound = Seen::Frame(
         other.incarnation(),
