@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::process;
-use crate::tools::{KILL, MARIADB, POSTGRES, REDIS, VALGRIND, VALKEY, WRK};
+use crate::tools::{MARIADB, POSTGRES, REDIS, VALGRIND, VALKEY};
 use crate::workspace::Workspace;
 
 /// The timeout of a whole run, including the build with other projects' stores.
@@ -37,7 +37,7 @@ pub(crate) struct Options {
 /// When a tool is missing, or the package of the peers does not build or run.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let workspace = Workspace::load()?;
-    for tool in [REDIS, POSTGRES, MARIADB, WRK, KILL, VALGRIND] {
+    for tool in [REDIS, POSTGRES, MARIADB, VALGRIND] {
         tool.ensure(&workspace)?;
     }
     let manifest = workspace.root.join("benches/peers/Cargo.toml");

@@ -237,13 +237,6 @@ pub(crate) const VALGRIND: Tool = Tool {
     sources: &[Source::Debian],
 };
 
-/// A load of HTTP requests from a process of its own.
-pub(crate) const WRK: Tool = Tool {
-    name: "wrk",
-    programs: &["wrk"],
-    sources: &[Source::Debian],
-};
-
 impl Tool {
     /// The tool's name.
     pub(crate) const fn name(&self) -> &'static str {

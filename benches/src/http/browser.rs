@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use serde::{Deserialize, Serialize};
 
 /// The way on which a request reaches the application.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 pub(super) enum Shape {
     /// HTTP/1.1, from the browser itself.
     Http1,
@@ -121,12 +121,5 @@ impl Browser {
             (name.parse::<HeaderName>().unwrap(), value.unwrap())
         });
         headers.collect()
-    }
-
-    /// A whole request as HTTP/1.1 sends it.
-    pub(super) fn request(&self, route: &str) -> String {
-        let lines = self.headers(Shape::Http1).into_iter();
-        let lines = lines.map(|(name, value)| format!("{name}: {value}\r\n"));
-        format!("GET {route} HTTP/1.1\r\n{}\r\n", lines.collect::<String>())
     }
 }

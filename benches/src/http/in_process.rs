@@ -79,7 +79,7 @@ pub(super) async fn measure(
         for shape in Shape::ALL {
             for route in [IGNORE].into_iter().chain(ROUTES).filter(|it| site.has(it)) {
                 let visitor = Visitor::new(&router, site.tier, route, shape).await;
-                cases.push((SiteRow::new(site, route, Some(shape)), visitor));
+                cases.push((SiteRow::new(site, route, shape), visitor));
             }
         }
     }

@@ -43,13 +43,16 @@ struct Case {
 /// have as many requests in flight as over the network.
 pub(super) fn add_to(rows: &mut [SiteRow], setup: &SiteSetup) {
     eprintln!("{HTTP}: counting instructions");
-    let is_counted = |row: &&mut SiteRow| row.shape.is_some() || row.tier == Tier::Redis;
+    let is_counted = |row: &&mut SiteRow| row.is_in_process() || row.tier == Tier::Redis;
     let rows: Vec<_> = rows.iter_mut().filter(is_counted).collect();
     let cases = rows.iter().map(|row| Case {
         site: row.site.to_owned(),
         route: row.route.to_owned(),
-        shape: row.shape.unwrap_or(Shape::Http1),
-        visitors: row.shape.map_or(CONNECTIONS.try_into().unwrap(), |_| 1),
+        shape: row.shape,
+        visitors: match row.is_in_process() {
+            true => 1,
+            false => CONNECTIONS.try_into().unwrap(),
+        },
     });
     let (redis, cases) = (setup.redis.clone(), cases.collect());
     for (row, count) in rows.into_iter().zip(count(&Job { redis, cases }, HASH)) {

@@ -67,7 +67,7 @@ pub enum App {
 pub type OpenSite = Box<dyn Fn(SiteSetup) -> BoxFuture<'static, App> + Send + Sync>;
 
 /// The place where a [`Site`] keeps its sessions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Tier {
     /// The site has no sessions.
@@ -130,7 +130,7 @@ impl Site {
         }
     }
 
-    /// Marks a site on axum whose requests are also timed without a network.
+    /// Marks a site on axum whose requests are also timed without a network, and in every shape.
     #[must_use]
     pub fn also_in_process(self) -> Self {
         Self {
@@ -160,8 +160,7 @@ pub(crate) struct SiteRow {
     role: Role,
     tier: Tier,
     route: &'static str,
-    /// The shape of requests in this process; `None` for those over the network.
-    shape: Option<Shape>,
+    shape: Shape,
     /// For each round: the seconds of a request in this process, or the requests a second.
     rounds: Vec<f64>,
     /// The median and the 99th percentile of a request's seconds, over the network.
@@ -171,7 +170,7 @@ pub(crate) struct SiteRow {
 }
 
 impl SiteRow {
-    const fn new(site: &Site, route: &'static str, shape: Option<Shape>) -> Self {
+    const fn new(site: &Site, route: &'static str, shape: Shape) -> Self {
         Self {
             site: site.name,
             role: site.role,
@@ -182,6 +181,15 @@ impl SiteRow {
             latency: None,
             instructions: None,
         }
+    }
+
+    const fn is_in_process(&self) -> bool {
+        self.latency.is_none()
+    }
+
+    /// What the rows have in common that are compared over the network.
+    const fn group(&self) -> (&'static str, Shape, Tier) {
+        (self.route, self.shape, self.tier)
     }
 }
 
@@ -202,7 +210,7 @@ fn start_of(route: &str) -> String {
 pub(crate) struct HttpLength {
     /// The number of sessions, which requests over the network use in turn.
     sessions: usize,
-    /// The number of rounds over the network, each with a turn for every route of every site.
+    /// The number of rounds over the network, each with a turn for every site of a group.
     rounds: usize,
     turn: Duration,
     rounds_in_process: usize,
@@ -211,13 +219,13 @@ pub(crate) struct HttpLength {
 impl HttpLength {
     pub(crate) const WHOLE: Self = Self {
         sessions: 1_000,
-        rounds: 17,
-        turn: Duration::from_millis(280),
+        rounds: 100,
+        turn: Duration::from_millis(40),
         rounds_in_process: 400,
     };
     pub(crate) const QUICK: Self = Self {
         sessions: 200,
-        rounds: 1,
+        rounds: 7,
         rounds_in_process: 40,
         ..Self::WHOLE
     };

@@ -1,63 +1,91 @@
-//! Requests over the network, from another process.
+//! Requests over the network, from a thread of their own.
 
 use std::net::SocketAddr;
 
-use super::browser::Browser;
-use super::client::Client;
-use super::load::{Load, LoadMetrics};
-use super::{
-    App, CONNECTIONS, HTTP, HttpLength, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of, turns,
-};
-use crate::statistics::median;
+use axum::serve::ListenerExt as _;
 
-/// Measures every route of every site, in rounds.
+use super::browser::{Browser, Shape};
+use super::client::{Client, Http1, Http2};
+use super::load::Load;
+use super::{App, HTTP, HttpLength, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of, turns};
+
+/// A row that is yet to be measured, and the address of its site.
+type Case = (SiteRow, SocketAddr);
+
+/// Measures every route of every site.
 pub(super) async fn measure(
     sites: impl Iterator<Item = &Site>,
     setup: &SiteSetup,
     length: HttpLength,
     seed: u64,
 ) -> Vec<SiteRow> {
-    let mut loads = Vec::new();
+    let mut cases = Vec::new();
     for site in sites {
-        eprintln!("{HTTP}: signing in to {}", site.name);
         let address = serve(site, setup).await;
-        let mut client = Client::connect(address).await;
-        for route in ROUTES.into_iter().filter(|route| site.has(route)) {
-            let mut requests = Vec::new();
-            for _ in 0..length.sessions {
-                let mut browser = Browser::new();
-                if site.tier != Tier::None {
-                    client.get(&mut browser, &start_of(route)).await;
-                    browser.wait();
-                    // The route may set cookies of its own, and a session's first use costs more.
-                    client.get(&mut browser, route).await;
-                }
-                requests.push(browser.request(route));
-            }
-            let row = SiteRow::new(site, route, None);
-            loads.push((row, Load::new(address, &requests), Vec::new()));
+        let has_shape = |shape: &Shape| *shape == Shape::Http1 || site.is_in_process;
+        for shape in Shape::ALL.into_iter().filter(has_shape) {
+            let routes = ROUTES.into_iter().filter(|route| site.has(route));
+            cases.extend(routes.map(|route| (SiteRow::new(site, route, shape), address)));
         }
     }
-    for (turn, at) in turns(loads.len(), length.rounds, seed).enumerate() {
-        if turn % loads.len() == 0 {
-            eprintln!(
-                "{HTTP}: round {} of {}",
-                turn / loads.len() + 1,
-                length.rounds
-            );
-        }
-        let (_, load, seen) = &mut loads[at];
-        seen.push(load.run(CONNECTIONS, length.turn).await);
-    }
-    let rows = loads.into_iter().map(|(row, _, seen)| {
-        let all = |metric: fn(&LoadMetrics) -> f64| seen.iter().map(metric).collect::<Vec<_>>();
-        SiteRow {
-            rounds: all(|it| it.rate),
-            latency: Some([all(|it| it.p50), all(|it| it.p99)].map(|it| median(&it).unwrap())),
-            ..row
-        }
+    cases.sort_by_key(|(row, _)| row.group());
+    // On the sites' runtime, their workers would poll the clients' sockets.
+    let measuring = tokio::task::spawn_blocking(move || {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_all().build().unwrap();
+        let groups = cases.chunk_by(|(one, _), (other, _)| one.group() == other.group());
+        let rows = groups.flat_map(|group| match group[0].0.shape {
+            Shape::Http1 | Shape::Proxy => runtime.block_on(compare::<Http1>(group, length, seed)),
+            Shape::Http2 => runtime.block_on(compare::<Http2>(group, length, seed)),
+        });
+        rows.collect()
     });
+    measuring.await.unwrap()
+}
+
+/// Measures one group in rounds of its own. With all groups in a round, a site would wait so long
+/// for its next turn that it began with an expired cache, and with every session due for a touch.
+async fn compare<C: Client>(group: &[Case], length: HttpLength, seed: u64) -> Vec<SiteRow> {
+    let (route, shape, tier) = group[0].0.group();
+    eprintln!("{HTTP}: {route}, {}, {tier:?}", shape.name());
+    let mut requests = Vec::new();
+    for case in group {
+        requests.push(sign_in::<C>(case, length.sessions).await);
+    }
+    // Only now, because actix-web closes a connection that is idle for five seconds.
+    let mut loads = Vec::new();
+    for ((_, address), requests) in group.iter().zip(requests) {
+        loads.push((Load::<C>::connect(*address, requests).await, Vec::new()));
+    }
+    for at in turns(loads.len(), length.rounds, seed) {
+        let (load, rounds) = &mut loads[at];
+        rounds.push(load.run(length.turn).await);
+    }
+    let rows = group
+        .iter()
+        .zip(loads)
+        .map(|((row, _), (load, rounds))| SiteRow {
+            rounds,
+            latency: Some(load.latency()),
+            ..row.clone()
+        });
     rows.collect()
+}
+
+/// Signs users in, and returns a request of each.
+async fn sign_in<C: Client>((row, address): &Case, users: usize) -> Vec<C::Request> {
+    let (mut client, mut requests) = (Http1::connect(*address).await, Vec::new());
+    for _ in 0..users {
+        let mut browser = Browser::new();
+        if row.tier != Tier::None {
+            client.get(&mut browser, &start_of(row.route)).await;
+            browser.wait();
+            // The route may set cookies of its own, and a session's first use costs more.
+            client.get(&mut browser, row.route).await;
+        }
+        requests.push(C::prepare(&browser, row.route, row.shape));
+    }
+    requests
 }
 
 /// Serves a site on a free port until the process ends.
@@ -68,6 +96,8 @@ async fn serve(site: &Site, setup: &SiteSetup) -> SocketAddr {
     };
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
+    // HTTP/2 may write a response in two parts, and the second would wait for an acknowledgement.
+    let listener = listener.tap_io(|stream| stream.set_nodelay(true).unwrap());
     tokio::spawn(async { axum::serve(listener, router).await.unwrap() });
     address
 }
@@ -79,7 +109,7 @@ async fn serve(site: &Site, setup: &SiteSetup) -> SocketAddr {
 /// If a site returns a wrong counter.
 pub async fn try_out(sites: &[Site], setup: &SiteSetup) {
     for site in sites.iter().filter(|site| site.tier != Tier::None) {
-        let mut client = Client::connect(serve(site, setup).await).await;
+        let mut client = Http1::connect(serve(site, setup).await).await;
         for [read, count] in ROUTES.as_chunks().0.iter().filter(|[it, _]| site.has(it)) {
             let mut browser = Browser::new();
             client.get(&mut browser, &start_of(read)).await;

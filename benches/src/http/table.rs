@@ -3,12 +3,13 @@
 
 use std::fmt::Write as _;
 
+use super::browser::Shape;
 use super::{ROUTES, SiteRow, Tier};
 use crate::statistics::{median, percentile, shown};
 use crate::subject::Role;
 
 pub(crate) fn tables(rows: &[SiteRow]) -> String {
-    let (in_process, network): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.shape.is_some());
+    let (in_process, network): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.is_in_process());
     let mut text = in_process_table(&in_process);
     for route in ROUTES {
         let rows = network.iter().copied().filter(|row| row.route == route);
@@ -43,7 +44,7 @@ fn in_process_table(rows: &[&SiteRow]) -> String {
             );
             format!("{} | {time} | {}", cost(peer), shown(count))
         });
-        let (site, route, shape) = (ours.site, ours.route, ours.shape.unwrap().name());
+        let (site, route, shape) = (ours.site, ours.route, ours.shape.name());
         let _ = writeln!(
             lines,
             "| {site}: `{route}`, {shape} | {} | {peer} |",
@@ -60,7 +61,7 @@ fn network_table(rows: &[&SiteRow]) -> String {
     let rate = |row: &SiteRow| median(&row.rounds).unwrap();
     let mut lines = String::new();
     for row in rows {
-        let is_peer = |peer: &&SiteRow| (peer.role, peer.tier) == (Role::Peer, row.tier);
+        let is_peer = |peer: &&SiteRow| peer.role == Role::Peer && peer.group() == row.group();
         let mut peers: Vec<&SiteRow> = rows.iter().copied().filter(is_peer).collect();
         peers.sort_by(|one, other| rate(other).total_cmp(&rate(one)));
         let [best, second] = [0, 1].map(|rank| match peers.get(rank) {
@@ -71,7 +72,11 @@ fn network_table(rows: &[&SiteRow]) -> String {
         });
         let [p50, p99] = row.latency.unwrap().map(|seconds| shown(seconds * 1e6));
         let instructions = row.instructions.map(shown).unwrap_or_default();
-        let (site, rate) = (row.site, shown(rate(row) / 1e3));
+        let site = match row.shape {
+            Shape::Http1 => row.site.to_owned(),
+            shape => format!("{}, {}", row.site, shape.name()),
+        };
+        let rate = shown(rate(row) / 1e3);
         let _ = writeln!(
             lines,
             "| {site} | {rate} | {p50} | {p99} | {instructions} | {best} | {second} |"
