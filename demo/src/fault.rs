@@ -146,4 +146,13 @@ impl SessionStore for FaultStore {
     ) -> Result<Vec<SessionId>, StoreError> {
         self.call(self.inner.revoke(subject, except)).await
     }
+
+    // Both decline, so that no call escapes a fault.
+    fn load_now(&self, _: SessionId) -> Option<Record> {
+        None
+    }
+
+    fn apply_now(&self, _: SessionId, _: &Change) -> Option<Record> {
+        None
+    }
 }

@@ -190,6 +190,14 @@ impl<S: SessionStore> SessionStore for Connecting<S> {
     ) -> Result<Vec<SessionId>, StoreError> {
         self.store()?.revoke(subject, except).await
     }
+
+    fn load_now(&self, id: SessionId) -> Option<Record> {
+        self.opened()?.load_now(id)
+    }
+
+    fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
+        self.opened()?.apply_now(id, change)
+    }
 }
 
 #[cfg(test)]

@@ -174,6 +174,14 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
     ) -> Result<Vec<SessionId>, StoreError> {
         self.store_of_subject(subject).revoke(subject, except).await
     }
+
+    fn load_now(&self, id: SessionId) -> Option<Record> {
+        self.store_of(id.shard()).load_now(id)
+    }
+
+    fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
+        self.store_of(id.shard()).apply_now(id, change)
+    }
 }
 
 #[async_trait]

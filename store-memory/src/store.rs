@@ -159,4 +159,21 @@ impl SessionStore for MemoryStore {
             rules::revoke(at, subject, except)
         })
     }
+
+    fn load_now(&self, id: SessionId) -> Option<Record> {
+        match self.0.read(id.shard(), |stripe, now| stripe.load(id, now)) {
+            LoadOutcome::Live(record) => Some(record),
+            LoadOutcome::Ended(_) | LoadOutcome::Absent => None,
+        }
+    }
+
+    fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
+        let outcome = self
+            .0
+            .step(id.shard(), |at| rules::apply(at, self.facts(), id, change));
+        match outcome.ok()? {
+            ApplyOutcome::Applied { record, .. } => Some(record),
+            ApplyOutcome::Absent | ApplyOutcome::Conflict => None,
+        }
+    }
 }

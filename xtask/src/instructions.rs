@@ -11,7 +11,7 @@ use crate::steps::{Context, Report};
 
 /// What the layer adds to each request, as a multiple of the bare router's instructions. Lower a
 /// figure when its request gets cheaper; raise it only for a cost that is worth it.
-const RECORDED: [(&str, f64); 3] = [("/ignore", 1.18), ("/read", 3.01), ("/count", 4.08)];
+const RECORDED: [(&str, f64); 3] = [("/ignore", 1.17), ("/read", 2.85), ("/count", 3.62)];
 
 /// The growth at which the step fails.
 const GROWTH: f64 = 1.1;

@@ -122,6 +122,11 @@ impl Sessions {
         }
     }
 
+    /// Returns `false` if the store has to be asked for its time before a request is judged.
+    pub(crate) fn knows_time_of(&self, arrival: Arrival) -> bool {
+        matches!(arrival, Arrival::At(_)) || !self.shared.clock.needs_sync()
+    }
+
     /// Returns the store's time of an arrival.
     pub(crate) async fn time_of(&self, arrival: Arrival) -> Timestamp {
         match arrival {

@@ -146,6 +146,10 @@ impl Change {
         }
     }
 
+    pub(crate) const fn set_presented(&mut self, secret: Option<SecretHash>) {
+        self.presented = secret;
+    }
+
     /// Adds the edits of a later change, which override earlier ones.
     #[must_use]
     pub fn followed_by(self, later: &Self) -> Self {

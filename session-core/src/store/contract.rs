@@ -27,7 +27,8 @@ use crate::ticket::Ticket;
 /// - A session that ended never comes back, and an acknowledged change is not lost.
 /// - A store that is unreachable returns an error, and never says that a session does not exist.
 ///
-/// No method has a default, so that a wrapper cannot forget one.
+/// Only the shortcuts [`load_now`](Self::load_now) and [`apply_now`](Self::apply_now) have
+/// defaults, which decline: a wrapper cannot forget a method, and no call goes past it.
 #[async_trait]
 pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     /// The static properties of this store.
@@ -118,6 +119,20 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
         subject: &Subject,
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError>;
+
+    /// A shortcut for [`load`](Self::load) with [`Freshness::Any`]: returns a live session that is
+    /// in this process's memory. `None` says nothing about the session, and `load` decides.
+    fn load_now(&self, _id: SessionId) -> Option<Record> {
+        None
+    }
+
+    /// A shortcut for [`apply`](Self::apply): applies a change if that needs no I/O, and returns
+    /// the next record. After `None`, nothing has changed, and `apply` decides.
+    ///
+    /// The request's `SessionHandle` is locked meanwhile, so this must not use it.
+    fn apply_now(&self, _id: SessionId, _change: &Change) -> Option<Record> {
+        None
+    }
 }
 
 /// A shared store is a store, so that one store can stand in front of any other.
@@ -177,6 +192,14 @@ impl<S: SessionStore + ?Sized> SessionStore for Arc<S> {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         (**self).revoke(subject, except).await
+    }
+
+    fn load_now(&self, id: SessionId) -> Option<Record> {
+        (**self).load_now(id)
+    }
+
+    fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
+        (**self).apply_now(id, change)
     }
 }
 

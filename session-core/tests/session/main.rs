@@ -33,6 +33,7 @@ mod refresh;
 mod renewal;
 mod replication_lag;
 mod rotation;
+mod shortcuts;
 mod shorter_timeouts;
 mod sign_in;
 mod sign_in_races;

@@ -223,4 +223,12 @@ impl<S: SessionStore> SessionStore for Cached<S> {
         }
         Ok(ended)
     }
+
+    fn load_now(&self, id: SessionId) -> Option<Record> {
+        self.tier.cached_record(id)
+    }
+
+    fn apply_now(&self, _: SessionId, _: &Change) -> Option<Record> {
+        None
+    }
 }

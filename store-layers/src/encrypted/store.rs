@@ -260,6 +260,15 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
         }
         Ok(ended)
     }
+
+    // Both decline, because every call may have to wait for a check of the keys.
+    fn load_now(&self, _: SessionId) -> Option<Record> {
+        None
+    }
+
+    fn apply_now(&self, _: SessionId, _: &Change) -> Option<Record> {
+        None
+    }
 }
 
 impl<S> Clone for Encrypted<S> {

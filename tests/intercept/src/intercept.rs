@@ -133,6 +133,14 @@ impl<S: SessionStore, I: Interceptor<S>> SessionStore for Intercept<S, I> {
         let call = by.revoke(store, subject, except);
         by.around(Verb::Revoke, call).await
     }
+
+    fn load_now(&self, id: SessionId) -> Option<Record> {
+        self.interceptor.load_now(&self.inner, id)
+    }
+
+    fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
+        self.interceptor.apply_now(&self.inner, id, change)
+    }
 }
 
 #[async_trait]

@@ -47,7 +47,7 @@ impl Verb {
 }
 
 /// Code that runs around calls to a store, or in their place. Without an override, every call is
-/// passed on.
+/// passed on, except for the shortcuts: they decline, so that the other methods see every call.
 #[async_trait]
 pub trait Interceptor<S: SessionStore>: fmt::Debug + Send + Sync + 'static {
     /// Runs around every operation. `call` is the call itself, which may also be dropped.
@@ -149,6 +149,16 @@ pub trait Interceptor<S: SessionStore>: fmt::Debug + Send + Sync + 'static {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         store.revoke(subject, except).await
+    }
+
+    /// [`SessionStore::load_now`]
+    fn load_now(&self, _store: &S, _id: SessionId) -> Option<Record> {
+        None
+    }
+
+    /// [`SessionStore::apply_now`]
+    fn apply_now(&self, _store: &S, _id: SessionId, _change: &Change) -> Option<Record> {
+        None
     }
 
     /// [`PurgeExpired::purge_expired`](session_core::store::PurgeExpired::purge_expired)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use session_core::store::{ErrorKind, SessionStore, StoreError};
+use session_core::store::{Change, ErrorKind, Record, SessionId, SessionStore, StoreError};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 
@@ -159,6 +159,17 @@ impl Script {
         }
     }
 
+    /// Allows a shortcut unless the script has something to do around calls.
+    fn shortcut(&self, verb: Verb, call: impl FnOnce() -> Option<Record>) -> Option<Record> {
+        let mut state = self.0.lock();
+        let is_passive = state.faults.is_empty()
+            && state.pauses.is_empty()
+            && matches!(state.yields, Yields::Never);
+        let record = is_passive.then(call)??;
+        state.calls.push(verb);
+        Some(record)
+    }
+
     async fn wait(&self, verb: Verb) {
         let (yields, gate) = {
             let mut state = self.0.lock();
@@ -220,5 +231,13 @@ impl<S: SessionStore> Interceptor<S> for Script {
         };
         self.wait(verb).await;
         answer
+    }
+
+    fn load_now(&self, store: &S, id: SessionId) -> Option<Record> {
+        self.shortcut(Verb::Load, || store.load_now(id))
+    }
+
+    fn apply_now(&self, store: &S, id: SessionId, change: &Change) -> Option<Record> {
+        self.shortcut(Verb::Apply, || store.apply_now(id, change))
     }
 }

@@ -23,6 +23,7 @@ pub(super) fn cases() -> Vec<Case> {
         clause_02_every_limit_in_time_is_kept_to_the_millisecond,
         clause_02_a_thousand_entries_come_back,
         clause_02_both_freshnesses_read_what_this_handle_wrote,
+        clause_02_a_shortcut_agrees_with_its_method_or_does_nothing,
         clause_03_an_id_never_used_is_absent_to_every_verb,
         clause_03_a_destroyed_session_is_not_there_to_any_verb,
         clause_03_an_expired_session_reads_absent: Clock,
@@ -219,14 +220,32 @@ async fn clause_02_both_freshnesses_read_what_this_handle_wrote(given: Context) 
     }
 }
 
+async fn clause_02_a_shortcut_agrees_with_its_method_or_does_nothing(given: Context) {
+    let (store, Session { id, mut record, .. }) = (given.store(), given.visitor().await);
+    for value in ["1", "2", "3"] {
+        // With a guard, the change can be applied only once.
+        let change = set("round", value).guarded_by(record.revision());
+        record = match store.apply_now(id, &change) {
+            Some(record) => record,
+            None => given.change(id, change.clone()).await,
+        };
+        assert_eq!(record.get("round"), Some(value));
+        assert_eq!(store.apply_now(id, &change), None, "a conflict");
+        assert!(store.load_now(id).is_none_or(|loaded| loaded == record));
+        assert_eq!(given.load(id).await.live(), record);
+    }
+}
+
 /// Every operation finds no live session of this id.
 async fn is_dead_to_every_operation(given: &Context, id: SessionId, once: Option<&Session>) {
     let store = given.store();
+    assert_eq!(store.load_now(id), None);
     for freshness in [Freshness::Any, Freshness::Source] {
         store.load(id, freshness).await.dead();
     }
     let seen = once.map(|session| &session.record);
     for change in [set("late", "1"), touch(), Change::new().clear()] {
+        assert_eq!(store.apply_now(id, &change), None);
         store.apply(id, &change, seen).await.absent();
     }
     if let Some(Session { secret, record, .. }) = once {

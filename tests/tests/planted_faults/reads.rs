@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use session_core::store::{
     ApplyOutcome, Change, Ended, ErrorKind, Freshness, LoadOutcome, Record, Remember, SessionId,
@@ -58,6 +59,16 @@ pub(crate) fn planted() -> Vec<Planted> {
                 "clause_02_load_returns_exactly_what_was_last_applied_as_time_passes",
                 "clause_02_both_freshnesses_read_what_this_handle_wrote",
             ],
+        ),
+        caught(
+            "KeepsTheFirstRecordAtHand",
+            || suite(KeepsTheFirstRecordAtHand::default()),
+            &["clause_02_a_shortcut_agrees_with_its_method_or_does_nothing"],
+        ),
+        caught(
+            "AppliesAndDeclines",
+            || suite(AppliesAndDeclines),
+            &["clause_02_a_shortcut_agrees_with_its_method_or_does_nothing"],
         ),
         caught(
             "TellsTheNextRecordTwice",
@@ -166,6 +177,27 @@ impl Interceptor<ReferenceStore> for ReadsStaleCopies {
             }
             other => other,
         })
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct KeepsTheFirstRecordAtHand(ReadsStaleCopies);
+
+impl Interceptor<ReferenceStore> for KeepsTheFirstRecordAtHand {
+    fn load_now(&self, sound: &ReferenceStore, id: SessionId) -> Option<Record> {
+        match self.0.load(sound, id, Freshness::Any).now_or_never()? {
+            Ok(LoadOutcome::Live(record)) => Some(record),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+struct AppliesAndDeclines;
+
+impl Interceptor<ReferenceStore> for AppliesAndDeclines {
+    fn apply_now(&self, sound: &ReferenceStore, id: SessionId, change: &Change) -> Option<Record> {
+        sound.apply(id, change, None).now_or_never().and(None)
     }
 }
 

@@ -54,6 +54,20 @@ impl Instrumented {
         }
         result
     }
+
+    /// A shortcut that declines is not measured: the ordinary call follows. During an outage, all
+    /// decline, because only ordinary calls notice its end.
+    fn call_now(
+        &self,
+        name: &'static str,
+        call: impl FnOnce() -> Option<Record>,
+    ) -> Option<Record> {
+        if self.outages.is_active() {
+            return None;
+        }
+        let stopwatch = Stopwatch::start();
+        call().inspect(|_| stopwatch.stop(name, None))
+    }
 }
 
 #[async_trait]
@@ -124,5 +138,13 @@ impl SessionStore for Instrumented {
     ) -> Result<Vec<SessionId>, StoreError> {
         let call = self.store().revoke(subject, except);
         self.call("revoke", Operation::Change, call).await
+    }
+
+    fn load_now(&self, id: SessionId) -> Option<Record> {
+        self.call_now("load", || self.store().load_now(id))
+    }
+
+    fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
+        self.call_now("apply", || self.store().apply_now(id, change))
     }
 }

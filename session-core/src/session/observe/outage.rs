@@ -114,6 +114,12 @@ impl OutageReport {
 }
 
 impl Outages {
+    /// Returns `true` from the beginning of an outage until its end is reported.
+    pub(crate) fn is_active(&self) -> bool {
+        let is_active = |tracker: &Tracker| tracker.is_active.load(Ordering::Relaxed);
+        is_active(&self.availability) || is_active(&self.capacity)
+    }
+
     /// Notes that a call has succeeded, and returns what to report, if anything.
     pub(crate) fn succeeded(
         &self,

@@ -191,14 +191,11 @@ impl SessionHandle {
     }
 
     pub(super) fn with_use_at(&self, change: Change, live: &Live, now: Timestamp) -> Change {
-        let change = match live.unrecorded_presentation() {
+        let mut change = match live.unrecorded_presentation() {
             Some(secret) => change.promote(secret),
             None => change,
         };
-        let change = match &live.own {
-            Some(_) => change.presenting(live.secret),
-            None => change,
-        };
+        change.set_presented(live.presented_secret());
         if self.is_touch_due(live, now) {
             change.touch()
         } else {
@@ -206,7 +203,7 @@ impl SessionHandle {
         }
     }
 
-    /// Returns whether a request that changes nothing leaves nothing to store.
+    /// Returns whether a request leaves nothing to store, apart from its edits.
     pub(crate) fn has_nothing_due(&self, live: &Live) -> bool {
         let now = self.sessions().now();
         let has_nothing_due = live.unrecorded_presentation().is_none()

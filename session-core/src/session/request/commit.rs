@@ -132,25 +132,43 @@ impl SessionHandle {
     /// # Ok(()) });
     /// ```
     pub async fn commit(&self, handler: HandlerOutcome) -> Commit {
-        if let Some(commit) = self.commit_unopened().or_else(|| self.commit_unchanged()) {
+        if let Some(commit) = self.commit_unopened().or_else(|| self.commit_now(handler)) {
             return commit;
         }
         // Boxed, so that a request that only reads does not have to hold this future.
         Box::pin(self.commit_changes(handler)).await
     }
 
-    /// Commits the request if there is nothing to store. Returns `None` if there is, or if an
-    /// immediate operation is still in progress.
-    fn commit_unchanged(&self) -> Option<Commit> {
+    /// Commits the request if there is nothing to store, or only edits that the store takes without
+    /// waiting. Returns `None` otherwise, and while an immediate operation is in progress.
+    fn commit_now(&self, handler: HandlerOutcome) -> Option<Commit> {
         self.state(|state| {
-            let is_unchanged = !self.is_operating()
-                && state.pending.is_empty()
-                && state.live().is_none_or(|live| self.has_nothing_due(live));
-            is_unchanged.then(|| {
+            let is_done = !self.is_operating()
+                && state.live().is_none_or(|live| self.has_nothing_due(live))
+                && (state.pending.is_empty()
+                    || handler == HandlerOutcome::Answered && self.write_now(state));
+            is_done.then(|| {
                 state.committed = true;
                 self.commit_result(state, CommitOutcome::Done)
             })
         })
+    }
+
+    /// Stores the pending edits. Returns `false`, and leaves them pending, if the store declines.
+    fn write_now(&self, state: &mut State) -> bool {
+        let Status::Live(live) = &state.status else {
+            return false;
+        };
+        state.pending.set_presented(live.presented_secret());
+        let applied = self.sessions().store().apply_now(live.id, &state.pending);
+        state.pending.set_presented(None);
+        let (id, Some(record)) = (live.id, applied) else {
+            return false;
+        };
+        state.pending = Change::new();
+        state.has_changed = true;
+        state.refresh(id, record);
+        true
     }
 
     async fn commit_changes(&self, handler: HandlerOutcome) -> Commit {

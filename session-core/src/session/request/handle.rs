@@ -13,7 +13,7 @@ use super::key::Named;
 use super::lazy::Lazy;
 use super::presented::Presented;
 use super::state::{State, Status};
-use super::verdict::Verdict;
+use super::verdict::{Judgement, Verdict};
 use crate::id::SessionId;
 use crate::limits::{Size, TooLarge, check_limit};
 use crate::name::EntryName;
@@ -68,7 +68,7 @@ pub(crate) struct Inner {
     /// `true` if the request does not count as use of the session.
     pub(crate) leaves_idle: AtomicBool,
     state: Mutex<State>,
-    /// Allows one load at a time: of the session, then of its user.
+    /// Allows one load that may wait at a time: of the session, then of its user.
     pub(crate) loading: Semaphore,
     /// Allows one immediate operation at a time.
     operations: Semaphore,
@@ -287,6 +287,12 @@ impl SessionHandle {
         if self.was_loaded() {
             return Ok(());
         }
+        // Otherwise a task that opens one session after another in memory would never yield.
+        tokio::task::coop::consume_budget().await;
+        let inner = &self.inner;
+        if let Some(judgement) = inner.sessions.accept_now(&inner.presented, inner.arrival) {
+            return self.note_judgement(judgement);
+        }
         // Boxed, so that the futures of handlers and of the layer stay small.
         Box::pin(self.load_once()).await
     }
@@ -301,8 +307,12 @@ impl SessionHandle {
             .sessions
             .judge(&inner.presented, inner.arrival)
             .await?;
+        self.note_judgement(judgement)
+    }
+
+    fn note_judgement(&self, judgement: Judgement) -> Result<(), SessionError> {
         self.state(|state| {
-            // A sign-in does not wait for a load, and may have been faster.
+            // Neither a sign-in nor `accept_now` waits for a load, so either may have been faster.
             if matches!(state.status, Status::NotLoaded) {
                 state.open(judgement);
             }

@@ -200,6 +200,14 @@ impl Presented {
             && self.vouched.is_none()
             && !self.malformed
     }
+
+    /// The only token, if nothing else has a say in the verdict and a cached session will do.
+    pub(super) fn plain_token(&self) -> Option<&SessionToken> {
+        match (&*self.tokens, self.vouched, &self.adoptable, &self.bound) {
+            ([token], None, None, None) if !self.past_copies => Some(token),
+            _ => None,
+        }
+    }
 }
 
 /// Decodes the first [`MAX_PRESENTED`] different well-formed tokens. Also returns whether any text

@@ -104,6 +104,11 @@ impl Live {
     pub(crate) fn unrecorded_presentation(&self) -> Option<SecretHash> {
         (self.presented == Some(SecretState::Unpresented)).then_some(self.secret)
     }
+
+    /// The secret that a change presents: the store refuses the change if it was revoked since.
+    pub(crate) fn presented_secret(&self) -> Option<SecretHash> {
+        self.own.is_some().then_some(self.secret)
+    }
 }
 
 /// The status of a request's session: whether there is one, and what a write does.

@@ -161,6 +161,28 @@ impl Judgement {
 }
 
 impl Sessions {
+    /// Accepts the usual request without waiting: one cookie with a secret that nothing has
+    /// replaced, for a plain session that the store has at hand. Returns `None` for anything that
+    /// [`judge`](Self::judge) might refuse, which then decides.
+    pub(crate) fn accept_now(&self, presented: &Presented, arrival: Arrival) -> Option<Judgement> {
+        let token = presented.plain_token()?;
+        self.require_key().ok()?;
+        let record = self.store().load_now(token.id)?;
+        if !self.knows_time_of(arrival)
+            || encryption::key_of(&record).is_some()
+            || self.has_timed_out(&record)
+            || !is_of_cookie(&record, presented)
+        {
+            return None;
+        }
+        // A secret that is accepted in the last millisecond of all is accepted at any earlier time,
+        // so the time of arrival does not matter.
+        match Found::of(token, record, Timestamp::MAX - Duration::from_millis(1)) {
+            Found::Accepted(live) if live.link.is_none() => Some(Judgement::accepted(live)),
+            _ => None,
+        }
+    }
+
     /// Judges all that a request presents.
     pub(crate) async fn judge(
         &self,

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use fastrand::Rng;
 use parking_lot::Mutex;
 use session_core::store::feed::Feed;
-use session_core::store::{Abilities, ClockSource, SessionId, SharedStore, StoreFacts};
+use session_core::store::{Abilities, Change, ClockSource, SessionId, SharedStore, StoreFacts};
 use session_core::{Clock as _, ErrorKind, ManualClock, Record, StoreError};
 use test_intercept::{Intercept, Interceptor, Verb};
 use tokio::runtime::Handle;
@@ -139,6 +139,16 @@ impl Connection {
         }
     }
 
+    /// Only a store in the servers' own process has shortcuts, so stories take both paths.
+    fn shortcut(&self, call: impl FnOnce() -> Option<Record>) -> Option<Record> {
+        let is_local = matches!(self.facts.clock, ClockSource::Process(_));
+        if !is_local || self.network.is_slow() || self.network.0.lock().fault.is_some() {
+            return None;
+        }
+        self.store_clock.set(self.time.now());
+        call()
+    }
+
     async fn call_or_fail<T: Send>(
         &self,
         is_write: bool,
@@ -172,6 +182,14 @@ impl Interceptor<SharedStore> for Connection {
         C: Future<Output = Result<T, StoreError>> + Send,
     {
         self.call_or_fail(Verb::WRITES.contains(&verb), call).await
+    }
+
+    fn load_now(&self, store: &SharedStore, id: SessionId) -> Option<Record> {
+        self.shortcut(|| store.load_now(id))
+    }
+
+    fn apply_now(&self, store: &SharedStore, id: SessionId, change: &Change) -> Option<Record> {
+        self.shortcut(|| store.apply_now(id, change))
     }
 
     fn facts<'a>(&'a self, _: &'a SharedStore) -> &'a StoreFacts {
