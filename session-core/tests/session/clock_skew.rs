@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use session_core::store::{ClockSource, SessionStore as _, StoreFacts};
+use session_core::store::{ClockSource, Record, SessionId, SessionStore as _, StoreFacts};
 use session_core::{Clock as _, ManualClock, SessionError, Sessions};
 use store_memory::MemoryStore;
 use test_intercept::{Intercept, Interceptor};
@@ -61,6 +61,11 @@ impl Interceptor<MemoryStore> for OnServer {
     fn facts<'a>(&'a self, _: &'a MemoryStore) -> &'a StoreFacts {
         &self.0
     }
+
+    /// As a cache in front of it would.
+    fn load_now(&self, store: &MemoryStore, id: SessionId) -> Option<Record> {
+        store.load_now(id)
+    }
 }
 
 /// A server of `world`'s store whose own clock shows `wall`.
@@ -106,4 +111,14 @@ async fn sessions_are_judged_by_the_clock_of_their_store_from_the_first_request_
         assert_eq!(server.sessions.now(), world.clock.now());
         assert_eq!(server.sessions.health().await.to_string(), "ready\n");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_learns_the_time_even_if_it_has_the_session_at_hand() {
+    let world = World::new();
+    world.pass(3600);
+    let jar = world.signed_in("alice").await;
+    let behind = server(&world, &ManualClock::default());
+    behind.request(&jar).id().await.unwrap();
+    assert_eq!(behind.sessions.now(), world.clock.now());
 }

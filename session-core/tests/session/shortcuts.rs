@@ -3,11 +3,13 @@
 use async_trait::async_trait;
 use session_core::Sessions;
 use session_core::adapter::{CommitOutcome, HandlerOutcome};
-use session_core::store::{Change, ErrorKind, Record, SessionId, SessionStore, StoreError};
+use session_core::store::{
+    Change, ErrorKind, Record, Remember, SessionId, SessionStore, StoreError,
+};
 use store_memory::MemoryStore;
 use test_intercept::{Intercept, Interceptor, Verb};
 
-use crate::support::World;
+use crate::support::{Jar, World};
 
 #[derive(Debug)]
 struct OnlyShortcuts;
@@ -55,4 +57,44 @@ async fn a_task_that_reads_one_session_after_another_lets_others_run() {
         world.read(&mut jar, "n").await;
     }
     assert!(other.is_finished());
+}
+
+#[tokio::test]
+async fn an_edit_is_refused_if_its_cookie_was_revoked_since_the_load() {
+    let world = World::new();
+    let mut owner = world.signed_in("alice").await;
+    let thief = world.request(&owner);
+    thief.insert("n", &1).await.unwrap();
+    world.sign_out_others(&mut owner).await;
+    let commit = thief.commit(HandlerOutcome::Answered).await;
+    assert!(matches!(commit.outcome, CommitOutcome::Ended), "{commit:?}");
+    assert_eq!(world.read(&mut owner, "n").await, None);
+}
+
+#[tokio::test]
+async fn a_session_whose_parent_is_gone_is_refused() {
+    let world = World::new();
+    let mut jar = world.signed_in("bob").await;
+    let session = world.request(&jar);
+    let parent = session.id().await.unwrap().unwrap();
+    session.act_as("alice").await.unwrap();
+    world.answer(&session, &mut jar).await;
+    assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
+    world.store.delete(parent, Remember::Id).await.unwrap();
+    assert_eq!(world.who(&mut jar).await, None);
+}
+
+#[tokio::test]
+async fn a_token_opens_its_session_only_in_its_own_cookie() {
+    let (world, mut jar) = (World::new(), Jar::default());
+    let open = |jar: &Jar, cookie: &str| {
+        let presented = jar.presented().of_cookie([cookie.into()].into());
+        world.sessions.open(presented)
+    };
+    let session = open(&jar, "shop");
+    session.insert("n", &1).await.unwrap();
+    world.answer(&session, &mut jar).await;
+    for (cookie, expected) in [("shop", Some(1)), ("admin", None)] {
+        assert_eq!(open(&jar, cookie).get("n").await.unwrap(), expected);
+    }
 }
