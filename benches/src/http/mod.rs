@@ -187,7 +187,7 @@ impl SiteRow {
         self.latency.is_none()
     }
 
-    /// What the rows have in common that are compared over the network.
+    /// The key of its group. Over the network, only rows of one group are compared.
     const fn group(&self) -> (&'static str, Shape, Tier) {
         (self.route, self.shape, self.tier)
     }
