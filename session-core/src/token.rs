@@ -215,3 +215,7 @@ impl fmt::Debug for TokenFormat {
             .finish()
     }
 }
+
+/// The entry for the part that all secrets of a session share. It identifies an old secret that the
+/// record has dropped.
+pub(crate) const LINEAGE_ENTRY: &str = "session:lineage";

@@ -1,17 +1,93 @@
 //! The settings of an application's sessions.
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::auth::users::Users;
+use super::client::Client;
 use super::clock::StoreClock;
-use super::observe::event::Observer;
+use super::observe::event::{Observer, Observers};
 use super::observe::instrumented::Instrumented;
-use super::request::client::Client;
 use super::sessions::{CorruptPolicy, ReusePolicy, Sessions, Shared};
+use super::stored::group_commit::Queues;
+use super::users::Users;
 use crate::limits::{SignInLimit, Timeouts};
+use crate::store::wait::Turns;
+use crate::store::{SessionStore, SharedStore};
 use crate::time::Clock;
 use crate::token::TokenFormat;
+
+impl Sessions {
+    /// Creates sessions in `store`, with default settings.
+    ///
+    /// ```
+    /// # use session_core::Sessions;
+    /// let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// ```
+    #[must_use]
+    pub fn new(store: impl SessionStore) -> Self {
+        Self::builder(store).build()
+    }
+
+    /// Creates a builder for sessions in `store`.
+    ///
+    /// ```
+    /// # use session_core::{Sessions, Timeouts};
+    /// # use std::time::Duration;
+    /// let sessions = Sessions::builder(store_memory::MemoryStore::new())
+    ///     .timeouts(Timeouts::new(Duration::from_secs(60 * 60)))
+    ///     .build();
+    /// assert_eq!(sessions.timeouts().absolute(), Duration::from_secs(60 * 60));
+    /// ```
+    #[must_use]
+    pub fn builder(store: impl SessionStore) -> SessionsBuilder {
+        Self::shared_builder(Arc::new(store))
+    }
+
+    /// Creates a builder for sessions in a store that other code holds as well.
+    ///
+    /// ```
+    /// # use session_core::{Sessions, store::SharedStore};
+    /// # use std::sync::Arc;
+    /// let store: SharedStore = Arc::new(store_memory::MemoryStore::new());
+    /// let for_users = Sessions::shared_builder(store.clone()).build();
+    /// let for_reports = Sessions::shared_builder(store).without_log().build();
+    /// ```
+    #[must_use]
+    pub fn shared_builder(store: SharedStore) -> SessionsBuilder {
+        SessionsBuilder {
+            shared: Shared {
+                clock: Arc::new(StoreClock::following(store.facts().clock.local())),
+                uninstrumented: Arc::clone(&store),
+                store,
+                lacks_key: AtomicBool::new(false),
+                timeouts: None,
+                tokens: OnceLock::new(),
+                former_lifetime: AtomicU64::new(0),
+                users: None,
+                visitor_timeouts: Timeouts::new(Timeouts::MAX_ABSOLUTE)
+                    .with_idle(Duration::from_secs(14 * 24 * 60 * 60))
+                    .without_renewal(),
+                touch_interval: Duration::from_secs(60),
+                limit: Some(SignInLimit::default()),
+                visitor_bytes: 64 << 10,
+                format: TokenFormat::default(),
+                on_reuse: ReusePolicy::default(),
+                on_corrupt: CorruptPolicy::default(),
+                turns: Turns::default(),
+                queues: Queues::default(),
+                observers: Observers::default(),
+                is_logged: true,
+                outages: Arc::default(),
+                cleanup_interval: Some(Duration::from_secs(60)),
+                is_cleanup_started: AtomicBool::new(false),
+                has_no_timer: AtomicBool::new(false),
+                #[cfg(feature = "metrics")]
+                estimated_at: 0.into(),
+            },
+        }
+    }
+}
 
 /// A builder for [`Sessions`].
 #[derive(Debug)]

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 
+use super::client::Client;
 use super::observe::event::EventKind;
 use super::observe::outage::{Operation, OutageReport};
-use super::request::client::Client;
 use super::sessions::{Sessions, Shared};
 use crate::store::StoreError;
 

@@ -4,7 +4,9 @@
 //!
 //! | folder | features |
 //! |---|---|
-//! | `request/` | entries, updates, flash messages, renewal, idle timeout, streams, the commit |
+//! | `stored/` | the gate, and reading, writing and ending records |
+//! | `request/` | resolving credentials, renewal, idle timeout, the commit |
+//! | `data/` | entries, updates, flash messages, streams |
 //! | `auth/` | sign-in, sign-out, the current user, second factors, CSRF protection, devices |
 //! | `linked/` | impersonation, web views, identity providers, refresh token rotation |
 //! | `adoption/` | moving in from another session system |
@@ -18,40 +20,42 @@ mod binding;
 pub(crate) mod bridge;
 mod builder;
 mod cleanup;
+mod client;
 mod clock;
-mod encryption;
+mod data;
 mod error;
 mod linked;
 mod observe;
+mod presented;
 mod request;
-mod reserved;
-mod retry;
 mod sessions;
-mod timeouts;
+mod stored;
+mod timer;
+mod users;
 
 pub use adoption::Adoption;
 pub use adoption::adopted::Adopted;
 pub use auth::device::Device;
-pub use auth::identity::Identity;
 pub use auth::keep::Keep;
 pub use auth::second_factor::{PendingSignIn, SecondFactor};
 pub use auth::sign_in::Verified;
 pub use auth::sign_in_options::SignIn;
-pub use auth::users::{BoxError, Users};
-pub use binding::enforce::WithoutProof;
+pub use binding::WithoutProof;
 pub use binding::proof::Proved;
 pub use builder::SessionsBuilder;
+pub use client::Client;
+pub use data::key::{Key, Named};
 pub use error::SessionError;
-pub use linked::child::children_of;
 pub use linked::provider::ProviderSession;
 pub use linked::rotation::Repeats;
 pub use observe::event::{EndCause, Event, EventKind, Observer};
 pub use observe::health::Health;
-pub use request::client::Client;
-pub use request::commit::{Commit, CommitOutcome, CookieAction, HandlerOutcome};
+pub use presented::{MAX_PRESENTED, Presented, RequestOrigin};
+pub use request::commit::{Commit, CommitOutcome, HandlerOutcome};
 pub use request::handle::SessionHandle;
-pub use request::key::{Key, Named};
-pub use request::presented::{MAX_PRESENTED, Presented, RequestOrigin};
+pub use request::state::CookieAction;
 pub use request::verdict::Verdict;
-pub(crate) use reserved::LINEAGE;
 pub use sessions::{CorruptPolicy, ReusePolicy, Sessions};
+pub use stored::identity::Identity;
+pub use stored::link::children_of;
+pub use users::{BoxError, Users};

@@ -5,20 +5,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::auth::users::AnyUsers;
-use super::builder::SessionsBuilder;
+use super::client::Client;
 use super::clock::StoreClock;
 use super::error::SessionError;
 use super::observe::event::{EndCause, Event, EventKind, Observers};
 use super::observe::outage::Outages;
-use super::request::client::Client;
-use super::request::group_commit::Queues;
-use super::request::handle::SessionHandle;
-use super::request::presented::Presented;
-
-use super::auth::identity::Identity;
-use super::observe::log;
-use super::observe::metrics;
+use super::observe::{log, metrics};
+use super::presented::Presented;
+use super::stored::group_commit::Queues;
+use super::stored::identity::Identity;
+use super::users::AnyUsers;
 use crate::id::SessionId;
 use crate::limits::{SignInLimit, Timeouts};
 use crate::name::{InvalidName, Subject, is_reserved};
@@ -30,7 +26,7 @@ use crate::token::{SessionToken, TokenFormat};
 
 /// The sessions of one application. Clones are cheap and share everything.
 ///
-/// `Sessions` opens a [`SessionHandle`] for the tokens that a request presents. Framework crates do
+/// `Sessions` opens a [`SessionHandle`](crate::SessionHandle) for the tokens that a request presents. Framework crates do
 /// that for you; a program without HTTP can use it directly. That page also says which of the ways
 /// to sign out to use.
 #[derive(Clone, Debug)]
@@ -44,7 +40,7 @@ pub struct Sessions {
 pub(crate) struct Shared {
     pub(crate) store: SharedStore,
     /// The same store, for calls that are no sign of an outage.
-    uninstrumented: SharedStore,
+    pub(super) uninstrumented: SharedStore,
     pub(crate) clock: Arc<StoreClock>,
     /// Set if the store was encrypted at the last check, and these sessions have no key.
     pub(crate) lacks_key: AtomicBool,
@@ -112,92 +108,6 @@ impl PartialEq for Sessions {
 impl Eq for Sessions {}
 
 impl Sessions {
-    /// Creates sessions in `store`, with default settings.
-    ///
-    /// ```
-    /// # use session_core::Sessions;
-    /// let sessions = Sessions::new(store_memory::MemoryStore::new());
-    /// ```
-    #[must_use]
-    pub fn new(store: impl SessionStore) -> Self {
-        Self::builder(store).build()
-    }
-
-    /// Creates a builder for sessions in `store`.
-    ///
-    /// ```
-    /// # use session_core::{Sessions, Timeouts};
-    /// # use std::time::Duration;
-    /// let sessions = Sessions::builder(store_memory::MemoryStore::new())
-    ///     .timeouts(Timeouts::new(Duration::from_secs(60 * 60)))
-    ///     .build();
-    /// assert_eq!(sessions.timeouts().absolute(), Duration::from_secs(60 * 60));
-    /// ```
-    #[must_use]
-    pub fn builder(store: impl SessionStore) -> SessionsBuilder {
-        Self::shared_builder(Arc::new(store))
-    }
-
-    /// Creates a builder for sessions in a store that other code holds as well.
-    ///
-    /// ```
-    /// # use session_core::{Sessions, store::SharedStore};
-    /// # use std::sync::Arc;
-    /// let store: SharedStore = Arc::new(store_memory::MemoryStore::new());
-    /// let for_users = Sessions::shared_builder(store.clone()).build();
-    /// let for_reports = Sessions::shared_builder(store).without_log().build();
-    /// ```
-    #[must_use]
-    pub fn shared_builder(store: SharedStore) -> SessionsBuilder {
-        SessionsBuilder {
-            shared: Shared {
-                clock: Arc::new(StoreClock::following(store.facts().clock.local())),
-                uninstrumented: Arc::clone(&store),
-                store,
-                lacks_key: AtomicBool::new(false),
-                timeouts: None,
-                tokens: OnceLock::new(),
-                former_lifetime: AtomicU64::new(0),
-                users: None,
-                visitor_timeouts: Timeouts::new(Timeouts::MAX_ABSOLUTE)
-                    .with_idle(Duration::from_secs(14 * 24 * 60 * 60))
-                    .without_renewal(),
-                touch_interval: Duration::from_secs(60),
-                limit: Some(SignInLimit::default()),
-                visitor_bytes: 64 << 10,
-                format: TokenFormat::default(),
-                on_reuse: ReusePolicy::default(),
-                on_corrupt: CorruptPolicy::default(),
-                turns: Turns::default(),
-                queues: Queues::default(),
-                observers: Observers::default(),
-                is_logged: true,
-                outages: Arc::default(),
-                cleanup_interval: Some(Duration::from_secs(60)),
-                is_cleanup_started: AtomicBool::new(false),
-                has_no_timer: AtomicBool::new(false),
-                #[cfg(feature = "metrics")]
-                estimated_at: 0.into(),
-            },
-        }
-    }
-
-    /// Opens the session of a request that presents these tokens. The store is not asked before the
-    /// session is used.
-    ///
-    /// ```
-    /// # test_example::sessions(async |sessions| {
-    /// let cookie = "the value of the session's cookie, if the request has one";
-    /// let session = sessions.open(sessions.read([cookie.as_bytes()]));
-    /// assert_eq!(session.id().await?, None); // this one belongs to no session
-    /// # Ok(()) });
-    /// ```
-    #[must_use]
-    pub fn open(&self, presented: Presented) -> SessionHandle {
-        let read = move |sessions: &Self| (sessions.client.clone(), presented.clone());
-        self.clone().open_lazily(read)
-    }
-
     /// Returns these sessions for a request of `client`: [events](Event) that it causes name the
     /// client. An adapter calls this before it opens the session.
     ///
@@ -218,7 +128,7 @@ impl Sessions {
     }
 
     /// Returns the client on whose behalf these sessions are used: that of the request, if they
-    /// come from a [`SessionHandle`].
+    /// come from a [`SessionHandle`](crate::SessionHandle).
     ///
     /// ```
     /// # test_example::visitor(async |session| {

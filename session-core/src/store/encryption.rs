@@ -66,6 +66,6 @@ pub async fn hidden(store: &dyn SessionStore) -> Result<Hidden, StoreError> {
 #[must_use]
 pub fn key_of(record: &Record) -> Option<&str> {
     // Every session has this entry, and in plain text it never looks encrypted.
-    let text = record.get(crate::session::LINEAGE)?;
+    let text = record.get(crate::token::LINEAGE_ENTRY)?;
     text.strip_prefix(PREFIX)?.get(..KEY_ID)
 }

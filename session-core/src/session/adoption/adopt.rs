@@ -4,26 +4,24 @@
 //! the session of that token. From then on the token is judged like any other, so whatever ends the
 //! session or revokes its secret also makes the former cookie worthless.
 
-use std::fmt;
 use std::time::Duration;
 
-use super::Adoption;
 use super::adopted::Adopted;
 use super::notes::Note;
+use super::{Adoptable, Adoption};
 use crate::limits::{LimitPolicy, SignInLimit, Timeouts};
 use crate::name::Subject;
-use crate::session::auth::sign_out::fitting;
-use crate::session::auth::users::BoxError;
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::observe::log::TARGET;
-use crate::session::request::presented::Presented;
-use crate::session::request::state::Status;
-use crate::session::request::verdict::{Judgement, Verdict};
-use crate::session::reserved::{self, ADOPTED, DEFAULTS};
+use crate::session::presented::Presented;
+use crate::session::request::verdict::{FormerCookie, Judgement, Status, Verdict};
 use crate::session::sessions::{self, Sessions};
-use crate::session::timeouts::timeouts;
+use crate::session::stored::entry::fitting;
+use crate::session::stored::reserved::{self, ADOPTED, DEFAULTS};
+use crate::session::stored::timeouts::timeouts;
+use crate::session::users::BoxError;
 use crate::store::record::{NewRecord, Record};
 use crate::store::{CreateOutcome, ErrorKind, SignInOutcome, StoreError};
 use crate::token::SessionToken;
@@ -38,31 +36,6 @@ const MAX_ENTRIES: usize = 1_000;
 const SHORT_ID: SessionError = SessionError::Usage {
     detail: "`Adopted::new` needs the former session's random key, of at least 16 bytes",
 };
-
-/// The former system's cookies in a request, and the hook that can verify them.
-#[derive(Clone)]
-pub(crate) struct Adoptable {
-    adoption: Adoption,
-    cookies: Vec<String>,
-}
-
-impl fmt::Debug for Adoptable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Adoptable(..)")
-    }
-}
-
-/// The fate of the former system's cookie.
-#[derive(Clone, Debug, Default)]
-pub(crate) enum FormerCookie {
-    /// There is none, or it may still be needed.
-    #[default]
-    Keep,
-    /// It has opened the session, so the client is sent this token.
-    Exchange(Box<SessionToken>),
-    /// Ours has come back, or it opens nothing.
-    Remove,
-}
 
 impl Presented {
     /// Adds the values of the former system's cookie. The first three are tried, if no token is

@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use crate::id::{SessionId, Shard};
 use crate::limits::Timeouts;
 use crate::name::EntryName;
-use crate::session::request::handle::{encode, writable};
+use crate::session::stored::entry::{encode, writable};
 use crate::token::{SessionSecret, SessionToken};
 use crate::value::JsonText;
 

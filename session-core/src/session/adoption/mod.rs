@@ -17,7 +17,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
-use super::auth::users::BoxError;
+use super::users::BoxError;
 use crate::limits::Timeouts;
 use adopted::Adopted;
 
@@ -82,5 +82,18 @@ impl fmt::Debug for Adoption {
         f.debug_struct("Adoption")
             .field("lifetime", &self.lifetime)
             .finish_non_exhaustive()
+    }
+}
+
+/// The former system's cookies in a request, and the hook that can verify them.
+#[derive(Clone)]
+pub(crate) struct Adoptable {
+    adoption: Adoption,
+    cookies: Vec<String>,
+}
+
+impl fmt::Debug for Adoptable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Adoptable(..)")
     }
 }

@@ -9,10 +9,10 @@ use super::device::Device;
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
-use crate::session::linked::child::views_of;
 use crate::session::observe::event::EndCause;
-use crate::session::request::presented::Presented;
+use crate::session::presented::Presented;
 use crate::session::sessions::Sessions;
+use crate::session::stored::link::views_of;
 use crate::store::encryption::Hidden;
 use crate::store::{ErrorKind, Freshness, LoadOutcome, Record, Scan, StoreError};
 

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::identity::factors_in;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
-use crate::session::reserved::{self, CONFIRMED};
+use crate::session::stored::identity::factors_in;
+use crate::session::stored::reserved::{self, CONFIRMED};
 use crate::store::Change;
 
 impl SessionHandle {

@@ -1,48 +1,18 @@
 //! CSRF protection: the check of a request's origin, and CSRF tokens, which also tell for whom a
 //! page was made.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use crate::name::EntryName;
-use crate::random;
+
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::observe::log::TARGET;
-use crate::session::request::handle::{SessionHandle, decode, encode};
-use crate::session::request::presented::RequestOrigin;
-use crate::session::reserved::CSRF;
-
-/// The length of the random part, and of the mark of the user.
-const LENGTHS: (usize, usize) = (24, 8);
-
-/// Returns a random token. A signed-in user's token also has a mark, a hash of the user, which
-/// distinguishes this user's pages from those of others even after a renewal or another sign-in.
-pub(crate) fn new_token(subject: Option<&str>) -> String {
-    let random = URL_SAFE_NO_PAD.encode(random::bytes::<18>());
-    match subject {
-        Some(subject) => format!("{random}.{}", mark(&random, subject)),
-        None => random,
-    }
-}
-
-/// The random part makes the mark different in each token, so it tells others nothing about the
-/// user.
-fn mark(random: &str, subject: &str) -> String {
-    let hash = Sha256::new().chain_update(random).chain_update(subject);
-    let mut mark = URL_SAFE_NO_PAD.encode(hash.finalize());
-    mark.truncate(LENGTHS.1);
-    mark
-}
-
-/// Returns the two parts of a user's token. Tokens of visitors and of earlier releases have no
-/// mark, and the application may use tokens of its own.
-fn parts(token: &str) -> Option<(&str, &str)> {
-    let parts = token.split_once('.');
-    parts.filter(|(random, mark)| (random.len(), mark.len()) == LENGTHS)
-}
+use crate::session::presented::RequestOrigin;
+use crate::session::request::handle::SessionHandle;
+use crate::session::stored::csrf_token::{mark, new_token, parts};
+use crate::session::stored::entry::{decode, encode};
+use crate::session::stored::reserved::CSRF;
 
 impl SessionHandle {
     /// Returns the session's CSRF token, and creates it at the first call. The token is random,
@@ -109,7 +79,7 @@ impl SessionHandle {
     /// ```
     #[must_use]
     pub fn request_origin(&self) -> RequestOrigin {
-        match self.inner.presented.origin {
+        match self.opened().presented.origin {
             RequestOrigin::Unproven if self.state(|state| state.showed_csrf_token) => {
                 RequestOrigin::Own
             }
@@ -150,14 +120,14 @@ impl SessionHandle {
         if self.request_origin() == RequestOrigin::Own {
             return Ok(());
         }
-        let detail = self.inner.presented.origin_detail;
+        let detail = self.opened().presented.origin_detail;
         self.sessions()
             .report(EventKind::CrossOriginRefused, None, None);
         let client = self.sessions().client();
         tracing::warn!(
             target: TARGET,
             detail,
-            compared = self.inner.presented.compared.as_deref(),
+            compared = self.opened().presented.compared.as_deref(),
             client = client.address.map(tracing::field::display),
             browser = client.browser.as_deref(),
             "a request was refused: nothing shows that it comes from this application"
@@ -180,7 +150,7 @@ impl SessionHandle {
     /// Refuses to sign in or out in response to a prefetch: nobody has followed the link yet, and
     /// any page can ask for one.
     pub(crate) fn refuse_prefetch(&self) -> Result<(), SessionError> {
-        if !self.inner.presented.prefetch {
+        if !self.opened().presented.prefetch {
             return Ok(());
         }
         let detail = "it is a prefetch or a `HEAD`, which nobody has asked for yet. Sign in and \

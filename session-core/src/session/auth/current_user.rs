@@ -12,15 +12,17 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::users::{BoxError, Digest, User, database_error};
+use super::hook::database_error;
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::Live;
-use crate::session::reserved::{self, STAMP};
-use crate::session::retry;
+use crate::session::request::state::Checked;
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::{self, STAMP};
+use crate::session::stored::retry;
+use crate::session::users::{BoxError, Digest, User};
 use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record, wait};
 use crate::time::Timestamp;
 
@@ -50,14 +52,6 @@ impl Stamp {
             stamp.digest != *current && stamp.changing_until.is_none_or(|until| until <= now)
         })
     }
-}
-
-/// The result of checking a session's owner and impersonated user against the hook.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Checked {
-    Valid,
-    Ended,
-    ImpersonatedUserGone,
 }
 
 impl SessionHandle {
@@ -161,7 +155,7 @@ impl SessionHandle {
     }
 
     async fn check_once(&self) -> Result<(), SessionError> {
-        let _one_at_a_time = self.inner.loading.acquire().await;
+        let _one_at_a_time = self.opened().loading.acquire().await;
         let (live, known) = self.state(|state| (state.live().cloned(), state.checked));
         let Some(live) = live.filter(|live| live.subject().is_some()) else {
             return Ok(());

@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::current_user::Stamp;
-use super::users::Digest;
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
-use crate::session::linked::child::impersonation_of;
 use crate::session::observe::event::EndCause;
+use crate::session::presented::Presented;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::presented::Presented;
-use crate::session::reserved;
 use crate::session::sessions::Sessions;
+use crate::session::stored::link::impersonation_of;
+use crate::session::stored::reserved;
+use crate::session::users::Digest;
 use crate::store::record::UNPRESENTED_GRACE;
 use crate::store::{Freshness, LoadOutcome, Record, StoreError};
 use crate::time::Timestamp;
@@ -125,7 +125,7 @@ impl SessionHandle {
         self.authenticate().await?;
         let (subject, live) = self.signed_in()?;
         let digest = self.current_user().await?.map(|user| user.digest);
-        let (current, presented) = (Some(live.device_id()), &self.inner.presented);
+        let (current, presented) = (Some(live.device_id()), &self.opened().presented);
         let devices = (self.sessions()).devices(&subject, current, presented, digest.as_ref());
         Ok(devices.await?)
     }

@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::SessionId;
 use crate::name::Subject;
+use crate::session::client::Client;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::observe::log::TARGET;
-use crate::session::request::client::Client;
 use crate::session::sessions::Sessions;
 use crate::store::metadata::{self, Metadata, NOTICES, Stored};
 use crate::store::{Remember, StoreError};

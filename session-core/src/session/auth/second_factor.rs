@@ -9,17 +9,18 @@ use serde::{Deserialize, Serialize};
 use super::keep::Keep;
 use super::sign_in::Verified;
 use super::sign_in_options::{Options, SignIn};
-use super::users::Digest;
 use crate::limits::{LimitPolicy, SignInLimit, Size, Timeouts, check_limit};
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::linked::provider::ProviderSession;
-use crate::session::request::handle::{SessionHandle, decode};
-use crate::session::request::state::Status;
-use crate::session::reserved;
-use crate::session::timeouts::timeouts;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::verdict::Status;
+use crate::session::stored::entry::decode;
+use crate::session::stored::reserved::{self, PENDING, TICKET};
+use crate::session::stored::timeouts::timeouts;
+use crate::session::users::Digest;
 use crate::store::Change;
-use crate::ticket::{PENDING_ENTRY as PENDING, TICKET_ENTRY as TICKET, Ticket};
+use crate::ticket::Ticket;
 use crate::time::Timestamp;
 use crate::value::JsonText;
 
@@ -215,7 +216,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::Committed`]; the store's failure to write.
     pub async fn keep_ticket(&self, ticket: &Ticket) -> Result<(), SessionError> {
-        let creates = !self.inner.presented.gets_no_cookie;
+        let creates = !self.opened().presented.gets_no_cookie;
         let entry = reserved::entry(TICKET, ticket)?;
         self.keep_under_new_secret(entry, creates).await
     }

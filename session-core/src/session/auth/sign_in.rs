@@ -3,17 +3,17 @@
 use futures_util::future::BoxFuture;
 
 use super::current_user::Stamp;
-use super::keep::visible_entries;
 use super::sign_in_options::{Options, SignIn};
-use super::users::{Digest, User};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::Live;
-use crate::session::reserved::{self, DEFAULTS, FACTORS, PROVIDER, STAMP};
-use crate::session::retry::Attempts;
+use crate::session::request::state::visible_entries;
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::{self, DEFAULTS, FACTORS, PROVIDER, STAMP};
+use crate::session::stored::retry::Attempts;
+use crate::session::users::{Digest, User};
 use crate::store::record::{NewRecord, Record};
 use crate::store::{Applied, Change, ErrorKind, Freshness, LoadOutcome, SignInOutcome, StoreError};
 use crate::token::{SessionSecret, SessionToken};
@@ -292,7 +292,7 @@ impl SessionHandle {
                 .with_entries(reserved::of_sign_in(
                     subject,
                     &token.secret,
-                    &self.inner.presented,
+                    &self.opened().presented,
                     &sign_in.options.labels,
                     sign_in.options.is_remembered,
                 )?)
@@ -330,7 +330,7 @@ impl SessionHandle {
             entries.push(reserved::entry(PROVIDER, names)?);
         }
         if options.timeouts.is_none() {
-            let defaults = sessions.defaults(&self.inner.presented);
+            let defaults = sessions.defaults(&self.opened().presented);
             entries.push(reserved::entry(DEFAULTS, &defaults)?);
         }
         if let Some(digest) = &options.digest {
@@ -354,7 +354,7 @@ impl SessionHandle {
         for (id, record) in sessions.store().sessions_of(user).await.unwrap_or_default() {
             let is_outdated = |digest| Stamp::is_outdated(&record, digest, sessions.now());
             if sessions.has_timed_out(&record)
-                && sessions.timeouts_apply_to(&record, &self.inner.presented)
+                && sessions.timeouts_apply_to(&record, &self.opened().presented)
             {
                 has_ended_any |= matches!(sessions.expire(id).await, Ok(LoadOutcome::Absent));
             } else if sign_in.options.digest.as_ref().is_some_and(is_outdated) {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::keep::Keep;
-use super::users::Digest;
 use crate::limits::{SignInLimit, Timeouts};
 use crate::session::linked::provider::ProviderSession;
+use crate::session::users::Digest;
 use crate::ticket::Ticket;
 use crate::time::Timestamp;
 

@@ -7,46 +7,19 @@
 //! | is bound | is unknown, but not expired | fails with [`SessionError::Unproven`] |
 //! | is bound | is missing or expired | is treated as [`WithoutProof`] says |
 
-use std::fmt;
-
-use super::{Binding, TRANSIT, expiry_of};
+use super::{Binding, BoundCookies, TRANSIT, WithoutProof, expiry_of};
 use crate::id::SessionId;
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
+use crate::session::presented::{MAX_PRESENTED, Presented};
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::presented::{MAX_PRESENTED, Presented};
-use crate::session::request::state::{Live, Status};
-use crate::session::request::verdict::{Judgement, Verdict};
-use crate::session::reserved::{self, BOUND, BOUND_FROM};
+use crate::session::request::verdict::{Judgement, Status, Verdict};
 use crate::session::sessions::Sessions;
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::{self, BOUND, BOUND_FROM};
 use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record};
 use crate::time::Timestamp;
-
-/// The treatment of a request for a bound session that has no valid bound cookie.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WithoutProof {
-    /// Using the session fails: the browser can prove its key if it tries again.
-    Retry,
-    /// There is no session, and nothing is stored: the browser may not have tried to prove its key.
-    Transient,
-    /// There is no session, and a write begins a new one: a browser with the key would have proved
-    /// it.
-    Anonymous,
-}
-
-/// The bound cookies of a request.
-#[derive(Clone)]
-pub(crate) struct BoundCookies {
-    texts: Vec<String>,
-    without_proof: WithoutProof,
-}
-
-impl fmt::Debug for BoundCookies {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("BoundCookies(..)")
-    }
-}
 
 /// The result of comparing bound cookies with a record.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,7 +72,7 @@ impl SessionHandle {
     /// not count as its use. For `session-http`.
     #[doc(hidden)]
     pub async fn awaits_proof(&self) -> bool {
-        let has_token = !self.inner.presented.is_empty();
+        let has_token = !self.opened().presented.is_empty();
         has_token && matches!(self.peek().await, Err(SessionError::Unproven))
     }
 }

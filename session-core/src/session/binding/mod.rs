@@ -12,6 +12,7 @@
 pub(crate) mod enforce;
 pub(crate) mod proof;
 
+use std::fmt;
 use std::time::Duration;
 
 use base64::Engine;
@@ -83,4 +84,29 @@ fn digest(parts: &[&[u8]]) -> String {
 
 fn is_same(one: &str, other: &str) -> bool {
     one.as_bytes().ct_eq(other.as_bytes()).into()
+}
+
+/// The treatment of a request for a bound session that has no valid bound cookie.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WithoutProof {
+    /// Using the session fails: the browser can prove its key if it tries again.
+    Retry,
+    /// There is no session, and nothing is stored: the browser may not have tried to prove its key.
+    Transient,
+    /// There is no session, and a write begins a new one: a browser with the key would have proved
+    /// it.
+    Anonymous,
+}
+
+/// The bound cookies of a request.
+#[derive(Clone)]
+pub(crate) struct BoundCookies {
+    texts: Vec<String>,
+    without_proof: WithoutProof,
+}
+
+impl fmt::Debug for BoundCookies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("BoundCookies(..)")
+    }
 }

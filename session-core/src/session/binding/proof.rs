@@ -12,10 +12,9 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::State;
-use crate::session::request::update::back_off;
-use crate::session::reserved::{self, ADOPTED, BOUND};
-use crate::session::retry;
 use crate::session::sessions::Sessions;
+use crate::session::stored::reserved::{self, ADOPTED, BOUND};
+use crate::session::stored::retry::{self, back_off};
 use crate::store::{ApplyOutcome, Change, ErrorKind, Freshness, LoadOutcome, Record, StoreError};
 use crate::token::SecretHash;
 
@@ -58,7 +57,7 @@ impl SessionHandle {
     /// Returns the challenge for the response to a sign-in, if sessions are bound.
     pub(crate) fn binding_challenge(&self, state: &State) -> Option<String> {
         let live = state.live().filter(|_| state.is_new)?;
-        let is_offered = self.inner.presented.bound.is_some() && live.record.subject().is_some();
+        let is_offered = self.opened().presented.bound.is_some() && live.record.subject().is_some();
         is_offered.then(|| offer(live.id, &live.secret))
     }
 }

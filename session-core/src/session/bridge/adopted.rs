@@ -12,8 +12,8 @@ use super::entries::Entries;
 use super::settings::{Expiry, Settings};
 use crate::session::adoption::Adoption;
 use crate::session::adoption::adopted::Adopted;
-use crate::session::auth::users::BoxError;
 use crate::session::sessions::Sessions;
+use crate::session::users::BoxError;
 use crate::time::Timestamp;
 
 /// The most by which the clock that dated an old session is taken to be ahead of ours.

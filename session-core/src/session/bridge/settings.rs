@@ -33,7 +33,7 @@ impl Expiry {
             }
             Self::At(deadline) => (deadline.since(sessions.now()), None),
         };
-        crate::session::timeouts::timeouts(life, idle, sessions.timeouts().renewal())
+        crate::session::stored::timeouts::timeouts(life, idle, sessions.timeouts().renewal())
     }
 }
 

@@ -3,15 +3,15 @@
 
 use std::fmt;
 
-use super::child::{ChildLink, Impersonation, impersonation_of};
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
-use crate::session::reserved::{self, IMPERSONATION};
-use crate::session::retry;
-use crate::session::retry::TRIES;
 use crate::session::sessions;
+use crate::session::stored::generation;
+use crate::session::stored::link::{ChildLink, Impersonation, impersonation_of};
+use crate::session::stored::reserved::{self, IMPERSONATION};
+use crate::session::stored::retry::{self, TRIES};
 use crate::store::record::{Renewal, SecretState};
 use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome};
 use crate::token::{SessionSecret, SessionToken};
@@ -139,7 +139,7 @@ impl SessionHandle {
 
     /// Ends the impersonation of a user who is gone, if the response can deliver a new cookie.
     pub(crate) async fn return_to_impersonator(&self) -> Result<(), SessionError> {
-        if self.inner.presented.prefetch || self.state(|state| state.committed) {
+        if self.opened().presented.prefetch || self.state(|state| state.committed) {
             return Ok(());
         }
         let stop =
@@ -178,7 +178,7 @@ impl SessionHandle {
             let change = Change::new()
                 .guarded_by(own.revision())
                 .remove(EntryName::new(IMPERSONATION)?);
-            let change = reserved::with_new_csrf_token(change, &own)?.renew(Renewal {
+            let change = generation::with_new_csrf_token(change, &own)?.renew(Renewal {
                 issue: secret.hash(),
                 replaces: newest.hash,
                 soft: false,

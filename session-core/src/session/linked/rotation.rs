@@ -8,14 +8,13 @@ use std::time::Duration;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
-use crate::session::request::handle::{SessionHandle, decode, encode};
-use crate::session::request::update::back_off;
+use crate::session::request::handle::SessionHandle;
+use crate::session::stored::entry::{decode, encode};
+use crate::session::stored::reserved::REFRESH;
+use crate::session::stored::retry::back_off;
 use crate::store::Change;
 use crate::store::record::Record;
 use crate::time::Timestamp;
-
-/// The entry that holds the [`Exchanges`] of a session. Without this entry the next number is 0.
-const REFRESH: &str = "session:refresh";
 
 /// The maximum number of attempts at an exchange while other requests change the session.
 const TRIES: u32 = 8;

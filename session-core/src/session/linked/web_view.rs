@@ -6,16 +6,15 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
-use super::child::{ChildLink, views_of};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
-use crate::session::reserved::{self, CODE, VIEWS};
-use crate::session::retry;
-use crate::session::retry::TRIES;
 use crate::session::sessions::Sessions;
+use crate::session::stored::link::{ChildLink, views_of};
+use crate::session::stored::reserved::{self, CODE, VIEWS};
+use crate::session::stored::retry::{self, TRIES};
 use crate::store::record::Record;
 use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome};
 use crate::time::Timestamp;
@@ -177,7 +176,7 @@ impl SessionHandle {
     /// session has ended; [`SessionError::CrossOrigin`] if the method is safe, or as for a sign-in;
     /// [`SessionError::Committed`]; the store's failure.
     pub async fn open_web_view(&self, code: &str) -> Result<(), SessionError> {
-        if self.inner.presented.is_safe {
+        if self.opened().presented.is_safe {
             let detail =
                 "only a request with an unsafe method, such as `POST`, can open a web view";
             return Err(SessionError::CrossOrigin { detail });

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::id::SessionId;
 use crate::name::Subject;
-use crate::session::request::client::Client;
+use crate::session::client::Client;
 use crate::store::Record;
 use crate::time::Timestamp;
 

@@ -2,7 +2,7 @@
 
 use super::event::{EndCause, Event, EventKind};
 use crate::name::Subject;
-use crate::session::request::client::one_line;
+use crate::session::client::one_line;
 
 /// The target of these lines, by which a subscriber selects them. Unlike `session`, it is not the
 /// beginning of any crate's name.

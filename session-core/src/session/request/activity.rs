@@ -3,29 +3,22 @@
 
 use std::convert::Infallible;
 use std::future::poll_fn;
-use std::panic::catch_unwind;
 use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::Duration;
 
-use futures_util::future::{Either, select};
-use tokio::time::Sleep;
-
 use super::handle::SessionHandle;
-use super::state::Live;
 use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
+use crate::session::stored::live::Live;
 use crate::store::record::{SecretState, Slot};
-use crate::store::{Change, Freshness, LoadOutcome, StoreError};
+use crate::store::{Change, Freshness, LoadOutcome};
 use crate::time::Timestamp;
 
 /// The age at which a request in progress first has its session checked and kept alive, and the
 /// shortest time until the next check.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The timeout of a call that a sign-out can do without.
-const BEST_EFFORT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The next step in keeping the session of a running request alive.
 enum KeepAlive {
@@ -48,7 +41,7 @@ impl SessionHandle {
     /// ```
     #[doc(alias = "idle timeout", alias = "polling")]
     pub fn leave_idle(&self) {
-        self.inner.leaves_idle.store(true, Ordering::Relaxed);
+        self.opened().leaves_idle.store(true, Ordering::Relaxed);
     }
 
     /// Returns the time after which the session ends unless it is used again, or `None` if there is
@@ -153,7 +146,7 @@ impl SessionHandle {
     /// Checks the session of a running request, and records its use if that is due.
     async fn keep_alive_once(&self) -> Result<KeepAlive, SessionError> {
         self.peek().await?;
-        let is_use = self.was_used() || !self.inner.presented.is_safe;
+        let is_use = self.was_used() || !self.opened().presented.is_safe;
         let is_due = |live: &Live| self.is_touch_due(live, self.sessions().now());
         if !is_use || !self.state(|state| state.live().is_some_and(is_due)) {
             return Ok(KeepAlive::Continue);
@@ -221,7 +214,7 @@ impl SessionHandle {
     }
 
     fn leaves_idle(&self) -> bool {
-        self.inner.leaves_idle.load(Ordering::Relaxed)
+        self.opened().leaves_idle.load(Ordering::Relaxed)
     }
 
     fn is_touch_due(&self, live: &Live, now: Timestamp) -> bool {
@@ -247,43 +240,12 @@ impl SessionHandle {
             && live.own.is_some()
             && live.presented.is_some()
             && live.subject().is_some()
-            && !self.inner.presented.prefetch
+            && !self.opened().presented.prefetch
             && !self.leaves_idle()
     }
 }
 
 impl Sessions {
-    /// A timer, or `None` in a runtime without timers: it serves requests, but cannot keep their
-    /// sessions alive.
-    pub(crate) fn timer(&self, after: Duration) -> Option<Sleep> {
-        let has_none = &self.shared.has_no_timer;
-        if has_none.load(Ordering::Relaxed) {
-            return None;
-        }
-        let timer = catch_unwind(|| tokio::time::sleep(after));
-        has_none.store(timer.is_err(), Ordering::Relaxed);
-        timer.ok()
-    }
-
-    /// Returns the result of a call that a sign-out must not depend on, if it succeeds promptly.
-    pub(crate) async fn best_effort<T>(
-        &self,
-        call: impl Future<Output = Result<T, StoreError>>,
-    ) -> Option<T> {
-        self.timeout(BEST_EFFORT_TIMEOUT, call).await?.ok()
-    }
-
-    /// Returns the result of a call, or `None` if it takes longer than `limit`.
-    pub(crate) async fn timeout<F: Future>(&self, limit: Duration, call: F) -> Option<F::Output> {
-        let Some(timer) = self.timer(limit) else {
-            return Some(call.await);
-        };
-        match select(pin!(call), pin!(timer)).await {
-            Either::Left((result, _)) => Some(result),
-            Either::Right(_) => None,
-        }
-    }
-
     /// Returns whether another session of the same client has replaced this one less than a minute
     /// ago.
     async fn was_replaced(&self, live: &Live) -> Result<bool, SessionError> {

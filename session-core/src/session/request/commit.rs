@@ -6,15 +6,15 @@ use std::sync::atomic::{Ordering, fence};
 use std::time::Duration;
 
 use super::handle::SessionHandle;
-use super::state::{Cookie, Live, State, Status};
-use crate::id::{SessionId, Shard};
+use super::state::{CookieAction, State};
+use super::verdict::Status;
+use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
-use crate::session::reserved;
-use crate::session::retry::Attempts;
-use crate::session::sessions::Sessions;
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved;
 use crate::store::record::{NewRecord, Record, Renewal};
-use crate::store::{Applied, ApplyOutcome, Change, CreateOutcome, ErrorKind, StoreError};
+use crate::store::{ApplyOutcome, Change, ErrorKind, StoreError};
 use crate::token::{SessionSecret, SessionToken};
 
 /// The outcome of a request's handler.
@@ -82,25 +82,6 @@ impl Commit {
     }
 }
 
-/// The change to the client's cookie.
-#[derive(Clone, Debug)]
-pub enum CookieAction {
-    /// Leaves the cookie as it is.
-    Keep,
-    /// Sets a token that was created in this request.
-    Set {
-        /// The token.
-        token: SessionToken,
-        /// The longest time that the session can last.
-        max_age: Duration,
-        /// `true` if the cookie outlives the browser: for a visitor's session, and for a sign-in
-        /// that [asked for it](crate::SignIn::remember).
-        outlives_browser: bool,
-    },
-    /// Removes the cookie: this request signed out.
-    Remove,
-}
-
 /// The outcome of a commit.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -137,6 +118,18 @@ impl SessionHandle {
         }
         // Boxed, so that a request that only reads does not have to hold this future.
         Box::pin(self.commit_changes(handler)).await
+    }
+
+    /// Commits a request whose session was never opened. Returns `None` if it was.
+    fn commit_unopened(&self) -> Option<Commit> {
+        if self.inner.is_opened() {
+            return None;
+        }
+        // Read before the claim, so that a task that uses its clone and drops it shows in either.
+        let may_be_used_later = Arc::strong_count(&self.inner) > 1;
+        fence(Ordering::Acquire);
+        let is_first = self.inner.claim();
+        is_first.then(|| Commit::unused(may_be_used_later))
     }
 
     /// Commits the request if there is nothing to store, or only edits that the store takes without
@@ -205,25 +198,13 @@ impl SessionHandle {
 
     fn commit_result(&self, state: &State, outcome: CommitOutcome) -> Commit {
         let is_done = matches!(outcome, CommitOutcome::Done);
-        let cookie = match &state.cookie {
-            Cookie::Set {
-                token,
-                max_age,
-                outlives_browser,
-            } => CookieAction::Set {
-                token: token.clone(),
-                max_age: *max_age,
-                outlives_browser: *outlives_browser,
-            },
-            Cookie::Remove => CookieAction::Remove,
-            Cookie::None => CookieAction::Keep,
-        };
+
         // Read before `was_used`, so that a task that uses its clone and drops it shows in either.
         let may_be_used_later = Arc::strong_count(&self.inner) > 1;
         fence(Ordering::Acquire);
         let live = state.live().filter(|_| is_done && self.was_used());
         Commit {
-            cookie,
+            cookie: state.cookie.clone(),
             // Both times are the store's.
             lasts: live.map(|live| live.record.deadline().since(live.record.last_seen_at())),
             outcome,
@@ -235,7 +216,7 @@ impl SessionHandle {
             is_unproven: state.is_unproven,
             binding_challenge: self.binding_challenge(state),
             removes_former_cookie: state.removes_former_cookie
-                && self.inner.presented.adoptable.is_some(),
+                && self.opened().presented.adoptable.is_some(),
         }
     }
 
@@ -305,7 +286,7 @@ impl SessionHandle {
                 replaces,
                 soft: true,
             });
-            change = reserved::with_current_cookie(change, &live.record, &self.inner.presented)?;
+            change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
         }
         change = self.with_use_at(change, live, now);
         if !change.is_empty() {
@@ -411,7 +392,7 @@ impl SessionHandle {
         let timeouts = timeouts.unwrap_or(sessions.shared.visitor_timeouts);
         let new = || {
             let secret = SessionSecret::generate();
-            let reserved = reserved::of_anonymous(&secret, &self.inner.presented, orphaned)?;
+            let reserved = reserved::of_anonymous(&secret, &self.opened().presented, orphaned)?;
             let record = NewRecord::new(secret.hash(), timeouts);
             let record = record.with_entries(entries.iter().cloned());
             Ok((secret, record.with_entries(reserved)))
@@ -440,33 +421,6 @@ impl SessionHandle {
         if live.record.was_presented() && sessions.end_replaced(predecessor).await.is_ok() {
             // If this change is not applied, the next request tries again.
             let _ = self.apply(&live, Change::new().settle_predecessor()).await;
-        }
-    }
-}
-
-impl Sessions {
-    /// Stores a session without an owner under a new id. Each attempt takes its secret from `new`.
-    pub(crate) async fn create(
-        &self,
-        new: impl Fn() -> Result<(SessionSecret, NewRecord), SessionError>,
-    ) -> Result<(SessionToken, Record), SessionError> {
-        let store = self.store();
-        let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
-        let mut attempts = Attempts::new(store.facts());
-        loop {
-            let (id, (secret, record)) = (SessionId::generate(Shard::random()), new()?);
-            match attempts.call(store.create(id, &record)).await {
-                Ok(CreateOutcome::Created(record)) => {
-                    return Ok((SessionToken { id, secret }, record));
-                }
-                Ok(CreateOutcome::Exists) => {}
-                // If this attempt created a session, it is abandoned: nobody has its secret.
-                Err(error) if error.applied() == Applied::Unknown => failure = error,
-                Err(error) => return Err(error.into()),
-            }
-            if !attempts.again() {
-                return Err(failure.into());
-            }
         }
     }
 }

@@ -1,25 +1,23 @@
 //! The handle through which an application uses a session, and what is known of the session.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt as _;
-use parking_lot::Mutex;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::SemaphorePermit;
 
-use super::key::Named;
-use super::lazy::Lazy;
-use super::presented::Presented;
-use super::state::{State, Status};
-use super::verdict::{Judgement, Verdict};
+use super::lazy::{Lazy, Opened};
+use super::state::State;
+use super::verdict::{Judgement, Status, Verdict};
 use crate::id::SessionId;
 use crate::limits::{Size, TooLarge, check_limit};
 use crate::name::EntryName;
+use crate::session::data::key::Named;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::sessions::Sessions;
+use crate::session::stored::entry::decode;
 use crate::store::record::Record;
 use crate::time::Timestamp;
 use crate::value::JsonText;
@@ -58,34 +56,6 @@ use crate::value::JsonText;
 #[derive(Clone, Debug)]
 pub struct SessionHandle {
     pub(crate) inner: Arc<Lazy>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Inner {
-    pub(crate) sessions: Sessions,
-    pub(crate) presented: Presented,
-    used: AtomicBool,
-    /// `true` if the request does not count as use of the session.
-    pub(crate) leaves_idle: AtomicBool,
-    state: Mutex<State>,
-    /// Allows one load that may wait at a time: of the session, then of its user.
-    pub(crate) loading: Semaphore,
-    /// Allows one immediate operation at a time.
-    operations: Semaphore,
-}
-
-impl Inner {
-    pub(super) fn new(sessions: Sessions, presented: Presented, is_committed: bool) -> Box<Self> {
-        Box::new(Self {
-            sessions,
-            leaves_idle: AtomicBool::new(presented.leaves_idle),
-            state: Mutex::new(State::new(presented.gets_no_cookie, is_committed)),
-            presented,
-            used: AtomicBool::new(false),
-            loading: Semaphore::new(1),
-            operations: Semaphore::new(1),
-        })
-    }
 }
 
 impl SessionHandle {
@@ -246,7 +216,13 @@ impl SessionHandle {
     /// ```
     #[must_use]
     pub fn sessions(&self) -> &Sessions {
-        &self.inner.sessions
+        &self.opened().sessions
+    }
+
+    /// Opens the session if this is its first use: the adapter parses the request's cookies then.
+    #[inline]
+    pub(crate) fn opened(&self) -> &Opened {
+        self.inner.opened()
     }
 
     /// Decodes the text of an entry. A text that is not a `T` is treated as absent, unless the key
@@ -278,7 +254,7 @@ impl SessionHandle {
     /// Loads the session if it is not loaded yet. A failure is not remembered: the next use tries
     /// again. The call counts as use even before its future is polled.
     pub(crate) fn load(&self) -> impl Future<Output = Result<(), SessionError>> {
-        self.inner.used.store(true, Ordering::Relaxed);
+        self.opened().used.store(true, Ordering::Relaxed);
         self.peek()
     }
 
@@ -289,8 +265,8 @@ impl SessionHandle {
         }
         // Otherwise a task that opens one session after another in memory would never yield.
         tokio::task::coop::consume_budget().await;
-        let inner = &self.inner;
-        if let Some(judgement) = inner.sessions.accept_now(&inner.presented, inner.arrival) {
+        let (opened, arrival) = (self.opened(), self.inner.arrival);
+        if let Some(judgement) = opened.sessions.accept_now(&opened.presented, arrival) {
             return self.note_judgement(judgement);
         }
         // Boxed, so that the futures of handlers and of the layer stay small.
@@ -298,15 +274,12 @@ impl SessionHandle {
     }
 
     async fn load_once(&self) -> Result<(), SessionError> {
-        let inner = &self.inner;
-        let _loading = inner.loading.acquire().await;
+        let (opened, arrival) = (self.opened(), self.inner.arrival);
+        let _loading = opened.loading.acquire().await;
         if self.was_loaded() {
             return Ok(());
         }
-        let judgement = inner
-            .sessions
-            .judge(&inner.presented, inner.arrival)
-            .await?;
+        let judgement = opened.sessions.judge(&opened.presented, arrival).await?;
         self.note_judgement(judgement)
     }
 
@@ -325,7 +298,7 @@ impl SessionHandle {
 
     /// Returns `true` if the request used its session, or tried to.
     pub(crate) fn was_used(&self) -> bool {
-        self.inner.used.load(Ordering::Relaxed)
+        self.opened().used.load(Ordering::Relaxed)
     }
 
     pub(crate) fn was_loaded(&self) -> bool {
@@ -333,7 +306,7 @@ impl SessionHandle {
     }
 
     pub(crate) fn state<R>(&self, read: impl FnOnce(&mut State) -> R) -> R {
-        read(&mut self.inner.state.lock())
+        read(&mut self.opened().state.lock())
     }
 
     pub(crate) async fn edit(
@@ -390,36 +363,10 @@ impl SessionHandle {
     /// Returns `true` if an immediate operation is in progress. Ask while the state is locked: one
     /// that begins afterwards then finds the state as the caller leaves it.
     pub(crate) fn is_operating(&self) -> bool {
-        self.inner.operations.available_permits() == 0
+        self.opened().operations.available_permits() == 0
     }
 
     pub(crate) async fn lock_operations(&self) -> Option<SemaphorePermit<'_>> {
-        self.inner.operations.acquire().await.ok()
+        self.opened().operations.acquire().await.ok()
     }
-}
-
-/// Checks the name of an entry that an application wants to write.
-pub(crate) fn writable(name: &str) -> Result<EntryName, SessionError> {
-    let name = EntryName::new(name)?;
-    if name.is_reserved() {
-        return Err(SessionError::Reserved(name.into()));
-    }
-    Ok(name)
-}
-
-pub(crate) fn decode<T: DeserializeOwned>(name: &str, text: &str) -> Result<T, SessionError> {
-    serde_json::from_str(text).map_err(|source| SessionError::Decode {
-        name: name.to_owned(),
-        source: Arc::new(source),
-    })
-}
-
-pub(crate) fn encode<T: Serialize + ?Sized>(
-    name: &str,
-    value: &T,
-) -> Result<JsonText, SessionError> {
-    JsonText::encode(value).map_err(|source| SessionError::Encode {
-        name: name.to_owned(),
-        source: Arc::new(source),
-    })
 }

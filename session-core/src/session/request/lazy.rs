@@ -1,21 +1,22 @@
 //! Opens the session of a request at its first use, so that other requests do not pay for it.
 
 use std::fmt;
-use std::ops::Deref;
-use std::sync::atomic::{AtomicBool, Ordering, fence};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use super::client::Client;
-use super::commit::Commit;
-use super::handle::{Inner, SessionHandle};
-use super::presented::Presented;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+
+use super::state::State;
+use crate::session::client::Client;
 use crate::session::clock::Arrival;
+use crate::session::presented::Presented;
 use crate::session::sessions::Sessions;
 
 /// Reads a request: who sends it, and what it presents.
 type Read = dyn Fn(&Sessions) -> (Client, Presented) + Send + Sync;
 
-/// The state of a handle, which is built when it is first dereferenced.
+/// The state of a handle, which is built at its first use.
 pub(crate) struct Lazy<R: ?Sized = Read> {
     /// The sessions as the adapter passed them, without the request's client.
     pub(super) application: Sessions,
@@ -23,61 +24,41 @@ pub(crate) struct Lazy<R: ?Sized = Read> {
     /// Set by the first use or by the commit, whichever comes first. So a use that races with the
     /// commit is either seen by it, or cannot write.
     is_claimed: AtomicBool,
-    opened: OnceLock<Box<Inner>>,
+    opened: OnceLock<Box<Opened>>,
     read: R,
 }
 
-impl Sessions {
-    /// As [`Sessions::open`], but `read` is only called when the session is first used, and at most
-    /// once. It must not use the session itself. The request arrives at the time of this call.
-    ///
-    /// ```
-    /// # use session_core::{Client, Sessions};
-    /// let cookie = b"the value of the cookie".to_vec();
-    /// let session = Sessions::new(store_memory::MemoryStore::new())
-    ///     .open_lazily(move |sessions| (Client::default(), sessions.read([cookie.as_slice()])));
-    /// ```
-    #[must_use]
-    pub fn open_lazily(
-        self,
-        read: impl Fn(&Self) -> (Client, Presented) + Send + Sync + 'static,
-    ) -> SessionHandle {
-        self.start_cleanup();
-        let inner = Arc::new(Lazy {
-            arrival: self.arrival(),
-            application: self,
+impl Lazy {
+    pub(super) fn new(
+        application: Sessions,
+        read: impl Fn(&Sessions) -> (Client, Presented) + Send + Sync + 'static,
+    ) -> Arc<Self> {
+        Arc::new(Lazy {
+            arrival: application.arrival(),
+            application,
             is_claimed: AtomicBool::new(false),
             opened: OnceLock::new(),
             read,
-        });
-        SessionHandle { inner }
+        })
     }
-}
 
-impl SessionHandle {
-    /// Commits a request whose session was never opened. Returns `None` if it was.
-    pub(super) fn commit_unopened(&self) -> Option<Commit> {
-        if self.inner.opened.get().is_some() {
-            return None;
-        }
-        // Read before the claim, so that a task that uses its clone and drops it shows in either.
-        let may_be_used_later = Arc::strong_count(&self.inner) > 1;
-        fence(Ordering::Acquire);
-        let is_first = !self.inner.is_claimed.swap(true, Ordering::Relaxed);
-        is_first.then(|| Commit::unused(may_be_used_later))
-    }
-}
-
-impl Deref for Lazy {
-    type Target = Inner;
-
+    /// Returns the state. The first call reads the request.
     #[inline]
-    fn deref(&self) -> &Inner {
+    pub(super) fn opened(&self) -> &Opened {
         self.opened.get_or_init(|| {
             let (client, presented) = (self.read)(&self.application);
-            let is_committed = self.is_claimed.swap(true, Ordering::Relaxed);
-            Inner::new(self.application.for_client(client), presented, is_committed)
+            let is_committed = !self.claim();
+            Opened::new(self.application.for_client(client), presented, is_committed)
         })
+    }
+
+    pub(super) fn is_opened(&self) -> bool {
+        self.opened.get().is_some()
+    }
+
+    /// Returns `true` to the first caller.
+    pub(super) fn claim(&self) -> bool {
+        !self.is_claimed.swap(true, Ordering::Relaxed)
     }
 }
 
@@ -87,5 +68,34 @@ impl fmt::Debug for Lazy {
             Some(inner) => inner.fmt(f),
             None => f.write_str("Unopened"),
         }
+    }
+}
+
+/// The state of a handle whose request has been read.
+#[derive(Debug)]
+pub(crate) struct Opened {
+    pub(crate) sessions: Sessions,
+    pub(crate) presented: Presented,
+    pub(super) used: AtomicBool,
+    /// `true` if the request does not count as use of the session.
+    pub(crate) leaves_idle: AtomicBool,
+    pub(super) state: Mutex<State>,
+    /// Allows one load that may wait at a time: of the session, then of its user.
+    pub(crate) loading: Semaphore,
+    /// Allows one immediate operation at a time.
+    pub(super) operations: Semaphore,
+}
+
+impl Opened {
+    fn new(sessions: Sessions, presented: Presented, is_committed: bool) -> Box<Self> {
+        Box::new(Self {
+            sessions,
+            leaves_idle: AtomicBool::new(presented.leaves_idle),
+            state: Mutex::new(State::new(presented.gets_no_cookie, is_committed)),
+            presented,
+            used: AtomicBool::new(false),
+            loading: Semaphore::new(1),
+            operations: Semaphore::new(1),
+        })
     }
 }

@@ -1,12 +1,13 @@
 //! New secrets for a session, and the end of old ones.
 
 use super::handle::SessionHandle;
-use super::state::Status;
+use super::verdict::Status;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
-use crate::session::linked::child::impersonation_of;
 use crate::session::observe::event::{EndCause, EventKind};
-use crate::session::reserved::{self, IMPERSONATION};
+use crate::session::stored::generation;
+use crate::session::stored::link::impersonation_of;
+use crate::session::stored::reserved::{self, IMPERSONATION};
 use crate::store::Change;
 use crate::store::record::Renewal;
 use crate::token::{SessionSecret, SessionToken};
@@ -64,12 +65,12 @@ impl SessionHandle {
         let Some(secret) = live.own.as_ref().map(SessionSecret::next) else {
             return Ok(false);
         };
-        let mut change = reserved::with_new_csrf_token(change, &live.record)?;
+        let mut change = generation::with_new_csrf_token(change, &live.record)?;
         // Whoever began an impersonation with a copy of the cookie could return to this session.
         if live.record.subject().is_some() {
             change = change.remove(EntryName::new(IMPERSONATION)?);
         }
-        let presented = &self.inner.presented;
+        let presented = &self.opened().presented;
         let change = reserved::with_current_cookie(change, &live.record, presented)?;
         let renewal = Renewal {
             issue: secret.hash(),

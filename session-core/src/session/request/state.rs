@@ -5,142 +5,39 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::verdict::{Judgement, Verdict};
+use super::verdict::{FormerCookie, Judgement, Status, Verdict};
 use crate::id::SessionId;
 use crate::limits::Timeouts;
-use crate::name::{EntryName, Subject};
-use crate::session::adoption::adopt::FormerCookie;
-use crate::session::auth::current_user::Checked;
-use crate::session::auth::keep::visible_entries;
-use crate::session::auth::users::User;
+use crate::name::{EntryName, Subject, is_reserved};
 use crate::session::error::SessionError;
-use crate::session::linked::child::ChildLink;
-use crate::session::reserved::{self, PARENT, outlives_browser};
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::outlives_browser;
+use crate::session::users::User;
 use crate::store::Change;
 use crate::store::record::{Record, SecretState};
-use crate::token::{SecretHash, SessionSecret, SessionToken};
+use crate::token::SessionToken;
 use crate::value::JsonText;
 
-/// A live session, as this request knows it.
+/// The change to the client's cookie.
 #[derive(Clone, Debug)]
-pub(crate) struct Live {
-    pub(crate) id: SessionId,
-    pub(crate) record: Record,
-    /// The secret that the client presented, or the newest one that this request created. `None` if
-    /// a signed token identifies the session.
-    pub(crate) own: Option<SessionSecret>,
-    /// The hash of the secret; with a signed token, the hash of the secret that counts as
-    /// presented.
-    pub(crate) secret: SecretHash,
-    /// The state of the presented secret when it was loaded; `None` if this request created the
-    /// secret.
-    pub(crate) presented: Option<SecretState>,
-    /// The link to the parent, if this is a child session. Boxed, because few are.
-    pub(crate) link: Option<Box<ChildLink>>,
-}
-
-impl Live {
-    /// Creates the state of a session that this request created.
-    pub(crate) fn new(token: &SessionToken, record: Record) -> Self {
-        Self {
-            id: token.id,
-            link: reserved::read(&record, PARENT),
-            record,
-            own: Some(token.secret.clone()),
-            secret: token.secret.hash(),
-            presented: None,
-        }
-    }
-
-    /// Creates the state of a session that a signed token identifies. The response that carried the
-    /// token either carried the session's secret as well, or carried the token in its place: so the
-    /// first use of a token counts as the presentation of that secret.
-    pub(crate) fn vouched(id: SessionId, record: Record) -> Option<Self> {
-        let last = record.slots().last()?;
-        let presented = if record.was_presented() {
-            SecretState::Current
-        } else {
-            last.state
-        };
-        Some(Self {
-            id,
-            link: reserved::read(&record, PARENT),
-            record,
-            own: None,
-            secret: last.hash,
-            presented: Some(presented),
-        })
-    }
-
-    /// The user who is signed in; `None` in a visitor's session.
-    pub(crate) fn subject(&self) -> Option<&str> {
-        match &self.link {
-            Some(link) => Some(link.subject.as_str()),
-            None => self.record.subject(),
-        }
-    }
-
-    /// The impersonator of that user, if any.
-    pub(crate) fn actor(&self) -> Option<&Subject> {
-        self.link.as_ref()?.actor.as_ref()
-    }
-
-    /// The session that stands for this one in the user's list of devices.
-    pub(crate) fn device_id(&self) -> SessionId {
-        self.link.as_ref().map_or(self.id, |link| link.parent)
-    }
-
-    /// Returns whether the client's cookie is revoked in a later `record` of the session. Routine
-    /// renewals revoke nothing, although a few of them push the secret out of the record.
-    pub(crate) fn is_revoked_in(&self, record: &Record) -> bool {
-        self.own.is_some()
-            && match record.slots().any(|slot| slot.hash == self.secret) {
-                true => record.was_cut(&self.secret),
-                false => !reserved::is_unrevoked(&self.record, record),
-            }
-    }
-
-    /// The secret that was presented for the first time, if that is not recorded yet.
-    pub(crate) fn unrecorded_presentation(&self) -> Option<SecretHash> {
-        (self.presented == Some(SecretState::Unpresented)).then_some(self.secret)
-    }
-
-    /// The secret that a change presents: the store refuses the change if it was revoked since.
-    pub(crate) fn presented_secret(&self) -> Option<SecretHash> {
-        self.own.is_some().then_some(self.secret)
-    }
-}
-
-/// The status of a request's session: whether there is one, and what a write does.
-#[derive(Clone, Debug)]
-pub(crate) enum Status {
-    /// Not loaded yet.
-    NotLoaded,
-    /// No session; a write creates one.
-    Empty,
-    /// No session, and a write creates none: only this request sees its writes.
-    Transient,
-    /// No session, and a write is refused: the client has, or is about to receive, a newer cookie.
-    Superseded,
-    /// A live session.
-    Live(Live),
-    /// A session that others ended during the request.
-    Ended,
-}
-
-/// The change to the client's cookie that the response must carry.
-#[derive(Clone, Debug)]
-pub(crate) enum Cookie {
-    None,
+pub enum CookieAction {
+    /// Leaves the cookie as it is.
+    Keep,
+    /// Sets a token that was created in this request.
     Set {
+        /// The token.
         token: SessionToken,
+        /// The longest time that the session can last.
         max_age: Duration,
+        /// `true` if the cookie outlives the browser: for a visitor's session, and for a sign-in
+        /// that [asked for it](crate::SignIn::remember).
         outlives_browser: bool,
     },
+    /// Removes the cookie: this request signed out.
     Remove,
 }
 
-impl Cookie {
+impl CookieAction {
     fn set(token: SessionToken, record: &Record) -> Self {
         let secret = token.secret.hash();
         // Both times are the store's, so a difference between its clock and ours does not matter.
@@ -162,7 +59,7 @@ pub(crate) struct State {
     /// longer accepted. A sign-out ends it, and a sign-in replaces it.
     pub(crate) orphaned: Option<(SessionId, Record)>,
     pub(crate) pending: Change,
-    pub(crate) cookie: Cookie,
+    pub(crate) cookie: CookieAction,
     /// `true` if the client no longer needs the cookie of the former session system.
     pub(crate) removes_former_cookie: bool,
     /// The session whose bound cookie the request has.
@@ -199,7 +96,7 @@ impl State {
             verdict: Verdict::None,
             orphaned: None,
             pending: Change::new(),
-            cookie: Cookie::None,
+            cookie: CookieAction::Keep,
             removes_former_cookie: false,
             proven: None,
             is_unproven: false,
@@ -229,7 +126,7 @@ impl State {
             (FormerCookie::Remove, _) => self.removes_former_cookie = true,
             // A secret that was replaced must not overwrite the cookie that replaced it.
             (FormerCookie::Exchange(token), Some(live)) if live.record.slots().count() == 1 => {
-                self.cookie = Cookie::set(*token, &live.record);
+                self.cookie = CookieAction::set(*token, &live.record);
             }
             (FormerCookie::Exchange(_) | FormerCookie::Keep, _) => {}
         }
@@ -247,7 +144,7 @@ impl State {
         if let Some(edit) = self.pending.edits().get(name) {
             return edit.as_ref().map(JsonText::as_str);
         }
-        if self.pending.clears() && !crate::name::is_reserved(name) {
+        if self.pending.clears() && !is_reserved(name) {
             return None;
         }
         self.live()?.record.get(name)
@@ -319,13 +216,13 @@ impl State {
         self.orphaned = None;
         self.is_unproven = false;
         self.saw_subject |= live.subject().is_some();
-        self.cookie = Cookie::set(token, &live.record);
+        self.cookie = CookieAction::set(token, &live.record);
         self.status = Status::Live(live);
     }
 
     /// Lets the cookie that the response sets live for `life` at most.
     pub(crate) fn shorten_cookie(&mut self, life: Duration) {
-        if let Cookie::Set { max_age, .. } = &mut self.cookie {
+        if let CookieAction::Set { max_age, .. } = &mut self.cookie {
             *max_age = life.min(*max_age);
         }
     }
@@ -353,7 +250,7 @@ impl State {
         }
         self.status = Status::Ended;
         self.pending = Change::new();
-        self.cookie = Cookie::None;
+        self.cookie = CookieAction::Keep;
         self.is_new = false;
     }
 
@@ -368,7 +265,7 @@ impl State {
             Checked::Ended if live == Some(id) => {
                 self.note_sign_out();
                 // The browser may have a newer cookie by the time of the response.
-                self.cookie = Cookie::None;
+                self.cookie = CookieAction::Keep;
                 self.verdict = Verdict::Unknown;
             }
             Checked::Ended => {}
@@ -386,10 +283,37 @@ impl State {
         self.pending = Change::new();
         self.removes_former_cookie = true;
         self.cookie = if has_cookie {
-            Cookie::Remove
+            CookieAction::Remove
         } else {
-            Cookie::None
+            CookieAction::Keep
         };
         self.is_new = false;
     }
+}
+
+/// The result of checking a session's owner and impersonated user against the hook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Checked {
+    Valid,
+    Ended,
+    ImpersonatedUserGone,
+}
+
+/// The application's entries as a handle shows them, as names and JSON texts: those of the record,
+/// with the `pending` edits applied.
+pub(crate) fn visible_entries<'a>(
+    record: Option<&'a Record>,
+    pending: &'a Change,
+) -> BTreeMap<&'a str, &'a str> {
+    let stored = record.into_iter().flat_map(Record::entries);
+    let is_shown = |(name, _): &(&str, &str)| !pending.clears() && !is_reserved(name);
+    let mut entries: BTreeMap<_, _> = stored.filter(is_shown).collect();
+    for (name, value) in pending.edits() {
+        match value {
+            Some(value) => entries.insert(name.as_str(), value.as_str()),
+            None => entries.remove(name.as_str()),
+        };
+    }
+    entries.retain(|name, _| !is_reserved(name));
+    entries
 }

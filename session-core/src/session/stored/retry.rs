@@ -135,3 +135,13 @@ async fn read_outcome(
         LoadOutcome::Ended(_) | LoadOutcome::Absent => Settled::Applied(ApplyOutcome::Absent),
     })
 }
+
+/// Waits for a random time of up to 64 ms, so that faster requests can finish.
+pub(crate) async fn back_off(attempt: u32) {
+    let [random] = crate::random::bytes();
+    let most = 1_u64 << attempt.min(6);
+    tokio::time::sleep(std::time::Duration::from_millis(
+        u64::from(random) * most / 256,
+    ))
+    .await;
+}

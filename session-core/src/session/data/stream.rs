@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use super::handle::SessionHandle;
-use super::state::{Live, Status};
 use crate::session::error::SessionError;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::verdict::Status;
+use crate::session::stored::live::Live;
 use crate::store::feed::FeedItem;
 use crate::store::record::Record;
 use crate::store::{Change, Freshness, LoadOutcome};
@@ -129,7 +130,7 @@ impl SessionHandle {
     pub(crate) async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, SessionError> {
         let sessions = self.sessions();
         let LoadOutcome::Live(record) = sessions
-            .load(live.id, Freshness::Source, Some(&self.inner.presented))
+            .load(live.id, Freshness::Source, Some(&self.opened().presented))
             .await?
         else {
             return Ok(None);

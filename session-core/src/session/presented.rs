@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use super::adoption::Adoptable;
+use super::binding::BoundCookies;
 use crate::id::SessionId;
-use crate::session::adoption::adopt::Adoptable;
-use crate::session::binding::enforce::BoundCookies;
 use crate::time::Timestamp;
 use crate::token::{SessionToken, TokenFormat};
 
@@ -202,7 +202,7 @@ impl Presented {
     }
 
     /// The only token, if nothing else has a say in the verdict and a cached session will do.
-    pub(super) fn plain_token(&self) -> Option<&SessionToken> {
+    pub(crate) fn plain_token(&self) -> Option<&SessionToken> {
         match (&*self.tokens, self.vouched, &self.adoptable, &self.bound) {
             ([token], None, None, None) if !self.past_copies => Some(token),
             _ => None,

@@ -7,18 +7,22 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use subtle::ConstantTimeEq;
 
-use super::auth::csrf;
-use super::auth::identity::Identity;
-use super::error::SessionError;
-use super::request::handle::encode;
-use super::request::presented::Presented;
+use super::csrf_token;
+use super::entry::encode;
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
+use crate::session::error::SessionError;
+use crate::session::presented::Presented;
 use crate::store::Change;
 use crate::store::record::Record;
 use crate::time::Timestamp;
 use crate::token::SessionSecret;
 use crate::value::JsonText;
+
+// Stores know these three, too.
+const LINEAGE: &str = crate::token::LINEAGE_ENTRY;
+pub(crate) const PENDING: &str = crate::ticket::PENDING_ENTRY;
+pub(crate) const TICKET: &str = crate::ticket::TICKET_ENTRY;
 
 /// Marks a session that was adopted from another system: the time of its sign-in is unknown.
 pub(crate) const ADOPTED: &str = "session:adopted";
@@ -38,9 +42,6 @@ pub(crate) const CONFIRMED: &str = "session:confirmed";
 /// The beginning of the name of a lease: the right to refresh one entry.
 pub(crate) const LEASE: &str = "session:lease:";
 const LABELS: &str = "session:labels";
-/// The part that all the session's secrets share. It identifies an old secret that the record
-/// has dropped.
-pub(crate) const LINEAGE: &str = "session:lineage";
 /// A live session for which the client has only an outdated cookie. The next sign-in ends it.
 const ORPHANED: &str = "session:outlived";
 /// The name of the cookie that the session belongs to.
@@ -49,6 +50,8 @@ const COOKIE: &str = "session:cookie";
 pub(crate) const CODE: &str = "session:code";
 /// The names that the identity provider has for the session.
 pub(crate) const PROVIDER: &str = "session:provider";
+/// The exchanges of refresh tokens. Without this entry, the next number is 0.
+pub(crate) const REFRESH: &str = "session:refresh";
 const REMEMBERED: &str = "session:remembered";
 /// The digest of the stamp that the owner had at the sign-in.
 pub(crate) const STAMP: &str = "session:stamp";
@@ -130,28 +133,9 @@ pub(crate) fn is_of_lineage(record: &Record, secret: &SessionSecret) -> bool {
     lineage.is_some_and(|known| known.as_bytes().ct_eq(secret.lineage().as_bytes()).into())
 }
 
-/// Replaces the session's CSRF token, if it has one: holders of earlier cookies could read the old
-/// token.
-pub(crate) fn with_new_csrf_token(change: Change, record: &Record) -> Result<Change, SessionError> {
-    Ok(match record.get(CSRF) {
-        Some(_) => {
-            let user = Identity::of(record).map(|identity| identity.subject);
-            let (name, text) = csrf_entry(user.as_ref())?;
-            change.set(name, text)
-        }
-        None => change,
-    })
-}
-
 /// A new CSRF token for a user, or for a visitor.
 pub(crate) fn csrf_entry(user: Option<&Subject>) -> Result<(EntryName, JsonText), SessionError> {
-    entry(CSRF, &csrf::new_token(user.map(Subject::as_str)))
-}
-
-/// Returns `true` if no cookie of a session was revoked between two of its records: every renewal
-/// that revokes also replaces the CSRF token.
-pub(crate) fn is_unrevoked(before: &Record, now: &Record) -> bool {
-    before.get(CSRF).is_some() && before.get(CSRF) == now.get(CSRF)
+    entry(CSRF, &csrf_token::new_token(user.map(Subject::as_str)))
 }
 
 /// The reserved entries of a session that begins with a sign-in.

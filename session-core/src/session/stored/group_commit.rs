@@ -9,8 +9,8 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::retry;
 use crate::id::SessionId;
-use crate::session::retry;
 use crate::session::sessions::Sessions;
 use crate::store::wait::Deadline;
 use crate::store::{Applied, ApplyOutcome, Change, ErrorKind, Record, StoreError};

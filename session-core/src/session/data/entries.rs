@@ -3,9 +3,10 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::handle::{SessionHandle, encode, writable};
 use super::key::Named;
 use crate::session::error::SessionError;
+use crate::session::request::handle::SessionHandle;
+use crate::session::stored::entry::{encode, writable};
 use crate::value::JsonText;
 
 impl SessionHandle {

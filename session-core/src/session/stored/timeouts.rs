@@ -5,13 +5,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::observe::event::EventKind;
-use super::request::presented::Presented;
 use super::reserved::{self, DEFAULTS};
-use super::sessions::Sessions;
-use crate::id::SessionId;
 use crate::limits::Timeouts;
-use crate::store::{Freshness, LoadOutcome, Record, Remember, StoreError};
+use crate::session::presented::Presented;
+use crate::session::sessions::Sessions;
+use crate::store::Record;
 use crate::time::Timestamp;
 
 /// The timeouts that hold for a session now.
@@ -113,20 +111,5 @@ impl Sessions {
     pub(crate) fn has_timed_out(&self, record: &Record) -> bool {
         let expires_at = self.expires_at(record);
         expires_at < record.expires_at() && expires_at <= self.now()
-    }
-
-    /// Ends a session that appears to have [timed out](Self::has_timed_out), unless it has been
-    /// used since. Returns what is left of it.
-    pub(crate) async fn expire(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
-        match self.store().load(id, Freshness::Source).await? {
-            LoadOutcome::Live(record) if self.has_timed_out(&record) => {
-                if self.store().delete(id, Remember::Id).await? {
-                    self.report_end(EventKind::Expired, id, Some(&record));
-                    self.end_children_of(&record).await;
-                }
-                Ok(LoadOutcome::Absent)
-            }
-            loaded => Ok(loaded),
-        }
     }
 }

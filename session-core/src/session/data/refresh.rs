@@ -14,13 +14,14 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use tokio::time::{sleep, timeout};
 
-use super::handle::{SessionHandle, decode, encode, writable};
 use super::key::Named;
-use super::state::Live;
-use super::update::back_off;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
-use crate::session::reserved::{self, LEASE};
+use crate::session::request::handle::SessionHandle;
+use crate::session::stored::entry::{decode, encode, writable};
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::{self, LEASE};
+use crate::session::stored::retry::back_off;
 use crate::store::wait::Deadline;
 use crate::store::{Applied, Change, ErrorKind, Record};
 use crate::time::Timestamp;

@@ -3,10 +3,13 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::handle::{SessionHandle, encode, writable};
 use super::key::Named;
-use super::state::{Live, Status};
 use crate::session::error::SessionError;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::verdict::Status;
+use crate::session::stored::entry::{encode, writable};
+use crate::session::stored::live::Live;
+use crate::session::stored::retry::back_off;
 use crate::store::record::EntryName;
 use crate::store::{Change, Freshness, LoadOutcome};
 use crate::value::JsonText;
@@ -193,14 +196,4 @@ impl SessionHandle {
             }
         }
     }
-}
-
-/// Waits for a random time of up to 64 ms, so that faster requests can finish.
-pub(crate) async fn back_off(attempt: u32) {
-    let [random] = crate::random::bytes();
-    let most = 1_u64 << attempt.min(6);
-    tokio::time::sleep(std::time::Duration::from_millis(
-        u64::from(random) * most / 256,
-    ))
-    .await;
 }

@@ -1,9 +1,9 @@
 //! Messages for the next page.
 
-use super::handle::SessionHandle;
 use super::key::Key;
 use crate::random;
 use crate::session::error::SessionError;
+use crate::session::request::handle::SessionHandle;
 
 /// The beginning of the names of all messages. They are ordinary entries, so a sign-in keeps them.
 /// Each has an entry of its own, so that requests at the same time do not overwrite each other's.
@@ -71,7 +71,7 @@ impl SessionHandle {
     ///
     /// As [`SessionHandle::insert`].
     pub async fn flashes(&self) -> Result<Vec<String>, SessionError> {
-        if self.inner.presented.prefetch {
+        if self.opened().presented.prefetch {
             return Ok(Vec::new());
         }
         let mut messages = self.remove(LEGACY_FLASHES).await?.unwrap_or_default();

@@ -3,7 +3,6 @@
 use std::any::{Any, TypeId};
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use base64::Engine;
@@ -11,13 +10,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use super::error::SessionError;
 use crate::name::Subject;
-use crate::session::error::SessionError;
-use crate::session::observe::log::TARGET;
-use crate::session::sessions::Sessions;
-
-/// The timeout of [`Users::load`].
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Any error of the application.
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -139,46 +133,6 @@ impl fmt::Debug for dyn AnyUsers {
     }
 }
 
-const NO_USERS: SessionError = SessionError::Usage {
-    detail: "these sessions do not know your users: implement `Users`, and pass it to \
-             `Sessions::builder(store).users(…)`",
-};
-const WRONG_TYPE: SessionError = SessionError::Usage {
+pub(crate) const WRONG_TYPE: SessionError = SessionError::Usage {
     detail: "this type is not the `Users::User` of these sessions",
 };
-
-impl Sessions {
-    /// Checks that these sessions have users of the type `U`. For `session-token`.
-    ///
-    /// # Errors
-    ///
-    /// [`SessionError::Usage`] if they have not.
-    #[doc(hidden)]
-    pub fn require_users<U: 'static>(&self) -> Result<(), SessionError> {
-        let is_same = self.users()?.row_type() == TypeId::of::<U>();
-        is_same.then_some(()).ok_or(WRONG_TYPE)
-    }
-
-    /// Takes a row that the application has loaded itself.
-    pub(crate) fn user_from_row(&self, row: &dyn Any) -> Result<User, SessionError> {
-        self.users()?.user_from_row(row).ok_or(WRONG_TYPE)
-    }
-
-    /// Calls the hook.
-    pub(crate) async fn load_user(&self, id: &Subject) -> Result<Option<User>, SessionError> {
-        let loaded = self.timeout(TIMEOUT, self.users()?.find(id)).await;
-        let loaded = loaded.unwrap_or_else(|| Err("`Users::load` timed out".into()));
-        loaded.map_err(database_error)
-    }
-
-    fn users(&self) -> Result<&dyn AnyUsers, SessionError> {
-        self.shared.users.as_deref().ok_or(NO_USERS)
-    }
-}
-
-/// Logs a failure of the application's database.
-pub(crate) fn database_error(source: BoxError) -> SessionError {
-    let error = &*source as &dyn std::error::Error;
-    tracing::error!(target: TARGET, error, "the database of users failed");
-    SessionError::Users(source.into())
-}

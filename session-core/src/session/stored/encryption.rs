@@ -2,8 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
-use super::observe::log::TARGET;
-use super::sessions::Sessions;
+use crate::session::observe::log::TARGET;
+use crate::session::sessions::Sessions;
 use crate::store::encryption::{self, Hidden};
 use crate::store::{ErrorKind, StoreError};
 

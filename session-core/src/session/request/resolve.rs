@@ -1,0 +1,377 @@
+//! The verdict on a request's cookie: whether it may use its session.
+//!
+//! | the cookie | [`Verdict`] | a page view gets | a change gets |
+//! |---|---|---|---|
+//! | belongs to a live session | `Accepted` | the session | the session |
+//! | was replaced by a newer one of the same client less than a minute ago | `Superseded` | no session, and stores nothing | 409 |
+//! | belongs to a session that ended after the request had arrived | `Unknown` | no session, and stores nothing | 409 |
+//! | belongs to a session that may be in a part of the store that does not respond | `Uncertain` | no session | a new session |
+//! | is not accepted, and the request is over a minute old: what replaced it may be forgotten | `Superseded` | no session, and stores nothing | 409 |
+//! | is older, forged or malformed, or its session is over | `Unknown` | no session | a new session |
+//! | belongs to a bound session, and has no proof | `Unproven` | no session | see `binding/enforce.rs` |
+//! | is missing | `None` | no session | a new session |
+//! | cannot be judged, because the store does not respond | none | 503 | 503 |
+//!
+//! A page view is a request with a safe method. Where no cookie can be sent back, a new session
+//! would be lost, so a change stores nothing either. The code calls what a request gets its
+//! [`Status`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::verdict::{Judgement, Status, Verdict};
+use crate::id::SessionId;
+use crate::session::clock::Arrival;
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::presented::Presented;
+use crate::session::sessions::{CorruptPolicy, ReusePolicy, Sessions};
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::{is_of_cookie, is_of_lineage};
+use crate::store::record::{REMEMBERED, Record, SecretVerdict};
+use crate::store::{Ended, ErrorKind, Freshness, LoadOutcome, StoreError, encryption};
+use crate::time::Timestamp;
+use crate::token::SessionToken;
+
+/// The longest time for which a request can use a secret that was acceptable when the request
+/// arrived.
+const LONGEST_REQUEST: Duration = Duration::from_secs(10 * 60);
+
+/// What one token turned out to be.
+enum Found {
+    Accepted(Live),
+    /// Replaced less than a minute ago, with the record of its session if that is still live.
+    Superseded(SessionId, Option<Record>),
+    /// Replaced longer ago, in a session that is still live.
+    Reused(SessionId, Record),
+    /// Of a session that ended after the request had arrived.
+    Ended,
+    Unknown,
+    Uncertain,
+}
+
+impl Found {
+    /// Judges a token by the time at which the request arrived. But a revoked secret is refused
+    /// even to requests in progress.
+    fn of(token: &SessionToken, record: Record, arrived_at: Timestamp) -> Self {
+        let live = Live::new(token, record);
+        match live.record.judge(&live.secret, arrived_at) {
+            SecretVerdict::Accepted(standing) => Self::Accepted(Live {
+                presented: Some(standing),
+                ..live
+            }),
+            SecretVerdict::Superseded => Self::Superseded(live.id, Some(live.record)),
+            SecretVerdict::Outdated => Self::Reused(live.id, live.record),
+            // A record keeps four secrets, but its lineage covers all of them.
+            SecretVerdict::Unknown if is_of_lineage(&live.record, &token.secret) => {
+                Self::Reused(live.id, live.record)
+            }
+            SecretVerdict::Unknown => Self::Unknown,
+        }
+    }
+
+    /// Judges a token whose session has ended.
+    fn ended(token: &SessionToken, ended: &Ended, arrived_at: Timestamp) -> Self {
+        if ended.secrets.contains(&token.secret.hash()) && arrived_at < ended.at + REMEMBERED {
+            Self::Superseded(token.id, None)
+        } else if arrived_at < ended.at {
+            Self::Ended
+        } else {
+            Self::Unknown
+        }
+    }
+
+    const fn record(&self) -> Option<&Record> {
+        match self {
+            Self::Accepted(live) => Some(&live.record),
+            Self::Superseded(_, record) => record.as_ref(),
+            Self::Reused(_, record) => Some(record),
+            Self::Ended | Self::Unknown | Self::Uncertain => None,
+        }
+    }
+}
+
+impl Sessions {
+    /// Accepts the usual request without waiting: one cookie with a secret that nothing has
+    /// replaced, for a plain session that the store has at hand. Returns `None` for anything that
+    /// [`judge`](Self::judge) might refuse, which then decides.
+    pub(crate) fn accept_now(&self, presented: &Presented, arrival: Arrival) -> Option<Judgement> {
+        let token = presented.plain_token()?;
+        self.require_key().ok()?;
+        let record = self.store().load_now(token.id)?;
+        if !self.knows_time_of(arrival)
+            || encryption::key_of(&record).is_some()
+            || self.has_timed_out(&record)
+            || !is_of_cookie(&record, presented)
+        {
+            return None;
+        }
+        // A secret that is accepted in the last millisecond of all is accepted at any earlier time,
+        // so the time of arrival does not matter.
+        match Found::of(token, record, Timestamp::MAX - Duration::from_millis(1)) {
+            Found::Accepted(live) if live.link.is_none() => Some(Judgement::accepted(live)),
+            _ => None,
+        }
+    }
+
+    /// Judges all that a request presents.
+    pub(crate) async fn judge(
+        &self,
+        presented: &Presented,
+        arrival: Arrival,
+    ) -> Result<Judgement, SessionError> {
+        let mut judgement = self.judge_tokens(presented, arrival).await?;
+        // Both are boxed, because they are optional, and would make the future of every load
+        // larger.
+        if let Some(it) = &presented.adoptable {
+            judgement = Box::pin(self.judge_adoptable(it, judgement, presented, arrival)).await?;
+        }
+        if let Some(it) = &presented.bound {
+            judgement = Box::pin(self.enforce_binding(it, judgement, presented, arrival)).await?;
+        }
+        Ok(judgement)
+    }
+
+    /// Judges all tokens of a request by the time at which it arrived: a secret that was acceptable
+    /// then stays acceptable for the request.
+    pub(crate) async fn judge_tokens(
+        &self,
+        presented: &Presented,
+        arrival: Arrival,
+    ) -> Result<Judgement, SessionError> {
+        if presented.is_empty() {
+            return Ok(Judgement::none(Verdict::None, None, presented));
+        }
+        self.require_key()?;
+        let arrived_at = self.time_of(arrival).await;
+        let freshness = if presented.past_copies {
+            Freshness::Source
+        } else {
+            Freshness::Any
+        };
+        if let Some(id) = presented.vouched {
+            let live = self.find_vouched(id, presented, freshness).await?;
+            let none = || Judgement::none(Verdict::Unknown, None, presented);
+            return Ok(live.map_or_else(none, Judgement::accepted));
+        }
+        let now = self.now();
+        // The store may have forgotten by now what replaced the secret since the request arrived.
+        let is_late = now >= arrived_at + REMEMBERED;
+        let arrived_at = arrived_at.max(now - LONGEST_REQUEST);
+        let only = match &*presented.tokens {
+            [only] => match self.find(only, presented, arrived_at, freshness).await {
+                Ok(Found::Accepted(live)) => return Ok(Judgement::accepted(live)),
+                found => Some(found),
+            },
+            _ => None,
+        };
+        // Boxed, because it is rare, and would make the future of every load larger.
+        Box::pin(self.judge_all(presented, only, arrived_at, is_late, freshness)).await
+    }
+
+    /// Judges a request with several tokens, or with one that is not accepted. `only` is what was
+    /// found for that one.
+    async fn judge_all(
+        &self,
+        presented: &Presented,
+        mut only: Option<Result<Found, StoreError>>,
+        arrived_at: Timestamp,
+        is_late: bool,
+        freshness: Freshness,
+    ) -> Result<Judgement, SessionError> {
+        let (mut superseded, mut orphaned) = (None, None);
+        let (mut failed, mut is_uncertain, mut has_ended) = (None, false, false);
+        for tokens in [&presented.tokens, &presented.former] {
+            // Browsers send all cookies of a name that fit, and another site of the domain may have
+            // planted one.
+            let (mut accepted, mut reused) = (None::<Live>, Vec::new());
+            let find = |token| self.find(token, presented, arrived_at, freshness);
+            let all = match only.take() {
+                Some(found) => vec![found],
+                None => join_all(tokens.iter().map(find)).await,
+            };
+            for found in all {
+                match found {
+                    Ok(Found::Accepted(live)) => accepted = Some(self.latest(accepted, live)),
+                    Ok(Found::Superseded(id, record)) => {
+                        superseded = Some(id);
+                        orphaned = record.map(|record| (id, record)).or(orphaned);
+                    }
+                    Ok(Found::Reused(id, record)) => reused.push((id, record)),
+                    Ok(Found::Ended) => has_ended = true,
+                    Ok(Found::Uncertain) => is_uncertain = true,
+                    Ok(Found::Unknown) => {}
+                    Err(error) => failed = Some(error),
+                }
+            }
+            if let Some(live) = accepted {
+                return Ok(Judgement::accepted(live));
+            }
+            // The cookie that could not be judged may be the good one: an outage is not a sign-out.
+            if let Some(error) = failed {
+                return Err(SessionError::Store(Arc::new(error)));
+            }
+            for (id, record) in reused {
+                if !is_late {
+                    Box::pin(self.reused(id, &record)).await?;
+                }
+                orphaned = Some((id, record));
+            }
+            // Former cookies are tried only after a plain "no" to the current cookie.
+            if superseded.is_some() || is_uncertain || has_ended {
+                break;
+            }
+        }
+        // What the client does next depends on the strongest reason: with a newer cookie it only
+        // has to try again.
+        let (event, verdict, refusal) = if superseded.is_some() {
+            let refusal = Some(Status::Superseded);
+            (EventKind::SupersededToken, Verdict::Superseded, refusal)
+        } else if is_uncertain {
+            (EventKind::UncertainToken, Verdict::Uncertain, None)
+        } else if has_ended {
+            (
+                EventKind::UnknownToken,
+                Verdict::Unknown,
+                Some(Status::Ended),
+            )
+        } else if is_late {
+            let refusal = Some(Status::Superseded);
+            (EventKind::UnknownToken, Verdict::Superseded, refusal)
+        } else {
+            (EventKind::UnknownToken, Verdict::Unknown, None)
+        };
+        self.report(event, superseded, None);
+        Ok(Judgement {
+            orphaned,
+            ..Judgement::none(verdict, refusal, presented)
+        })
+    }
+
+    /// Finds the session that a signed token identifies. If a part of the store does not respond,
+    /// this is an error: an API client retries, whereas a page would continue without its session.
+    async fn find_vouched(
+        &self,
+        id: SessionId,
+        presented: &Presented,
+        freshness: Freshness,
+    ) -> Result<Option<Live>, SessionError> {
+        let live = match self.load(id, freshness, Some(presented)).await {
+            Ok(LoadOutcome::Live(record)) => match Live::vouched(id, record) {
+                // No tokens are issued to an impersonator.
+                Some(live)
+                    if live.actor().is_none() && self.is_linked(&live, freshness).await? =>
+                {
+                    Some(live)
+                }
+                _ => None,
+            },
+            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => None,
+            Err(error) if self.starts_anew_after(&error) => {
+                self.report(EventKind::Unreadable, Some(id), None);
+                None
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if live.is_none() {
+            self.report(EventKind::UnknownToken, Some(id), None);
+        }
+        Ok(live)
+    }
+
+    /// Returns whether a request continues without a session that cannot be read. One that a newer
+    /// release wrote is whole, so its cookie must not be replaced.
+    fn starts_anew_after(&self, error: &StoreError) -> bool {
+        error.kind() == ErrorKind::Corrupt && self.shared.on_corrupt == CorruptPolicy::StartAnew
+    }
+
+    /// Judges one token, and then the parent of its session, if there is one.
+    async fn find(
+        &self,
+        token: &SessionToken,
+        presented: &Presented,
+        arrived_at: Timestamp,
+        freshness: Freshness,
+    ) -> Result<Found, StoreError> {
+        let mut from = freshness;
+        let found = loop {
+            let found = match self.load(token.id, from, Some(presented)).await {
+                Ok(LoadOutcome::Live(record)) => Found::of(token, record, arrived_at),
+                // A store reports a session as absent only after a read from the source.
+                Ok(LoadOutcome::Absent) => return Ok(Found::Unknown),
+                Ok(LoadOutcome::Ended(ended)) => {
+                    return Ok(Found::ended(token, &ended, arrived_at));
+                }
+                Err(error) => return self.after_failed_load(token.id, error),
+            };
+            // Likewise, a secret is only rejected after a read from the source.
+            if matches!(found, Found::Accepted(_)) || from == Freshness::Source {
+                break found;
+            }
+            from = Freshness::Source;
+        };
+        if (found.record()).is_some_and(|record| !is_of_cookie(record, presented)) {
+            return Ok(Found::Unknown);
+        }
+        let Found::Accepted(live) = &found else {
+            return Ok(found);
+        };
+        match self.is_linked(live, freshness).await {
+            Ok(true) => Ok(found),
+            Ok(false) => Ok(Found::Unknown),
+            Err(error) if error.kind() == ErrorKind::Uncertain => Ok(Found::Uncertain),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Decides whether a request goes on although its session could not be loaded.
+    fn after_failed_load(&self, id: SessionId, error: StoreError) -> Result<Found, StoreError> {
+        if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) {
+            self.report(EventKind::Unreadable, Some(id), None);
+        }
+        match error.kind() {
+            ErrorKind::Uncertain => Ok(Found::Uncertain),
+            _ if self.starts_anew_after(&error) => Ok(Found::Unknown),
+            _ => Err(error),
+        }
+    }
+
+    /// Selects the session with the later sign-in; an anonymous one only if both are anonymous.
+    fn latest(&self, before: Option<Live>, next: Live) -> Live {
+        let Some(before) = before else { return next };
+        if before.id == next.id {
+            let issued_at = |live: &Live| {
+                let own = live.record.slots().find(|slot| slot.hash == live.secret);
+                own.map(|slot| slot.issued_at)
+            };
+            return if issued_at(&next) > issued_at(&before) {
+                next
+            } else {
+                before
+            };
+        }
+        self.report(EventKind::ConflictingTokens, Some(next.id), None);
+        let rank = |live: &Live| {
+            (
+                live.record.authenticated_at(),
+                live.record.created_at(),
+                live.id,
+            )
+        };
+        if rank(&next) > rank(&before) {
+            next
+        } else {
+            before
+        }
+    }
+
+    async fn reused(&self, id: SessionId, record: &Record) -> Result<(), SessionError> {
+        self.report_for_record(EventKind::ReuseSuspected, id, record);
+        if self.shared.on_reuse == ReusePolicy::EndSession {
+            self.end(id, EndCause::ReuseSuspected, Some(record)).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,249 @@
+//! Ending sessions, always with their children.
+
+use futures_util::future::{join_all, join3};
+
+use super::link::children_of;
+use super::reserved::{self, CODE, IMPERSONATION, VIEWS};
+use super::retry::{self, Attempts};
+use crate::id::SessionId;
+use crate::name::{EntryName, Subject};
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::sessions::Sessions;
+use crate::store::encryption::Hidden;
+use crate::store::record::Record;
+use crate::store::{Applied, Change, Consistency, Freshness, LoadOutcome, Remember, StoreError};
+
+/// The longest chain of replaced sessions that is ended in one call.
+const MAX_CHAIN: usize = 16;
+
+impl Sessions {
+    /// Ends a session and its children, and reports it to observers.
+    pub(crate) async fn end(
+        &self,
+        id: SessionId,
+        cause: EndCause,
+        record: Option<&Record>,
+    ) -> Result<bool, StoreError> {
+        let ended = self.end_alone(id, cause, record).await?;
+        if let Some(record) = record.filter(|_| ended) {
+            self.end_children_of(record).await;
+        }
+        Ok(ended)
+    }
+
+    pub(crate) async fn end_alone(
+        &self,
+        id: SessionId,
+        cause: EndCause,
+        record: Option<&Record>,
+    ) -> Result<bool, StoreError> {
+        let remember = match cause {
+            EndCause::Replaced => Remember::Secrets,
+            _ => Remember::Id,
+        };
+        let store = self.store();
+        let mut attempts = Attempts::new(store.facts());
+        let ended = match store.delete(id, remember).await {
+            Err(error) if self.repeats_end(&error) && attempts.again() => {
+                let ended = attempts.call(store.delete(id, remember)).await;
+                let ended = ended.map_err(StoreError::unknown)?;
+                if !ended && record.is_some() {
+                    self.log_probable_end(cause, id, record);
+                }
+                ended
+            }
+            result => result?,
+        };
+        if ended {
+            self.report_end(EventKind::Destroyed(cause), id, record);
+        }
+        Ok(ended)
+    }
+
+    /// Returns `true` if a call that ends sessions is repeated after this error. Ending is final,
+    /// so a call whose outcome is unknown can safely be repeated. But an eventually consistent
+    /// store has applied it and spreads it on its own: a second call would only wait again.
+    fn repeats_end(&self, error: &StoreError) -> bool {
+        let facts = self.store().facts();
+        // Where several stores are used as one, the one that failed may not spread anything.
+        error.applied() == Applied::Unknown
+            && (facts.consistency != Consistency::Eventual || error.store() != facts.name)
+    }
+
+    /// Ends a session and the sessions that it replaced, the oldest first: if one of them cannot be
+    /// ended, the links to it still exist. A sign-out ends the session itself in any case. Returns
+    /// whether this call ended the session.
+    pub(crate) async fn end_chain(
+        &self,
+        id: SessionId,
+        record: &Record,
+        cause: EndCause,
+    ) -> Result<bool, StoreError> {
+        let (mut replaced, mut failed) = (Vec::new(), None);
+        let mut next = record.predecessor();
+        while let Some(id) = next.filter(|_| replaced.len() < MAX_CHAIN) {
+            next = match self.find_live(id).await {
+                Ok(Some(record)) => {
+                    let before = record.predecessor();
+                    replaced.push((id, record));
+                    before
+                }
+                Ok(None) => None,
+                Err(error) => {
+                    failed = Some(error);
+                    None
+                }
+            };
+        }
+        for (id, record) in replaced.iter().rev() {
+            if let Err(error) = self.end(*id, cause, Some(record)).await {
+                failed = Some(error);
+            }
+        }
+        match failed {
+            Some(error) if cause == EndCause::Replaced => Err(error),
+            Some(error) => {
+                self.end(id, cause, Some(record)).await?;
+                Err(error)
+            }
+            None => self.end(id, cause, Some(record)).await,
+        }
+    }
+
+    /// Ends a session that a newer cookie of the same client has replaced, as
+    /// [`Sessions::end_chain`] does.
+    pub(crate) async fn end_replaced(&self, id: SessionId) -> Result<(), StoreError> {
+        match self.store().load(id, Freshness::Source).await? {
+            LoadOutcome::Live(record) => self
+                .end_chain(id, &record, EndCause::Replaced)
+                .await
+                .map(drop),
+            LoadOutcome::Ended(_) | LoadOutcome::Absent => Ok(()),
+        }
+    }
+
+    /// Ends all sessions of a subject except `except`, and refuses every sign-in of the subject
+    /// that is in progress. Call this when a password changes or an account is closed.
+    ///
+    /// Copies of the excepted session's cookie stay valid. [`SessionHandle::sign_out_others`] also
+    /// renews the cookie, which makes copies worthless.
+    ///
+    /// ```
+    /// # use session_core::Subject;
+    /// # test_example::alice(async |session| {
+    /// # let sessions = session.sessions();
+    /// # let phone = test_example::sign_in(sessions, "alice").await?;
+    /// let alice = Subject::new("alice")?;
+    /// let ended = sessions.sign_out_everywhere(&alice, session.id().await?).await?;
+    /// assert_eq!(ended, [phone.id().await?.ok_or("no session")?]);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable`. Some sessions may then still be live; calling again is safe. `Config` if
+    /// encryption hides the user's sessions from this server.
+    #[doc(alias = "revoke_all")]
+    pub async fn sign_out_everywhere(
+        &self,
+        subject: &Subject,
+        except: Option<SessionId>,
+    ) -> Result<Vec<SessionId>, StoreError> {
+        // A revoke returns only ids, but the report of what has ended needs more.
+        let list = self.best_effort(self.uninstrumented().sessions_of(subject));
+        let (is_visible, noted) = (
+            self.require_visible(Hidden::Users),
+            self.refuse_adoption_of(subject),
+        );
+        let (is_visible, listed, noted) = join3(is_visible, list, noted).await;
+        is_visible?;
+        let mut listed = listed.unwrap_or_default();
+        listed.retain(|(id, _)| Some(*id) != except);
+        let cause = match except {
+            _ if self.client().by.is_some() => EndCause::Staff,
+            Some(_) => EndCause::SignOutOthers,
+            None => EndCause::SignOutEverywhere,
+        };
+        let store = self.store();
+        let mut attempts = Attempts::new(store.facts());
+        let ended = match store.revoke(subject, except).await {
+            Err(error) if self.repeats_end(&error) && attempts.again() => {
+                let ended = attempts.call(store.revoke(subject, except)).await;
+                let ended = ended.map_err(StoreError::unknown)?;
+                for (id, record) in listed.iter().filter(|(id, _)| !ended.contains(id)) {
+                    self.log_probable_end(cause, *id, Some(record));
+                }
+                ended
+            }
+            result => result?,
+        };
+        for id in &ended {
+            self.report(
+                EventKind::Destroyed(cause),
+                Some(*id),
+                Some(subject.as_str()),
+            );
+        }
+        for (_, record) in &listed {
+            self.end_children_of(record).await;
+        }
+        // Only now, because a store that is too full for the note can still end sessions.
+        noted.map(|()| ended).map_err(StoreError::unknown)
+    }
+
+    /// Ends a session that appears to have [timed out](Self::has_timed_out), unless it has been
+    /// used since. Returns what is left of it.
+    pub(crate) async fn expire(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
+        match self.store().load(id, Freshness::Source).await? {
+            LoadOutcome::Live(record) if self.has_timed_out(&record) => {
+                if self.store().delete(id, Remember::Id).await? {
+                    self.report_end(EventKind::Expired, id, Some(&record));
+                    self.end_children_of(&record).await;
+                }
+                Ok(LoadOutcome::Absent)
+            }
+            loaded => Ok(loaded),
+        }
+    }
+
+    /// Removes the children of a session that has ended, and reports their ends.
+    pub(crate) async fn end_children_of(&self, parent: &Record) {
+        self.end_children(children_of(parent), EndCause::WithOuter)
+            .await;
+    }
+
+    /// Removes children that nobody can open any more, so it does not matter if this fails.
+    pub(crate) async fn end_children(&self, children: Vec<SessionId>, cause: EndCause) {
+        let end = async |id| {
+            if let Ok(Some(record)) = self.find_live(id).await {
+                let _ = self.end_alone(id, cause, Some(&record)).await;
+            }
+        };
+        join_all(children.into_iter().map(end)).await;
+    }
+
+    /// Ends all children of a session but `kept`, and withdraws its code for one more.
+    pub(crate) async fn end_other_children(
+        &self,
+        parent: SessionId,
+        kept: SessionId,
+    ) -> Result<(), SessionError> {
+        let Some(record) = self.find_live(parent).await? else {
+            return Ok(());
+        };
+        let (views, others): (Vec<_>, Vec<_>) =
+            children_of(&record).into_iter().partition(|id| *id == kept);
+        if others.is_empty() && record.get(CODE).is_none() {
+            return Ok(());
+        }
+        let (name, text) = reserved::entry(VIEWS, &views)?;
+        let change = Change::new()
+            .set(name, text)
+            .remove(EntryName::new(IMPERSONATION)?)
+            .remove(EntryName::new(CODE)?);
+        retry::apply(self.store(), parent, &change, &record).await?;
+        self.end_children(others, EndCause::SignOutOthers).await;
+        Ok(())
+    }
+}
