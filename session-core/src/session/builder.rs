@@ -63,7 +63,7 @@ impl Sessions {
                 lacks_key: AtomicBool::new(false),
                 timeouts: None,
                 tokens: OnceLock::new(),
-                former_lifetime: AtomicU64::new(0),
+                legacy_lifetime: AtomicU64::new(0),
                 users: None,
                 visitor_timeouts: Timeouts::new(Timeouts::MAX_ABSOLUTE)
                     .with_idle(Duration::from_secs(14 * 24 * 60 * 60))

@@ -26,11 +26,11 @@ pub struct Presented {
     // Every builder method moves this, which is cheapest up to 128 bytes: hence the compact types.
     pub(crate) tokens: Box<[SessionToken]>,
     /// The session that a signed token identifies.
-    pub(crate) vouched: Option<SessionId>,
+    pub(crate) bearer: Option<SessionId>,
     /// The last confirmation that this token was issued with.
     pub(crate) confirmed_at: Option<Timestamp>,
     /// Tokens under a former name of the cookie. They count only if none of `tokens` is accepted.
-    pub(crate) former: Box<[SessionToken]>,
+    pub(crate) renamed: Box<[SessionToken]>,
     /// The names of the cookie that the tokens belong to, the current one first.
     pub(crate) cookies: Arc<[Box<str>]>,
     /// The cookies of the system that the application used before.
@@ -42,7 +42,7 @@ pub struct Presented {
     pub(crate) leaves_idle: bool,
     pub(crate) is_safe: bool,
     pub(crate) gets_no_cookie: bool,
-    pub(crate) past_copies: bool,
+    pub(crate) bypasses_cache: bool,
     pub(crate) origin: RequestOrigin,
     pub(crate) origin_detail: &'static str,
     pub(crate) compared: Option<Arc<String>>,
@@ -77,7 +77,7 @@ impl Presented {
     #[doc(alias = "bearer")]
     pub fn vouched(id: SessionId) -> Self {
         Self {
-            vouched: Some(id),
+            bearer: Some(id),
             gets_no_cookie: true,
             ..Self::default()
         }
@@ -113,7 +113,7 @@ impl Presented {
         texts: impl IntoIterator<Item = &'a [u8]>,
     ) -> Self {
         let (former, malformed) = decode(format, texts);
-        self.former = former;
+        self.renamed = former;
         self.malformed |= malformed;
         self
     }
@@ -149,7 +149,7 @@ impl Presented {
     #[must_use]
     #[doc(alias = "bypass_cache")]
     pub fn past_copies(mut self, past_copies: bool) -> Self {
-        self.past_copies = past_copies;
+        self.bypasses_cache = past_copies;
         self
     }
 
@@ -196,15 +196,15 @@ impl Presented {
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.tokens.is_empty()
-            && self.former.is_empty()
-            && self.vouched.is_none()
+            && self.renamed.is_empty()
+            && self.bearer.is_none()
             && !self.malformed
     }
 
     /// The only token, if nothing else has a say in the verdict and a cached session will do.
     pub(crate) fn plain_token(&self) -> Option<&SessionToken> {
-        match (&*self.tokens, self.vouched, &self.adoptable, &self.bound) {
-            ([token], None, None, None) if !self.past_copies => Some(token),
+        match (&*self.tokens, self.bearer, &self.adoptable, &self.bound) {
+            ([token], None, None, None) if !self.bypasses_cache => Some(token),
             _ => None,
         }
     }

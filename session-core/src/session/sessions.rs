@@ -49,7 +49,7 @@ pub(crate) struct Shared {
     /// The name of the tokens that are issued for these sessions.
     pub(crate) tokens: OnceLock<String>,
     /// The lifetime of the former system's sessions in milliseconds, or 0 if none are adopted.
-    pub(crate) former_lifetime: AtomicU64,
+    pub(crate) legacy_lifetime: AtomicU64,
     pub(crate) users: Option<Box<dyn AnyUsers>>,
     pub(crate) visitor_timeouts: Timeouts,
     pub(crate) touch_interval: Duration,

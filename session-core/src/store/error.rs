@@ -152,7 +152,7 @@ impl StoreError {
     }
 
     /// Returns whether the store might have accepted a smaller session.
-    pub(crate) const fn is_for_want_of_room(&self) -> bool {
+    pub(crate) const fn is_capacity_error(&self) -> bool {
         matches!(self.kind, ErrorKind::TooLarge | ErrorKind::Full)
     }
 

@@ -16,9 +16,9 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::observe::log::TARGET;
 use crate::session::presented::Presented;
-use crate::session::request::verdict::{FormerCookie, Judgement, Status, Verdict};
+use crate::session::request::verdict::{LegacyCookie, Resolution, Status, Verdict};
 use crate::session::sessions::{self, Sessions};
-use crate::session::stored::entry::fitting;
+use crate::session::stored::entry::within_size;
 use crate::session::stored::reserved::{self, ADOPTED, DEFAULTS};
 use crate::session::stored::timeouts::timeouts;
 use crate::session::users::BoxError;
@@ -57,42 +57,42 @@ impl Presented {
 }
 
 impl Sessions {
-    /// Judges the former system's cookie, after the request's own tokens got the judgement `own`.
-    pub(crate) async fn judge_adoptable(
+    /// Judges the former system's cookie, after the request's own tokens got the resolution `own`.
+    pub(crate) async fn resolve_adoptable(
         &self,
         adoptable: &Adoptable,
-        own: Judgement,
+        own: Resolution,
         presented: &Presented,
         arrival: Arrival,
-    ) -> Result<Judgement, SessionError> {
-        let with = |former_cookie, judgement| Judgement {
-            former_cookie,
-            ..judgement
+    ) -> Result<Resolution, SessionError> {
+        let with = |legacy_cookie, resolution| Resolution {
+            legacy_cookie,
+            ..resolution
         };
         match (own.verdict, &own.status) {
-            (Verdict::Accepted, _) => return Ok(with(FormerCookie::Remove, own)),
+            (Verdict::Accepted, _) => return Ok(with(LegacyCookie::Remove, own)),
             (Verdict::None | Verdict::Unknown, Status::Empty) => {}
             // The client may have a good cookie of ours, which a new one would replace.
             _ => return Ok(own),
         }
-        let Some(adopted) = self.find_former(adoptable).await? else {
-            return Ok(with(FormerCookie::Remove, own));
+        let Some(adopted) = self.find_legacy(adoptable).await? else {
+            return Ok(with(LegacyCookie::Remove, own));
         };
         let token = self.adopt(adopted, &adoptable.adoption, presented).await?;
         let mut derived = presented.clone();
         derived.tokens = Box::new([token.clone()]);
-        derived.former = Box::default();
-        let mut judgement = self.judge_tokens(&derived, arrival).await?;
-        judgement.orphaned = judgement.orphaned.or(own.orphaned);
-        Ok(match judgement.verdict {
-            Verdict::Accepted => with(FormerCookie::Exchange(Box::new(token)), judgement),
-            Verdict::Unknown => with(FormerCookie::Remove, judgement),
-            _ => judgement,
+        derived.renamed = Box::default();
+        let mut resolution = self.resolve_tokens(&derived, arrival).await?;
+        resolution.orphaned = resolution.orphaned.or(own.orphaned);
+        Ok(match resolution.verdict {
+            Verdict::Accepted => with(LegacyCookie::Exchange(Box::new(token)), resolution),
+            Verdict::Unknown => with(LegacyCookie::Remove, resolution),
+            _ => resolution,
         })
     }
 
     /// Calls the hook.
-    async fn find_former(&self, adoptable: &Adoptable) -> Result<Option<Adopted>, StoreError> {
+    async fn find_legacy(&self, adoptable: &Adoptable) -> Result<Option<Adopted>, StoreError> {
         let Adoptable { adoption, cookies } = adoptable;
         let find = async {
             for cookie in cookies {
@@ -229,7 +229,7 @@ impl Sessions {
         own.push(reserved::entry(ADOPTED, &true)?);
 
         let offered = adopted.entries.len() + adopted.invalid;
-        let entries = fitting(adopted.entries.into_iter().take(MAX_ENTRIES).collect(), max);
+        let entries = within_size(adopted.entries.into_iter().take(MAX_ENTRIES).collect(), max);
         if let left_out @ 1.. = offered - entries.len() {
             tracing::warn!(
                 target: TARGET,

@@ -55,7 +55,7 @@ impl Sessions {
     #[doc(hidden)]
     pub fn note_adoption(&self, adoption: &Adoption) {
         let lifetime = whole_millis(adoption.lifetime);
-        (self.shared.former_lifetime).fetch_max(lifetime, Ordering::Relaxed);
+        (self.shared.legacy_lifetime).fetch_max(lifetime, Ordering::Relaxed);
         // The cleanup repeats this, but its first round may be over.
         if let Ok(runtime) = Handle::try_current() {
             let sessions = self.clone();
@@ -71,7 +71,7 @@ impl Sessions {
     /// The store's failure: calling again is safe.
     #[doc(hidden)]
     pub async fn refuse_adoption(&self, user: Option<&Subject>) -> Result<bool, StoreError> {
-        let Some(lifetime) = self.former_lifetime().await? else {
+        let Some(lifetime) = self.legacy_lifetime().await? else {
             return Ok(false);
         };
         let note = user.map_or(Note::Everybody, Note::User);
@@ -81,7 +81,7 @@ impl Sessions {
     /// Refuses to adopt the former sessions of a user who is signed out everywhere. Nearly no
     /// application adopts any, so an announcement in an unreachable shard prevents no sign-out.
     pub(crate) async fn refuse_adoption_of(&self, user: &Subject) -> Result<(), StoreError> {
-        match self.best_effort(self.former_lifetime()).await.flatten() {
+        match self.best_effort(self.legacy_lifetime()).await.flatten() {
             Some(lifetime) => self.write_note(&Note::User(user), lifetime).await,
             None => Ok(()),
         }
@@ -89,7 +89,7 @@ impl Sessions {
 
     /// Announces that this application adopts sessions, if it does. Called by the cleanup.
     pub(crate) async fn announce_adoption(&self) {
-        let Some(lifetime) = self.own_former_lifetime() else {
+        let Some(lifetime) = self.own_legacy_lifetime() else {
             return;
         };
         let (store, life) = (
@@ -123,15 +123,15 @@ impl Sessions {
     }
 
     /// The time after which no former session is left; `None` if none are adopted.
-    async fn former_lifetime(&self) -> Result<Option<Duration>, StoreError> {
-        match self.own_former_lifetime() {
+    async fn legacy_lifetime(&self) -> Result<Option<Duration>, StoreError> {
+        match self.own_legacy_lifetime() {
             None => self.announced().await,
             own => Ok(own),
         }
     }
 
-    fn own_former_lifetime(&self) -> Option<Duration> {
-        let millis = self.shared.former_lifetime.load(Ordering::Relaxed);
+    fn own_legacy_lifetime(&self) -> Option<Duration> {
+        let millis = self.shared.legacy_lifetime.load(Ordering::Relaxed);
         (millis > 0).then(|| Duration::from_millis(millis))
     }
 

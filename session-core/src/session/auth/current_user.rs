@@ -167,7 +167,7 @@ impl SessionHandle {
                 if checked == Checked::ImpersonatedUserGone {
                     self.return_to_impersonator().await?;
                 }
-                self.state(|state| state.note_checked(live.id, checked));
+                self.state(|state| state.mark_checked(live.id, checked));
                 checked
             }
         };

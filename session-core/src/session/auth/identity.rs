@@ -27,7 +27,7 @@ impl SessionHandle {
         // A confirmation revokes earlier cookies, but not the tokens that a thief got with them. So
         // a token has only the confirmations from before it was issued.
         let presented = &self.opened().presented;
-        let counts = |at| presented.vouched.is_none() || Some(at) <= presented.confirmed_at;
+        let counts = |at| presented.bearer.is_none() || Some(at) <= presented.confirmed_at;
         Ok(self.state(|state| {
             let live = state.live()?;
             Some(Identity {

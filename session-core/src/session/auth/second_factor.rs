@@ -238,7 +238,7 @@ impl SessionHandle {
                 // There is no cookie to renew, or it was replaced: the ticket gets a session of its
                 // own.
                 Ok(false) | Err(SessionError::Conflict | SessionError::Ended) => {}
-                Err(SessionError::Store(error)) if error.is_for_want_of_room() => {}
+                Err(SessionError::Store(error)) if error.is_capacity_error() => {}
                 Err(error) => return Err(error),
             }
             session.state(|state| {

@@ -220,7 +220,7 @@ impl SessionHandle {
             admitted = self.admit(&sign_in, &before).await;
         }
         if let Err(SessionError::Store(error)) = &admitted
-            && error.is_for_want_of_room()
+            && error.is_capacity_error()
             && before.has_entries()
         {
             // Entries of the previous session, perhaps planted, must not prevent a sign-in.

@@ -6,7 +6,7 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::{State, visible_entries};
-use crate::session::stored::entry::fitting;
+use crate::session::stored::entry::within_size;
 use crate::session::stored::link::ChildLink;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, PARENT};
@@ -86,9 +86,9 @@ impl SessionHandle {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
                 let record = live.as_ref().map(|(_, record)| record);
                 let keep = if is_impersonating { Keep::None } else { keep };
-                let kept = fitting(keep.of(visible_entries(record, &state.pending)), max);
+                let kept = within_size(keep.of(visible_entries(record, &state.pending)), max);
                 state.orphaned = live.or(state.orphaned.take());
-                state.note_sign_out();
+                state.mark_signed_out();
                 let set = |change: Change, (name, text)| change.set(name, text);
                 state.pending = kept.into_iter().fold(Change::new(), set);
                 state.orphaned.clone()
@@ -100,7 +100,7 @@ impl SessionHandle {
                 // An old cookie does that too: the response with the new one may have been lost.
                 if let Some(link) = reserved::read::<ChildLink>(&record, PARENT)
                     && link.actor.is_some()
-                    && let Some(own) = sessions.find_live(link.parent).await?
+                    && let Some(own) = sessions.find_unchecked(link.parent).await?
                     && (is_impersonating || link.is_confirmed_by(&own, id))
                 {
                     sessions
@@ -179,7 +179,7 @@ impl SessionHandle {
     /// Returns whether no newer cookie has replaced the presented one, as far as the store can say.
     async fn has_newest_cookie(&self, live: &Live) -> bool {
         let sessions = self.sessions();
-        let Ok(Some(record)) = sessions.find_live(live.id).await else {
+        let Ok(Some(record)) = sessions.find_unchecked(live.id).await else {
             return false;
         };
         matches!(
@@ -209,9 +209,9 @@ impl SessionHandle {
             let (subject, live) = session.signed_in_as_self()?;
             let sessions = session.sessions();
             let ended = sessions.sign_out_everywhere(&subject, None).await?;
-            session.state(State::note_sign_out);
+            session.state(State::mark_signed_out);
             if let Some(id) = live.record.predecessor()
-                && let Some(record) = sessions.find_live(id).await?
+                && let Some(record) = sessions.find_unchecked(id).await?
             {
                 sessions.end_chain(id, &record, EndCause::Replaced).await?;
             }

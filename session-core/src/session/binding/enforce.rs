@@ -14,7 +14,7 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::presented::{MAX_PRESENTED, Presented};
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::verdict::{Judgement, Status, Verdict};
+use crate::session::request::verdict::{Resolution, Status, Verdict};
 use crate::session::sessions::Sessions;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, BOUND, BOUND_FROM};
@@ -89,17 +89,17 @@ impl Live {
 }
 
 impl Sessions {
-    /// Withdraws the session of a `judgement` unless the request has the proof that it needs. If
-    /// the request has to be tried again, its session stays [`Status::NotLoaded`].
+    /// Withdraws the session of a `resolution` unless the request has the proof that it needs. If
+    /// the request has to be tried again, its session stays [`Status::AwaitingProof`].
     pub(crate) async fn enforce_binding(
         &self,
         cookies: &BoundCookies,
-        mut judgement: Judgement,
+        mut resolution: Resolution,
         presented: &Presented,
         arrival: Arrival,
-    ) -> Result<Judgement, SessionError> {
-        let Status::Live(live) = &mut judgement.status else {
-            return Ok(judgement);
+    ) -> Result<Resolution, SessionError> {
+        let Status::Live(live) = &mut resolution.status else {
+            return Ok(resolution);
         };
         let (holder, at) = (live.key_holder(), self.time_of(arrival).await);
         let load = async |freshness| match self.store().load(holder, freshness).await? {
@@ -117,7 +117,7 @@ impl Sessions {
             _ => load(Freshness::Source).await?,
         };
         let Some(record) = record else {
-            return Ok(Judgement::none(
+            return Ok(Resolution::none(
                 Verdict::Unknown,
                 Some(Status::Ended),
                 presented,
@@ -125,26 +125,26 @@ impl Sessions {
         };
 
         let status = match (cookies.proof_for(&record, at), cookies.without_proof) {
-            (Proof::NotNeeded, _) => return Ok(judgement),
+            (Proof::NotNeeded, _) => return Ok(resolution),
             (Proof::Valid, _) => {
                 let noted = self.require_proof_soon(holder, &record).await;
                 if let Some(noted) = noted.filter(|_| holder == live.id) {
                     live.record = noted;
                 }
-                judgement.proven = Some(holder);
-                return Ok(judgement);
+                resolution.proven = Some(holder);
+                return Ok(resolution);
             }
-            (Proof::Unknown, _) | (_, WithoutProof::Retry) => Status::NotLoaded,
+            (Proof::Unknown, _) | (_, WithoutProof::Retry) => Status::AwaitingProof,
             (_, WithoutProof::Anonymous) if !presented.gets_no_cookie => Status::Empty,
             _ => Status::Transient,
         };
-        if !matches!(status, Status::NotLoaded) {
+        if !matches!(status, Status::AwaitingProof) {
             self.report_for_record(EventKind::Unproven, live.id, &live.record);
         }
         // As with an outdated cookie, a sign-out ends the session and a sign-in replaces it.
-        judgement.orphaned = Some((live.id, live.record.clone()));
-        (judgement.verdict, judgement.status) = (Verdict::Unproven, status);
-        Ok(judgement)
+        resolution.orphaned = Some((live.id, live.record.clone()));
+        (resolution.verdict, resolution.status) = (Verdict::Unproven, status);
+        Ok(resolution)
     }
 
     /// Begins to enforce a binding when its cookie first comes back: before that, the response to

@@ -37,12 +37,12 @@ impl fmt::Debug for OldSession {
     }
 }
 
-type Found = Result<Option<OldSession>, BoxError>;
+type TokenCheck = Result<Option<OldSession>, BoxError>;
 
 /// The peer's store, as a function from its cookie to the session.
 #[derive(Clone)]
 pub struct OldStore {
-    find: Arc<dyn Fn(String) -> BoxFuture<'static, Found> + Send + Sync>,
+    find: Arc<dyn Fn(String) -> BoxFuture<'static, TokenCheck> + Send + Sync>,
     lifetime: Duration,
 }
 
@@ -56,7 +56,7 @@ impl OldStore {
     /// Takes the arguments of [`Adoption::new`].
     pub fn new<F>(lifetime: Duration, find: impl Fn(String) -> F + Send + Sync + 'static) -> Self
     where
-        F: Future<Output = Found> + Send + 'static,
+        F: Future<Output = TokenCheck> + Send + 'static,
     {
         Self {
             find: Arc::new(move |cookie| find(cookie).boxed()),

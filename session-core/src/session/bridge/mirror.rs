@@ -118,7 +118,7 @@ impl Mirror {
         if let Some(live) = live {
             match Box::pin(session.fresh_record(&live)).await? {
                 Some(record) => session.state(|state| state.refresh(live.id, record)),
-                None => session.state(|state| state.note_ended(live.id)),
+                None => session.state(|state| state.mark_ended(live.id)),
             }
         }
         let snapshot = self.id().is_none().then(Arc::default);

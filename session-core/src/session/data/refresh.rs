@@ -36,7 +36,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Serialize, Deserialize)]
-struct Lease {
+struct RefreshLock {
     holder: u64,
     until: Timestamp,
 }
@@ -171,7 +171,7 @@ impl Attempt {
     /// Tries to write the lease. The next read shows whether that worked.
     async fn claim(&self, live: &Live, now: Timestamp, attempt: u32) -> Result<(), SessionError> {
         let (holder, until) = (self.holder, now + LEASE_LIFE);
-        let lease = encode(LEASE, &Lease { holder, until })?;
+        let lease = encode(LEASE, &RefreshLock { holder, until })?;
         let change = Change::new().set(self.lease.clone(), lease);
         let change = change.guarded_by(live.record.revision());
         match self.session.apply(live, change).await {
@@ -264,7 +264,7 @@ impl Attempt {
         self.session.apply(&live, change).await
     }
 
-    fn lease_in(&self, live: &Live) -> Option<Lease> {
+    fn lease_in(&self, live: &Live) -> Option<RefreshLock> {
         reserved::read(&live.record, self.lease.as_str())
     }
 }

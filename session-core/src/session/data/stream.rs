@@ -38,7 +38,11 @@ impl SessionHandle {
             let live = match session.state(|state| state.status.clone()) {
                 Status::Live(live) => live,
                 Status::Ended => return Err(SessionError::Ended),
-                Status::NotLoaded | Status::Empty | Status::Transient | Status::Superseded => {
+                Status::NotLoaded
+                | Status::AwaitingProof
+                | Status::Empty
+                | Status::Transient
+                | Status::Superseded => {
                     return Ok(());
                 }
             };
@@ -58,7 +62,7 @@ impl SessionHandle {
                 }
             };
             let touched = touched.await;
-            touched.map_err(|error| session.note_end(error, Some(live.id)))
+            touched.map_err(|error| session.record_refusal(error, Some(live.id)))
         })
         .await
     }

@@ -120,7 +120,7 @@ impl SessionHandle {
             match applied {
                 Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
                 Err(SessionError::Conflict) => {}
-                Err(error) => return Err(self.note_end(error, Some(id))),
+                Err(error) => return Err(self.record_refusal(error, Some(id))),
                 Ok(_) => return Ok(value),
             }
             live = self.reload().await?;
@@ -171,9 +171,11 @@ impl SessionHandle {
         self.state(|state| match &state.status {
             Status::Live(live) => Ok(live.clone()),
             Status::Superseded => Err(SessionError::Superseded),
-            Status::NotLoaded | Status::Empty | Status::Transient | Status::Ended => {
-                Err(SessionError::Ended)
-            }
+            Status::NotLoaded
+            | Status::AwaitingProof
+            | Status::Empty
+            | Status::Transient
+            | Status::Ended => Err(SessionError::Ended),
         })
     }
 
@@ -192,7 +194,7 @@ impl SessionHandle {
                     .ok_or(SessionError::Ended)
             }
             LoadOutcome::Ended(_) | LoadOutcome::Absent => {
-                Err(self.note_end(SessionError::Ended, Some(live.id)))
+                Err(self.record_refusal(SessionError::Ended, Some(live.id)))
             }
         }
     }

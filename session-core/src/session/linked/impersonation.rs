@@ -89,7 +89,7 @@ impl SessionHandle {
         if let Err(error) = self.apply(&own, change).await {
             let sessions = self.sessions();
             let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
-            return Err(self.note_end(error, Some(own.id)));
+            return Err(self.record_refusal(error, Some(own.id)));
         }
         // The commit would do this, but it only sees the new session.
         self.settle_predecessor().await;
@@ -165,12 +165,12 @@ impl SessionHandle {
             let own = match loaded.await? {
                 // This request may have been let in just before the impersonation was revoked.
                 LoadOutcome::Live(own) if link.is_confirmed_by(&own, impersonation.id) => own,
-                _ => return Err(self.note_end(SessionError::Ended, Some(impersonation.id))),
+                _ => return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id))),
             };
             let is_newest =
                 |state| matches!(state, SecretState::Unpresented | SecretState::Current);
             let Some(newest) = own.slots().filter(|slot| is_newest(slot.state)).last() else {
-                return Err(self.note_end(SessionError::Ended, Some(impersonation.id)));
+                return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id)));
             };
             // The browser has lost the cookie of the impersonator's own session. So that session
             // gets a new secret, and copies of the old cookie stop working.
@@ -202,7 +202,7 @@ impl SessionHandle {
                 }
                 ApplyOutcome::Conflict => {}
                 ApplyOutcome::Absent => {
-                    return Err(self.note_end(SessionError::Ended, Some(impersonation.id)));
+                    return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id)));
                 }
             }
         }

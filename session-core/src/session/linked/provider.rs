@@ -159,7 +159,7 @@ impl Sessions {
     pub async fn sign_out_by_provider(&self, named: &ProviderSession) -> Result<usize, StoreError> {
         self.require_visible(Hidden::Values).await?;
         // A full store can still end sessions.
-        let noted = match self.note_logout(named).await {
+        let noted = match self.record_logout(named).await {
             Err(error) if error.kind() != ErrorKind::Full => return Err(error),
             noted => noted,
         };
@@ -176,7 +176,7 @@ impl Sessions {
         noted.map(|()| ended)
     }
 
-    async fn note_logout(&self, named: &ProviderSession) -> Result<(), StoreError> {
+    async fn record_logout(&self, named: &ProviderSession) -> Result<(), StoreError> {
         // Times are whole milliseconds, and this one must be later than that of any earlier ticket.
         if let Some(tick) = self.timer(Duration::from_millis(1)) {
             tick.await;
@@ -213,7 +213,7 @@ impl Sessions {
                     continue;
                 }
                 // Lists leave out what a session holds, but observers are given it.
-                if let Some(record) = self.find_live(id).await?
+                if let Some(record) = self.find_unchecked(id).await?
                     && self.end_chain(id, &record, EndCause::Provider).await?
                 {
                     ended += 1;

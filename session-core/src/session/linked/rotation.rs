@@ -147,7 +147,7 @@ impl SessionHandle {
                         }
                         Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
                         Err(SessionError::Conflict) => {}
-                        Err(error) => return Err(self.note_end(error, Some(live.id))),
+                        Err(error) => return Err(self.record_refusal(error, Some(live.id))),
                     }
                 }
                 // The record may be a stale cached copy, so the source is read first.
@@ -163,7 +163,7 @@ impl SessionHandle {
                     sessions
                         .end(live.id, EndCause::ReuseSuspected, Some(&live.record))
                         .await?;
-                    self.state(|state| state.note_ended(live.id));
+                    self.state(|state| state.mark_ended(live.id));
                     return Err(SessionError::Reused);
                 }
             }

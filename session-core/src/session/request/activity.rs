@@ -92,7 +92,7 @@ impl SessionHandle {
                     session.state(|state| state.shorten_cookie(life));
                     Ok(())
                 }
-                Err(error) => Err(session.note_end(error, Some(live.id))),
+                Err(error) => Err(session.record_refusal(error, Some(live.id))),
             }
         })
         .await
@@ -168,7 +168,7 @@ impl SessionHandle {
                 // Pending edits are refused at the commit, which tells the client.
                 session.state(|state| {
                     if !state.pending.has_edits() {
-                        state.note_ended(live.id);
+                        state.mark_ended(live.id);
                     }
                 });
             }

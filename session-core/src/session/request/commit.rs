@@ -183,7 +183,7 @@ impl SessionHandle {
         let outcome = match written {
             Ok(()) => CommitOutcome::Done,
             Err(error @ SessionError::Ended) => {
-                self.note_end(error, live.map(|live| live.id));
+                self.record_refusal(error, live.map(|live| live.id));
                 CommitOutcome::Ended
             }
             Err(SessionError::Store(error)) => CommitOutcome::Failed(error),
@@ -213,9 +213,9 @@ impl SessionHandle {
             has_changed: state.has_changed,
             is_signed_in: state.saw_subject,
             has_token: state.has_token,
-            is_unproven: state.is_unproven,
+            is_unproven: state.lacks_bound_cookie,
             binding_challenge: self.binding_challenge(state),
-            removes_former_cookie: state.removes_former_cookie
+            removes_former_cookie: state.removes_legacy_cookie
                 && self.opened().presented.adoptable.is_some(),
         }
     }
@@ -253,18 +253,26 @@ impl SessionHandle {
         match self.state(|state| state.status.clone()) {
             Status::Superseded => return Err(SessionError::Superseded),
             Status::Ended => return Err(SessionError::Ended),
-            Status::NotLoaded | Status::Empty | Status::Transient | Status::Live(_) => {}
+            Status::NotLoaded
+            | Status::AwaitingProof
+            | Status::Empty
+            | Status::Transient
+            | Status::Live(_) => {}
         }
         let id = self.state(|state| state.live().map(|live| live.id));
         self.store_pending()
             .await
-            .map_err(|error| self.note_end(error, id))
+            .map_err(|error| self.record_refusal(error, id))
     }
 
     /// Records the end of the session `id` if `error` reports it.
-    pub(crate) fn note_end(&self, error: SessionError, id: Option<SessionId>) -> SessionError {
+    pub(crate) fn record_refusal(
+        &self,
+        error: SessionError,
+        id: Option<SessionId>,
+    ) -> SessionError {
         if let (SessionError::Ended, Some(id)) = (&error, id) {
-            self.state(|state| state.note_ended(id));
+            self.state(|state| state.mark_ended(id));
             self.sessions()
                 .report(EventKind::WriteRefused, Some(id), None);
         }
@@ -291,9 +299,9 @@ impl SessionHandle {
         change = self.with_use_at(change, live, now);
         if !change.is_empty() {
             match self.apply(live, change).await {
-                Ok(record) => self.note_renewal(live, renewal, &record),
+                Ok(record) => self.record_renewal(live, renewal, &record),
                 Err(SessionError::Ended) if !matters => {
-                    self.state(|state| state.note_ended(live.id));
+                    self.state(|state| state.mark_ended(live.id));
                 }
                 Err(_) if !matters => return Ok(()),
                 Err(error) => return Err(error),
@@ -305,7 +313,7 @@ impl SessionHandle {
         Ok(())
     }
 
-    fn note_renewal(&self, live: &Live, renewal: Option<SessionSecret>, record: &Record) {
+    fn record_renewal(&self, live: &Live, renewal: Option<SessionSecret>, record: &Record) {
         let minted = renewal.filter(|secret| record.slots().any(|slot| slot.hash == secret.hash()));
         if let Some(secret) = minted {
             let token = SessionToken {
@@ -346,7 +354,9 @@ impl SessionHandle {
                 }
             }
             Status::Ended => Err(SessionError::Ended),
-            Status::NotLoaded | Status::Transient | Status::Superseded => Ok(()),
+            Status::NotLoaded | Status::AwaitingProof | Status::Transient | Status::Superseded => {
+                Ok(())
+            }
         };
         if stored.is_err() {
             // The edits are pending again, ahead of those that were made since.

@@ -9,7 +9,7 @@ use tokio::sync::SemaphorePermit;
 
 use super::lazy::{Lazy, Opened};
 use super::state::State;
-use super::verdict::{Judgement, Status, Verdict};
+use super::verdict::{Resolution, Status, Verdict};
 use crate::id::SessionId;
 use crate::limits::{Size, TooLarge, check_limit};
 use crate::name::EntryName;
@@ -266,8 +266,8 @@ impl SessionHandle {
         // Otherwise a task that opens one session after another in memory would never yield.
         tokio::task::coop::consume_budget().await;
         let (opened, arrival) = (self.opened(), self.inner.arrival);
-        if let Some(judgement) = opened.sessions.accept_now(&opened.presented, arrival) {
-            return self.note_judgement(judgement);
+        if let Some(resolution) = opened.sessions.accept_now(&opened.presented, arrival) {
+            return self.take_resolution(resolution);
         }
         // Boxed, so that the futures of handlers and of the layer stay small.
         Box::pin(self.load_once()).await
@@ -279,18 +279,18 @@ impl SessionHandle {
         if self.was_loaded() {
             return Ok(());
         }
-        let judgement = opened.sessions.judge(&opened.presented, arrival).await?;
-        self.note_judgement(judgement)
+        let resolution = opened.sessions.resolve(&opened.presented, arrival).await?;
+        self.take_resolution(resolution)
     }
 
-    fn note_judgement(&self, judgement: Judgement) -> Result<(), SessionError> {
+    fn take_resolution(&self, resolution: Resolution) -> Result<(), SessionError> {
         self.state(|state| {
             // Neither a sign-in nor `accept_now` waits for a load, so either may have been faster.
-            if matches!(state.status, Status::NotLoaded) {
-                state.open(judgement);
+            if matches!(state.status, Status::NotLoaded | Status::AwaitingProof) {
+                state.open(resolution);
             }
             match state.status {
-                Status::NotLoaded => Err(SessionError::Unproven),
+                Status::AwaitingProof => Err(SessionError::Unproven),
                 _ => Ok(()),
             }
         })
@@ -302,7 +302,7 @@ impl SessionHandle {
     }
 
     pub(crate) fn was_loaded(&self) -> bool {
-        self.state(|state| !matches!(state.status, Status::NotLoaded))
+        self.state(|state| !matches!(state.status, Status::NotLoaded | Status::AwaitingProof))
     }
 
     pub(crate) fn state<R>(&self, read: impl FnOnce(&mut State) -> R) -> R {

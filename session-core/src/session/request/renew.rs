@@ -56,7 +56,11 @@ impl SessionHandle {
         }
         let live = match self.state(|state| state.status.clone()) {
             Status::Live(live) => live,
-            Status::NotLoaded | Status::Empty | Status::Transient | Status::Superseded => {
+            Status::NotLoaded
+            | Status::AwaitingProof
+            | Status::Empty
+            | Status::Transient
+            | Status::Superseded => {
                 return Ok(false);
             }
             Status::Ended => return Err(SessionError::Ended),

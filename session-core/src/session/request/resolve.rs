@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::verdict::{Judgement, Status, Verdict};
+use super::verdict::{Resolution, Status, Verdict};
 use crate::id::SessionId;
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
@@ -40,7 +40,7 @@ use crate::token::SessionToken;
 const LONGEST_REQUEST: Duration = Duration::from_secs(10 * 60);
 
 /// What one token turned out to be.
-enum Found {
+enum TokenCheck {
     Accepted(Live),
     /// Replaced less than a minute ago, with the record of its session if that is still live.
     Superseded(SessionId, Option<Record>),
@@ -52,7 +52,7 @@ enum Found {
     Uncertain,
 }
 
-impl Found {
+impl TokenCheck {
     /// Judges a token by the time at which the request arrived. But a revoked secret is refused
     /// even to requests in progress.
     fn of(token: &SessionToken, record: Record, arrived_at: Timestamp) -> Self {
@@ -96,8 +96,8 @@ impl Found {
 impl Sessions {
     /// Accepts the usual request without waiting: one cookie with a secret that nothing has
     /// replaced, for a plain session that the store has at hand. Returns `None` for anything that
-    /// [`judge`](Self::judge) might refuse, which then decides.
-    pub(crate) fn accept_now(&self, presented: &Presented, arrival: Arrival) -> Option<Judgement> {
+    /// [`resolve`](Self::resolve) might refuse, which then decides.
+    pub(crate) fn accept_now(&self, presented: &Presented, arrival: Arrival) -> Option<Resolution> {
         let token = presented.plain_token()?;
         self.require_key().ok()?;
         let record = self.store().load_now(token.id)?;
@@ -110,51 +110,52 @@ impl Sessions {
         }
         // A secret that is accepted in the last millisecond of all is accepted at any earlier time,
         // so the time of arrival does not matter.
-        match Found::of(token, record, Timestamp::MAX - Duration::from_millis(1)) {
-            Found::Accepted(live) if live.link.is_none() => Some(Judgement::accepted(live)),
+        match TokenCheck::of(token, record, Timestamp::MAX - Duration::from_millis(1)) {
+            TokenCheck::Accepted(live) if live.link.is_none() => Some(Resolution::accepted(live)),
             _ => None,
         }
     }
 
     /// Judges all that a request presents.
-    pub(crate) async fn judge(
+    pub(crate) async fn resolve(
         &self,
         presented: &Presented,
         arrival: Arrival,
-    ) -> Result<Judgement, SessionError> {
-        let mut judgement = self.judge_tokens(presented, arrival).await?;
+    ) -> Result<Resolution, SessionError> {
+        let mut resolution = self.resolve_tokens(presented, arrival).await?;
         // Both are boxed, because they are optional, and would make the future of every load
         // larger.
         if let Some(it) = &presented.adoptable {
-            judgement = Box::pin(self.judge_adoptable(it, judgement, presented, arrival)).await?;
+            resolution =
+                Box::pin(self.resolve_adoptable(it, resolution, presented, arrival)).await?;
         }
         if let Some(it) = &presented.bound {
-            judgement = Box::pin(self.enforce_binding(it, judgement, presented, arrival)).await?;
+            resolution = Box::pin(self.enforce_binding(it, resolution, presented, arrival)).await?;
         }
-        Ok(judgement)
+        Ok(resolution)
     }
 
     /// Judges all tokens of a request by the time at which it arrived: a secret that was acceptable
     /// then stays acceptable for the request.
-    pub(crate) async fn judge_tokens(
+    pub(crate) async fn resolve_tokens(
         &self,
         presented: &Presented,
         arrival: Arrival,
-    ) -> Result<Judgement, SessionError> {
+    ) -> Result<Resolution, SessionError> {
         if presented.is_empty() {
-            return Ok(Judgement::none(Verdict::None, None, presented));
+            return Ok(Resolution::none(Verdict::None, None, presented));
         }
         self.require_key()?;
         let arrived_at = self.time_of(arrival).await;
-        let freshness = if presented.past_copies {
+        let freshness = if presented.bypasses_cache {
             Freshness::Source
         } else {
             Freshness::Any
         };
-        if let Some(id) = presented.vouched {
-            let live = self.find_vouched(id, presented, freshness).await?;
-            let none = || Judgement::none(Verdict::Unknown, None, presented);
-            return Ok(live.map_or_else(none, Judgement::accepted));
+        if let Some(id) = presented.bearer {
+            let live = self.find_by_bearer(id, presented, freshness).await?;
+            let none = || Resolution::none(Verdict::Unknown, None, presented);
+            return Ok(live.map_or_else(none, Resolution::accepted));
         }
         let now = self.now();
         // The store may have forgotten by now what replaced the secret since the request arrived.
@@ -162,28 +163,28 @@ impl Sessions {
         let arrived_at = arrived_at.max(now - LONGEST_REQUEST);
         let only = match &*presented.tokens {
             [only] => match self.find(only, presented, arrived_at, freshness).await {
-                Ok(Found::Accepted(live)) => return Ok(Judgement::accepted(live)),
+                Ok(TokenCheck::Accepted(live)) => return Ok(Resolution::accepted(live)),
                 found => Some(found),
             },
             _ => None,
         };
         // Boxed, because it is rare, and would make the future of every load larger.
-        Box::pin(self.judge_all(presented, only, arrived_at, is_late, freshness)).await
+        Box::pin(self.resolve_all(presented, only, arrived_at, is_late, freshness)).await
     }
 
     /// Judges a request with several tokens, or with one that is not accepted. `only` is what was
     /// found for that one.
-    async fn judge_all(
+    async fn resolve_all(
         &self,
         presented: &Presented,
-        mut only: Option<Result<Found, StoreError>>,
+        mut only: Option<Result<TokenCheck, StoreError>>,
         arrived_at: Timestamp,
         is_late: bool,
         freshness: Freshness,
-    ) -> Result<Judgement, SessionError> {
+    ) -> Result<Resolution, SessionError> {
         let (mut superseded, mut orphaned) = (None, None);
         let (mut failed, mut is_uncertain, mut has_ended) = (None, false, false);
-        for tokens in [&presented.tokens, &presented.former] {
+        for tokens in [&presented.tokens, &presented.renamed] {
             // Browsers send all cookies of a name that fit, and another site of the domain may have
             // planted one.
             let (mut accepted, mut reused) = (None::<Live>, Vec::new());
@@ -194,20 +195,20 @@ impl Sessions {
             };
             for found in all {
                 match found {
-                    Ok(Found::Accepted(live)) => accepted = Some(self.latest(accepted, live)),
-                    Ok(Found::Superseded(id, record)) => {
+                    Ok(TokenCheck::Accepted(live)) => accepted = Some(self.latest(accepted, live)),
+                    Ok(TokenCheck::Superseded(id, record)) => {
                         superseded = Some(id);
                         orphaned = record.map(|record| (id, record)).or(orphaned);
                     }
-                    Ok(Found::Reused(id, record)) => reused.push((id, record)),
-                    Ok(Found::Ended) => has_ended = true,
-                    Ok(Found::Uncertain) => is_uncertain = true,
-                    Ok(Found::Unknown) => {}
+                    Ok(TokenCheck::Reused(id, record)) => reused.push((id, record)),
+                    Ok(TokenCheck::Ended) => has_ended = true,
+                    Ok(TokenCheck::Uncertain) => is_uncertain = true,
+                    Ok(TokenCheck::Unknown) => {}
                     Err(error) => failed = Some(error),
                 }
             }
             if let Some(live) = accepted {
-                return Ok(Judgement::accepted(live));
+                return Ok(Resolution::accepted(live));
             }
             // The cookie that could not be judged may be the good one: an outage is not a sign-out.
             if let Some(error) = failed {
@@ -244,22 +245,22 @@ impl Sessions {
             (EventKind::UnknownToken, Verdict::Unknown, None)
         };
         self.report(event, superseded, None);
-        Ok(Judgement {
+        Ok(Resolution {
             orphaned,
-            ..Judgement::none(verdict, refusal, presented)
+            ..Resolution::none(verdict, refusal, presented)
         })
     }
 
     /// Finds the session that a signed token identifies. If a part of the store does not respond,
     /// this is an error: an API client retries, whereas a page would continue without its session.
-    async fn find_vouched(
+    async fn find_by_bearer(
         &self,
         id: SessionId,
         presented: &Presented,
         freshness: Freshness,
     ) -> Result<Option<Live>, SessionError> {
         let live = match self.load(id, freshness, Some(presented)).await {
-            Ok(LoadOutcome::Live(record)) => match Live::vouched(id, record) {
+            Ok(LoadOutcome::Live(record)) => match Live::of_bearer(id, record) {
                 // No tokens are issued to an impersonator.
                 Some(live)
                     if live.actor().is_none() && self.is_linked(&live, freshness).await? =>
@@ -294,46 +295,50 @@ impl Sessions {
         presented: &Presented,
         arrived_at: Timestamp,
         freshness: Freshness,
-    ) -> Result<Found, StoreError> {
+    ) -> Result<TokenCheck, StoreError> {
         let mut from = freshness;
         let found = loop {
             let found = match self.load(token.id, from, Some(presented)).await {
-                Ok(LoadOutcome::Live(record)) => Found::of(token, record, arrived_at),
+                Ok(LoadOutcome::Live(record)) => TokenCheck::of(token, record, arrived_at),
                 // A store reports a session as absent only after a read from the source.
-                Ok(LoadOutcome::Absent) => return Ok(Found::Unknown),
+                Ok(LoadOutcome::Absent) => return Ok(TokenCheck::Unknown),
                 Ok(LoadOutcome::Ended(ended)) => {
-                    return Ok(Found::ended(token, &ended, arrived_at));
+                    return Ok(TokenCheck::ended(token, &ended, arrived_at));
                 }
                 Err(error) => return self.after_failed_load(token.id, error),
             };
             // Likewise, a secret is only rejected after a read from the source.
-            if matches!(found, Found::Accepted(_)) || from == Freshness::Source {
+            if matches!(found, TokenCheck::Accepted(_)) || from == Freshness::Source {
                 break found;
             }
             from = Freshness::Source;
         };
         if (found.record()).is_some_and(|record| !is_of_cookie(record, presented)) {
-            return Ok(Found::Unknown);
+            return Ok(TokenCheck::Unknown);
         }
-        let Found::Accepted(live) = &found else {
+        let TokenCheck::Accepted(live) = &found else {
             return Ok(found);
         };
         match self.is_linked(live, freshness).await {
             Ok(true) => Ok(found),
-            Ok(false) => Ok(Found::Unknown),
-            Err(error) if error.kind() == ErrorKind::Uncertain => Ok(Found::Uncertain),
+            Ok(false) => Ok(TokenCheck::Unknown),
+            Err(error) if error.kind() == ErrorKind::Uncertain => Ok(TokenCheck::Uncertain),
             Err(error) => Err(error),
         }
     }
 
     /// Decides whether a request goes on although its session could not be loaded.
-    fn after_failed_load(&self, id: SessionId, error: StoreError) -> Result<Found, StoreError> {
+    fn after_failed_load(
+        &self,
+        id: SessionId,
+        error: StoreError,
+    ) -> Result<TokenCheck, StoreError> {
         if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) {
             self.report(EventKind::Unreadable, Some(id), None);
         }
         match error.kind() {
-            ErrorKind::Uncertain => Ok(Found::Uncertain),
-            _ if self.starts_anew_after(&error) => Ok(Found::Unknown),
+            ErrorKind::Uncertain => Ok(TokenCheck::Uncertain),
+            _ if self.starts_anew_after(&error) => Ok(TokenCheck::Unknown),
             _ => Err(error),
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::verdict::{FormerCookie, Judgement, Status, Verdict};
+use super::verdict::{LegacyCookie, Resolution, Status, Verdict};
 use crate::id::SessionId;
 use crate::limits::Timeouts;
 use crate::name::{EntryName, Subject, is_reserved};
@@ -61,11 +61,11 @@ pub(crate) struct State {
     pub(crate) pending: Change,
     pub(crate) cookie: CookieAction,
     /// `true` if the client no longer needs the cookie of the former session system.
-    pub(crate) removes_former_cookie: bool,
+    pub(crate) removes_legacy_cookie: bool,
     /// The session whose bound cookie the request has.
     pub(crate) proven: Option<SessionId>,
     /// `true` if the request lacks the bound cookie that its session requires.
-    pub(crate) is_unproven: bool,
+    pub(crate) lacks_bound_cookie: bool,
     /// `true` if this request created its session.
     pub(crate) is_new: bool,
     pub(crate) committed: bool,
@@ -97,9 +97,9 @@ impl State {
             orphaned: None,
             pending: Change::new(),
             cookie: CookieAction::Keep,
-            removes_former_cookie: false,
+            removes_legacy_cookie: false,
             proven: None,
-            is_unproven: false,
+            lacks_bound_cookie: false,
             is_new: false,
             committed,
             has_changed: false,
@@ -115,20 +115,20 @@ impl State {
     }
 
     /// Sets the session that the presented tokens open.
-    pub(crate) fn open(&mut self, judgement: Judgement) {
-        self.verdict = judgement.verdict;
-        self.status = judgement.status;
-        self.orphaned = judgement.orphaned;
-        self.proven = judgement.proven;
-        self.is_unproven = judgement.verdict == Verdict::Unproven;
+    pub(crate) fn open(&mut self, resolution: Resolution) {
+        self.verdict = resolution.verdict;
+        self.status = resolution.status;
+        self.orphaned = resolution.orphaned;
+        self.proven = resolution.proven;
+        self.lacks_bound_cookie = resolution.verdict == Verdict::Unproven;
         self.saw_subject |= self.live().is_some_and(|live| live.subject().is_some());
-        match (judgement.former_cookie, self.live()) {
-            (FormerCookie::Remove, _) => self.removes_former_cookie = true,
+        match (resolution.legacy_cookie, self.live()) {
+            (LegacyCookie::Remove, _) => self.removes_legacy_cookie = true,
             // A secret that was replaced must not overwrite the cookie that replaced it.
-            (FormerCookie::Exchange(token), Some(live)) if live.record.slots().count() == 1 => {
+            (LegacyCookie::Exchange(token), Some(live)) if live.record.slots().count() == 1 => {
                 self.cookie = CookieAction::set(*token, &live.record);
             }
-            (FormerCookie::Exchange(_) | FormerCookie::Keep, _) => {}
+            (LegacyCookie::Exchange(_) | LegacyCookie::Keep, _) => {}
         }
     }
 
@@ -199,7 +199,11 @@ impl State {
             _ if self.committed => Err(SessionError::Committed),
             Status::Superseded => Err(SessionError::Superseded),
             Status::Ended => Err(SessionError::Ended),
-            Status::NotLoaded | Status::Empty | Status::Transient | Status::Live(_) => {
+            Status::NotLoaded
+            | Status::AwaitingProof
+            | Status::Empty
+            | Status::Transient
+            | Status::Live(_) => {
                 self.edit(edit);
                 Ok(())
             }
@@ -214,7 +218,7 @@ impl State {
     pub(crate) fn issue(&mut self, token: SessionToken, record: Record) {
         let live = Live::new(&token, record);
         self.orphaned = None;
-        self.is_unproven = false;
+        self.lacks_bound_cookie = false;
         self.saw_subject |= live.subject().is_some();
         self.cookie = CookieAction::set(token, &live.record);
         self.status = Status::Live(live);
@@ -244,7 +248,7 @@ impl State {
     }
 
     /// Records that others ended a session: its pending edits are lost.
-    pub(crate) fn note_ended(&mut self, id: SessionId) {
+    pub(crate) fn mark_ended(&mut self, id: SessionId) {
         if self.live().is_none_or(|live| live.id != id) {
             return;
         }
@@ -256,14 +260,14 @@ impl State {
 
     /// Records the check of a session's users. If it ended the session, the request goes on like
     /// one with an unknown cookie.
-    pub(crate) fn note_checked(&mut self, id: SessionId, checked: Checked) {
+    pub(crate) fn mark_checked(&mut self, id: SessionId, checked: Checked) {
         let live = self.live().map(|live| live.id);
         match checked {
             Checked::Valid => self.checked = Some((id, checked)),
             // The handle may have the impersonator's own session by now.
             Checked::ImpersonatedUserGone => self.checked = live.map(|id| (id, checked)),
             Checked::Ended if live == Some(id) => {
-                self.note_sign_out();
+                self.mark_signed_out();
                 // The browser may have a newer cookie by the time of the response.
                 self.cookie = CookieAction::Keep;
                 self.verdict = Verdict::Unknown;
@@ -273,7 +277,7 @@ impl State {
     }
 
     /// Records that this request ends the session: a write begins a new one.
-    pub(crate) fn note_sign_out(&mut self) {
+    pub(crate) fn mark_signed_out(&mut self) {
         let has_cookie = self.verdict != Verdict::None || !matches!(self.status, Status::Empty);
         self.status = if self.gets_no_cookie {
             Status::Transient
@@ -281,7 +285,7 @@ impl State {
             Status::Empty
         };
         self.pending = Change::new();
-        self.removes_former_cookie = true;
+        self.removes_legacy_cookie = true;
         self.cookie = if has_cookie {
             CookieAction::Remove
         } else {

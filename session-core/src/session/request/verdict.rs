@@ -32,23 +32,23 @@ pub enum Verdict {
 }
 
 /// The result for all tokens of a request.
-pub(crate) struct Judgement {
+pub(crate) struct Resolution {
     pub(crate) verdict: Verdict,
     pub(crate) status: Status,
     /// A live session for which a secret was presented that is no longer accepted.
     pub(crate) orphaned: Option<(SessionId, Record)>,
-    pub(crate) former_cookie: FormerCookie,
+    pub(crate) legacy_cookie: LegacyCookie,
     /// The session whose bound cookie the request has.
     pub(crate) proven: Option<SessionId>,
 }
 
-impl Judgement {
+impl Resolution {
     pub(crate) fn accepted(live: Live) -> Self {
         Self {
             verdict: Verdict::Accepted,
             status: Status::Live(live),
             orphaned: None,
-            former_cookie: FormerCookie::Keep,
+            legacy_cookie: LegacyCookie::Keep,
             proven: None,
         }
     }
@@ -67,7 +67,7 @@ impl Judgement {
             verdict,
             status,
             orphaned: None,
-            former_cookie: FormerCookie::Keep,
+            legacy_cookie: LegacyCookie::Keep,
             proven: None,
         }
     }
@@ -78,6 +78,8 @@ impl Judgement {
 pub(crate) enum Status {
     /// Not loaded yet.
     NotLoaded,
+    /// A bound session whose device has yet to prove its key. Each use loads it again, and fails.
+    AwaitingProof,
     /// No session; a write creates one.
     Empty,
     /// No session, and a write creates none: only this request sees its writes.
@@ -92,7 +94,7 @@ pub(crate) enum Status {
 
 /// The fate of the former system's cookie.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum FormerCookie {
+pub(crate) enum LegacyCookie {
     /// There is none, or it may still be needed.
     #[default]
     Keep,

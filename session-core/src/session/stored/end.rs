@@ -83,7 +83,7 @@ impl Sessions {
         let (mut replaced, mut failed) = (Vec::new(), None);
         let mut next = record.predecessor();
         while let Some(id) = next.filter(|_| replaced.len() < MAX_CHAIN) {
-            next = match self.find_live(id).await {
+            next = match self.find_unchecked(id).await {
                 Ok(Some(record)) => {
                     let before = record.predecessor();
                     replaced.push((id, record));
@@ -216,7 +216,7 @@ impl Sessions {
     /// Removes children that nobody can open any more, so it does not matter if this fails.
     pub(crate) async fn end_children(&self, children: Vec<SessionId>, cause: EndCause) {
         let end = async |id| {
-            if let Ok(Some(record)) = self.find_live(id).await {
+            if let Ok(Some(record)) = self.find_unchecked(id).await {
                 let _ = self.end_alone(id, cause, Some(&record)).await;
             }
         };
@@ -229,7 +229,7 @@ impl Sessions {
         parent: SessionId,
         kept: SessionId,
     ) -> Result<(), SessionError> {
-        let Some(record) = self.find_live(parent).await? else {
+        let Some(record) = self.find_unchecked(parent).await? else {
             return Ok(());
         };
         let (views, others): (Vec<_>, Vec<_>) =

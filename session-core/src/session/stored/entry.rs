@@ -36,7 +36,7 @@ pub(crate) fn encode<T: Serialize + ?Sized>(
 }
 
 /// Selects the entries that fit into a session of `max` bytes.
-pub(crate) fn fitting(
+pub(crate) fn within_size(
     entries: Vec<(EntryName, JsonText)>,
     max: usize,
 ) -> Vec<(EntryName, JsonText)> {

@@ -126,7 +126,7 @@ impl Sessions {
         // One change that is too large must not take the others with it.
         let is_too_large = reply
             .as_ref()
-            .is_err_and(|error| error.is_for_want_of_room() && error.applied() == Applied::No);
+            .is_err_and(|error| error.is_capacity_error() && error.applied() == Applied::No);
         for waiter in group {
             let _ = waiter.reply.send((!is_too_large).then(|| reply.clone()));
         }

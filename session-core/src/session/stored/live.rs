@@ -42,7 +42,7 @@ impl Live {
     /// Creates the state of a session that a signed token identifies. The response that carried the
     /// token either carried the session's secret as well, or carried the token in its place: so the
     /// first use of a token counts as the presentation of that secret.
-    pub(crate) fn vouched(id: SessionId, record: Record) -> Option<Self> {
+    pub(crate) fn of_bearer(id: SessionId, record: Record) -> Option<Self> {
         let last = record.slots().last()?;
         let presented = if record.was_presented() {
             SecretState::Current

@@ -107,7 +107,7 @@ impl Sessions {
         let Some(link) = reserved::read::<ChildLink>(record, PARENT) else {
             return Ok(true);
         };
-        let parent = self.find_live(link.parent).await?;
+        let parent = self.find_unchecked(link.parent).await?;
         Ok(parent.is_some_and(|parent| {
             link.is_confirmed_by(&parent, id) && !self.has_timed_out(&parent)
         }))
@@ -118,7 +118,7 @@ impl Sessions {
         &self,
         children: Vec<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
-        let records = join_all(children.iter().map(|id| self.find_live(*id))).await;
+        let records = join_all(children.iter().map(|id| self.find_unchecked(*id))).await;
         let mut live = Vec::new();
         for (id, record) in children.into_iter().zip(records) {
             live.extend(record?.filter(|it| !self.has_timed_out(it)).map(|_| id));
@@ -129,7 +129,7 @@ impl Sessions {
     /// Finds a replaced session. A failure to find it must not keep its successor alive: nobody can
     /// open a record that cannot be read, and a record in a part of the store that is unreachable
     /// expires there.
-    pub(crate) async fn find_live(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
+    pub(crate) async fn find_unchecked(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
         match self.store().load(id, Freshness::Source).await {
             Ok(LoadOutcome::Live(record)) => Ok(Some(record)),
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(None),

@@ -69,7 +69,7 @@ impl Sessions {
     /// Returns whether a request may apply these timeouts to a session: not to that of another
     /// cookie, or of tokens that other `Sessions` issue.
     pub(crate) fn timeouts_apply_to(&self, record: &Record, presented: &Presented) -> bool {
-        match presented.vouched {
+        match presented.bearer {
             Some(_) => self.shared.tokens.get().is_some(),
             None => reserved::is_of_cookie(record, presented),
         }
