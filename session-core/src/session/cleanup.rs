@@ -7,7 +7,6 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 
 use super::client::Client;
-use super::observe::event::EventKind;
 use super::observe::outage::{Operation, OutageReport};
 use super::sessions::{Sessions, Shared};
 use crate::store::StoreError;
@@ -46,8 +45,7 @@ impl Sessions {
             }
             purged += expired.len();
             for (id, record) in expired.iter().filter(|(_, record)| !record.is_reserved()) {
-                self.report_end(EventKind::Expired, *id, Some(record));
-                self.end_children_of(record).await;
+                self.finish_expired(*id, record).await;
             }
             tokio::task::yield_now().await;
         }

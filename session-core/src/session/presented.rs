@@ -201,7 +201,8 @@ impl Presented {
             && !self.malformed
     }
 
-    /// The only token, if nothing else has a say in the verdict and a cached session will do.
+    /// Returns the token of a request that may take the shortcut: it has one cookie, no other
+    /// credential, and no reason to bypass caches.
     pub(crate) fn plain_token(&self) -> Option<&SessionToken> {
         match (&*self.tokens, self.bearer, &self.adoptable, &self.bound) {
             ([token], None, None, None) if !self.bypasses_cache => Some(token),

@@ -14,7 +14,7 @@ use crate::session::presented::Presented;
 use crate::session::sessions::Sessions;
 use crate::session::stored::link::views_of;
 use crate::store::encryption::Hidden;
-use crate::store::{ErrorKind, Freshness, LoadOutcome, Record, Scan, StoreError};
+use crate::store::{ErrorKind, LoadOutcome, Record, Scan, StoreError};
 
 /// The number of sessions that [`Sessions::all`] holds in memory.
 const PAGE: usize = 100;
@@ -66,8 +66,7 @@ impl Sessions {
     pub async fn ids_of(&self, user: impl fmt::Display) -> Result<Vec<SessionId>, SessionError> {
         let subject = Subject::new(user.to_string())?;
         self.require_visible(Hidden::Users).await?;
-        let mut listed = self.store().sessions_of(&subject).await?;
-        listed.retain(|(_, record)| !self.has_timed_out(record));
+        let mut listed = self.list_usable(&subject, None).await?;
         listed.sort_by_key(|(id, record)| Reverse((record.created_at(), *id)));
         let mut ids = Vec::new();
         for (id, record) in listed {
@@ -91,7 +90,7 @@ impl Sessions {
     ///
     /// The store's failure.
     pub async fn record_of(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
-        Ok(match self.store().load(id, Freshness::Source).await? {
+        Ok(match self.load_unchecked(id).await? {
             LoadOutcome::Live(record) if self.is_live(id, &record).await? => Some(record),
             _ => None,
         })
@@ -136,7 +135,7 @@ impl Sessions {
     ///
     /// The store's failure: calling again is safe.
     pub async fn end_session(&self, id: SessionId) -> Result<bool, SessionError> {
-        let ended = match self.store().load(id, Freshness::Source).await {
+        let ended = match self.load_unchecked(id).await {
             Ok(LoadOutcome::Live(record)) => self.end_chain(id, &record, EndCause::Staff).await,
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(false),
             Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) => {

@@ -20,6 +20,7 @@ use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Checked;
 use crate::session::stored::live::Live;
+use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::{self, STAMP};
 use crate::session::stored::retry;
 use crate::session::users::{BoxError, Digest, User};
@@ -214,9 +215,9 @@ impl SessionHandle {
         }
         let owner = match &live.link {
             None => live.record.clone(),
-            Some(link) => match sessions.store().load(link.parent, Freshness::Any).await? {
-                LoadOutcome::Live(parent) => parent,
-                LoadOutcome::Ended(_) | LoadOutcome::Absent => return Ok(Checked::Ended),
+            Some(link) => match sessions.load_parent(live.id, link, Freshness::Any).await? {
+                Loaded::Usable(parent) => parent.record,
+                Loaded::Refused(..) | Loaded::Gone(_) => return Ok(Checked::Ended),
             },
         };
         if !self.has_valid_owner(live.device_id(), &owner).await? {
@@ -258,7 +259,7 @@ impl SessionHandle {
             }
             // The session itself may have changed the password since it was loaded.
             (Some(loaded), seen) => {
-                latest = match sessions.store().load(id, Freshness::Source).await? {
+                latest = match sessions.load_unchecked(id).await? {
                     LoadOutcome::Live(latest) => latest,
                     LoadOutcome::Ended(_) | LoadOutcome::Absent => return Ok(false),
                 };
@@ -306,7 +307,7 @@ impl SessionHandle {
     }
 
     async fn replace_stamp(&self, id: SessionId, stamp: &Stamp) -> Result<(), SessionError> {
-        match self.sessions().store().load(id, Freshness::Source).await? {
+        match self.sessions().load_unchecked(id).await? {
             LoadOutcome::Live(record) => self.set_stamp(id, &record, Change::new(), stamp).await,
             LoadOutcome::Ended(_) | LoadOutcome::Absent => Err(SessionError::Ended),
         }
@@ -320,7 +321,7 @@ impl SessionHandle {
         stamp: &Stamp,
     ) -> Result<(), SessionError> {
         let (name, text) = reserved::entry(STAMP, stamp)?;
-        match retry::apply(self.sessions().store(), id, &change.set(name, text), seen).await? {
+        match retry::apply(self.sessions(), id, &change.set(name, text), seen).await? {
             ApplyOutcome::Applied { record, .. } => self.state(|state| state.refresh(id, record)),
             ApplyOutcome::Conflict => return Err(SessionError::Conflict),
             ApplyOutcome::Absent => return Err(SessionError::Ended),

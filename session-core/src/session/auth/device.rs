@@ -16,7 +16,7 @@ use crate::session::stored::link::impersonation_of;
 use crate::session::stored::reserved;
 use crate::session::users::Digest;
 use crate::store::record::UNPRESENTED_GRACE;
-use crate::store::{Freshness, LoadOutcome, Record, StoreError};
+use crate::store::{LoadOutcome, Record, StoreError};
 use crate::time::Timestamp;
 
 /// One session of a subject, as shown to its owner.
@@ -55,10 +55,10 @@ impl Sessions {
         presented: &Presented,
         digest: Option<&Digest>,
     ) -> Result<Vec<Device>, StoreError> {
-        let mut listed = self.store().sessions_of(subject).await?;
+        let mut listed = self.list_usable(subject, Some(presented)).await?;
         // The sessions of another cookie have timeouts of their own.
         let is_ours = |record: &Record| self.timeouts_apply_to(record, presented);
-        listed.retain(|(_, record)| !(self.has_timed_out(record) && is_ours(record)));
+
         let now = self.now();
         listed.retain(|(id, record)| {
             Some(*id) == current || !digest.is_some_and(|it| Stamp::is_outdated(record, it, now))
@@ -151,11 +151,7 @@ impl SessionHandle {
         self.authenticate().await?;
         self.run_uncancellable(move |session| async move {
             let (subject, _) = session.signed_in_as_self()?;
-            let loaded = session
-                .sessions()
-                .store()
-                .load(id, Freshness::Source)
-                .await?;
+            let loaded = session.sessions().load_unchecked(id).await?;
             let LoadOutcome::Live(record) = loaded else {
                 return Ok(false);
             };

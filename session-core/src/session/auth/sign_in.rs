@@ -10,7 +10,9 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::visible_entries;
+use crate::session::stored::gate::{Credential, Validity};
 use crate::session::stored::live::Live;
+use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::{self, DEFAULTS, FACTORS, PROVIDER, STAMP};
 use crate::session::stored::retry::Attempts;
 use crate::session::users::{Digest, User};
@@ -233,7 +235,7 @@ impl SessionHandle {
                 state.pending = before.pending.clone().followed_by(&state.pending);
             });
         })?;
-        let live = Live::new(&token, record);
+        let live = Live::of_cookie(token.id, &token.secret, record);
         let kept = self.with_current_entries(&sign_in, &before, &live).await;
         let valid = match &sign_in.options.provider {
             Some(names) => sessions.check_logouts(names, ticket, Some(&logouts)).await,
@@ -353,10 +355,11 @@ impl SessionHandle {
         let mut has_ended_any = false;
         for (id, record) in sessions.store().sessions_of(user).await.unwrap_or_default() {
             let is_outdated = |digest| Stamp::is_outdated(&record, digest, sessions.now());
-            if sessions.has_timed_out(&record)
-                && sessions.timeouts_apply_to(&record, &self.opened().presented)
-            {
-                has_ended_any |= matches!(sessions.expire(id).await, Ok(LoadOutcome::Absent));
+            let (any, request) = (Credential::Any, Some(&self.opened().presented));
+            if let Validity::TimedOut(_) = sessions.check(id, record.clone(), any, request) {
+                // A load ends it, unless it has been used since.
+                let loaded = sessions.load_usable(id, Freshness::Source, any, request);
+                has_ended_any |= matches!(loaded.await, Ok(Loaded::Gone(_)));
             } else if sign_in.options.digest.as_ref().is_some_and(is_outdated) {
                 let ended = sessions
                     .end(id, EndCause::StampChanged, Some(&record))
@@ -378,10 +381,9 @@ impl SessionHandle {
         let Some(source) = &before.source else {
             return Ok(live.record.clone());
         };
-        let store = self.sessions().store();
-        let mut loaded = store.load(source.id, Freshness::Source).await;
+        let mut loaded = self.sessions().load_unchecked(source.id).await;
         if loaded.is_err() {
-            loaded = store.load(source.id, Freshness::Source).await;
+            loaded = self.sessions().load_unchecked(source.id).await;
         }
         let present = match loaded {
             Ok(LoadOutcome::Live(present))

@@ -16,9 +16,10 @@ use crate::session::presented::{MAX_PRESENTED, Presented};
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::verdict::{Resolution, Status, Verdict};
 use crate::session::sessions::Sessions;
+use crate::session::stored::gate::Credential;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, BOUND, BOUND_FROM};
-use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record};
+use crate::store::{ApplyOutcome, Change, Freshness, Record};
 use crate::time::Timestamp;
 
 /// The result of comparing bound cookies with a record.
@@ -102,9 +103,9 @@ impl Sessions {
             return Ok(resolution);
         };
         let (holder, at) = (live.key_holder(), self.time_of(arrival).await);
-        let load = async |freshness| match self.store().load(holder, freshness).await? {
-            LoadOutcome::Live(record) => Ok::<_, SessionError>(Some(record)),
-            LoadOutcome::Ended(_) | LoadOutcome::Absent => Ok(None),
+        let load = async |freshness| {
+            let loaded = self.load_usable(holder, freshness, Credential::Any, None);
+            Ok::<_, SessionError>(loaded.await?.usable().map(|holder| holder.record))
         };
         let copy = match holder == live.id {
             true => Some(live.record.clone()),

@@ -15,7 +15,7 @@ use crate::session::request::state::State;
 use crate::session::sessions::Sessions;
 use crate::session::stored::reserved::{self, ADOPTED, BOUND};
 use crate::session::stored::retry::{self, back_off};
-use crate::store::{ApplyOutcome, Change, ErrorKind, Freshness, LoadOutcome, Record, StoreError};
+use crate::store::{ApplyOutcome, Change, ErrorKind, LoadOutcome, Record, StoreError};
 use crate::token::SecretHash;
 
 /// The time after a sign-in in which its browser can register a key; and the least life of a
@@ -145,7 +145,8 @@ impl Sessions {
         self.time_of(self.arrival()).await;
         let failed = || StoreError::new(self.store().facts().name, ErrorKind::Unavailable);
         for attempt in 0..TRIES {
-            let LoadOutcome::Live(record) = self.store().load(id, Freshness::Source).await? else {
+            // A bound cookie opens nothing alone: the gate judges the cookie that comes with it.
+            let LoadOutcome::Live(record) = self.load_unchecked(id).await? else {
                 return Ok(Proved::Ended);
             };
             let mut binding = match decide(&record) {
@@ -156,7 +157,7 @@ impl Sessions {
             let entry = reserved::entry(BOUND, &binding);
             let (name, text) = entry.map_err(|error: SessionError| failed().because(error))?;
             let change = Change::new().set(name, text).guarded_by(record.revision());
-            match retry::apply(self.store(), id, &change, &record).await? {
+            match retry::apply(self, id, &change, &record).await? {
                 ApplyOutcome::Applied { .. } => return Ok(Proved::Cookie(id, cookie)),
                 ApplyOutcome::Absent => return Ok(Proved::Ended),
                 ApplyOutcome::Conflict => back_off(attempt).await,

@@ -7,9 +7,9 @@ use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::verdict::Status;
 use crate::session::stored::live::Live;
+use crate::store::Change;
 use crate::store::feed::FeedItem;
 use crate::store::record::Record;
-use crate::store::{Change, Freshness, LoadOutcome};
 
 /// The longest time between two checks that a session is still live.
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -47,21 +47,11 @@ impl SessionHandle {
                 }
             };
             let change = Change::new().presenting(live.secret).touch();
-            let touched = async {
-                let sessions = session.sessions();
-                // A touch would revive a session that has run out of shortened timeouts.
-                let is_over = sessions.has_timed_out(&live.record)
-                    && !matches!(sessions.expire(live.id).await?, LoadOutcome::Live(_));
-                let is_over = is_over
-                    || live.is_revoked_in(&session.apply(&live, change).await?)
-                    || !sessions.is_linked(&live, Freshness::Source).await?;
-                if is_over {
-                    Err(SessionError::Ended)
-                } else {
-                    Ok(())
-                }
+            // A touch would revive a session that has run out of shortened timeouts.
+            let touched = match session.load_again(&live).await?.usable() {
+                Some(current) => session.apply(&current, change).await.map(drop),
+                None => Err(SessionError::Ended),
             };
-            let touched = touched.await;
             touched.map_err(|error| session.record_refusal(error, Some(live.id)))
         })
         .await
@@ -132,19 +122,10 @@ impl SessionHandle {
     /// The record as it is now, unless the session or its parent has ended, or the client's
     /// cookie was revoked.
     pub(crate) async fn fresh_record(&self, live: &Live) -> Result<Option<Record>, SessionError> {
-        let sessions = self.sessions();
-        let LoadOutcome::Live(record) = sessions
-            .load(live.id, Freshness::Source, Some(&self.opened().presented))
-            .await?
-        else {
+        let Some(live) = self.load_again(live).await?.usable() else {
             return Ok(None);
         };
-        let is_open =
-            !live.is_revoked_in(&record) && sessions.is_linked(live, Freshness::Source).await?;
-        let live = Live {
-            record,
-            ..live.clone()
-        };
-        Ok((is_open && self.recheck(&live, POLL_INTERVAL).await?).then_some(live.record))
+        let is_valid = self.recheck(&live, POLL_INTERVAL).await?;
+        Ok(is_valid.then_some(live.record))
     }
 }

@@ -6,12 +6,11 @@ use serde::de::DeserializeOwned;
 use super::key::Named;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::verdict::Status;
 use crate::session::stored::entry::{encode, writable};
 use crate::session::stored::live::Live;
 use crate::session::stored::retry::back_off;
+use crate::store::Change;
 use crate::store::record::EntryName;
-use crate::store::{Change, Freshness, LoadOutcome};
 use crate::value::JsonText;
 
 /// The maximum number of attempts at a read-modify-write while other servers are faster.
@@ -164,38 +163,5 @@ impl SessionHandle {
             .await?;
         self.save().await?;
         Ok(value)
-    }
-
-    /// Returns the session as this request has loaded it.
-    fn loaded(&self) -> Result<Live, SessionError> {
-        self.state(|state| match &state.status {
-            Status::Live(live) => Ok(live.clone()),
-            Status::Superseded => Err(SessionError::Superseded),
-            Status::NotLoaded
-            | Status::AwaitingProof
-            | Status::Empty
-            | Status::Transient
-            | Status::Ended => Err(SessionError::Ended),
-        })
-    }
-
-    /// Loads the current state of the session from the source.
-    pub(crate) async fn reload(&self) -> Result<Live, SessionError> {
-        let live = self.loaded()?;
-        match self
-            .sessions()
-            .store()
-            .load(live.id, Freshness::Source)
-            .await?
-        {
-            LoadOutcome::Live(record) => {
-                self.state(|state| state.refresh(live.id, record));
-                self.state(|state| state.live().cloned())
-                    .ok_or(SessionError::Ended)
-            }
-            LoadOutcome::Ended(_) | LoadOutcome::Absent => {
-                Err(self.record_refusal(SessionError::Ended, Some(live.id)))
-            }
-        }
     }
 }

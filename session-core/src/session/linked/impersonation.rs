@@ -10,10 +10,11 @@ use crate::session::request::handle::SessionHandle;
 use crate::session::sessions;
 use crate::session::stored::generation;
 use crate::session::stored::link::{ChildLink, Impersonation, impersonation_of};
+use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, IMPERSONATION};
 use crate::session::stored::retry::{self, TRIES};
 use crate::store::record::{Renewal, SecretState};
-use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome};
+use crate::store::{ApplyOutcome, Change, Freshness};
 use crate::token::{SessionSecret, SessionToken};
 
 impl SessionHandle {
@@ -161,11 +162,10 @@ impl SessionHandle {
         let sessions = self.sessions();
         for _ in 0..TRIES {
             // Bypass caches: the renewal must name the newest secret, which a cached copy may lack.
-            let loaded = sessions.store().load(link.parent, Freshness::Source);
-            let own = match loaded.await? {
-                // This request may have been let in just before the impersonation was revoked.
-                LoadOutcome::Live(own) if link.is_confirmed_by(&own, impersonation.id) => own,
-                _ => return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id))),
+            let loaded = sessions.load_parent(impersonation.id, link, Freshness::Source);
+            // This request may have been let in just before the impersonation was revoked.
+            let Some(Live { record: own, .. }) = loaded.await?.usable() else {
+                return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id)));
             };
             let is_newest =
                 |state| matches!(state, SecretState::Unpresented | SecretState::Current);
@@ -183,7 +183,7 @@ impl SessionHandle {
                 replaces: newest.hash,
                 soft: false,
             });
-            match retry::apply(sessions.store(), link.parent, &change, &own).await? {
+            match retry::apply(sessions, link.parent, &change, &own).await? {
                 ApplyOutcome::Applied { record, .. } => {
                     sessions.report_for_record(EventKind::Renewed, link.parent, &record);
                     let token = SessionToken {

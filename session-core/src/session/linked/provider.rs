@@ -24,7 +24,7 @@ use crate::session::sessions::Sessions;
 use crate::session::stored::reserved::{self, PROVIDER};
 use crate::store::encryption::Hidden;
 use crate::store::metadata::{self, Metadata, Stored};
-use crate::store::{ErrorKind, Freshness, LoadOutcome, Remember, SignInOutcome, StoreError};
+use crate::store::{ErrorKind, LoadOutcome, Remember, SignInOutcome, StoreError};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;
 
@@ -291,7 +291,7 @@ impl Sessions {
     #[doc(hidden)]
     pub async fn was_used(&self, text: &str) -> Result<bool, StoreError> {
         let (_, id) = self.subject_and_id_of(text);
-        let found = self.store().load(id, Freshness::Source).await?;
+        let found = self.load_unchecked(id).await?;
         Ok(!matches!(found, LoadOutcome::Absent))
     }
 

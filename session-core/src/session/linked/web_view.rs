@@ -3,21 +3,18 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-use subtle::ConstantTimeEq;
-
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::sessions::Sessions;
-use crate::session::stored::link::{ChildLink, views_of};
+use crate::session::stored::gate::Credential;
+use crate::session::stored::link::{ChildLink, Code, views_of};
 use crate::session::stored::reserved::{self, CODE, VIEWS};
 use crate::session::stored::retry::{self, TRIES};
 use crate::store::record::Record;
-use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome};
-use crate::time::Timestamp;
+use crate::store::{ApplyOutcome, Change, Freshness};
 use crate::token::{SessionSecret, SessionToken};
 
 /// The time within which a code can be used.
@@ -25,13 +22,6 @@ const CODE_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The number of web views that a phone can have open. One more evicts the oldest.
 const MAX_VIEWS: usize = 16;
-
-/// The entry of a session for which a code was issued. A newer code replaces it.
-#[derive(Serialize, Deserialize)]
-struct Code {
-    hash: [u8; 32],
-    until: Timestamp,
-}
 
 impl Sessions {
     /// Issues the code of [`SessionHandle::web_view_code`] for a session. The caller must have
@@ -67,7 +57,7 @@ impl Sessions {
         };
         let (name, text) = reserved::entry(CODE, &code)?;
         let change = change.set(name, text);
-        match retry::apply(self.store(), id, &change, &record).await? {
+        match retry::apply(self, id, &change, &record).await? {
             ApplyOutcome::Applied { .. } => Ok(self.encode(&SessionToken { id, secret })),
             ApplyOutcome::Absent | ApplyOutcome::Conflict => Err(SessionError::Ended),
         }
@@ -75,15 +65,14 @@ impl Sessions {
 
     /// Returns the session for which a code was issued, if the code is still valid.
     async fn issuer_of(&self, code: &SessionToken) -> Result<Record, SessionError> {
-        let loaded = self.store().load(code.id, Freshness::Source).await?;
-        let LoadOutcome::Live(record) = loaded else {
-            return Err(SessionError::InvalidCode);
-        };
-        let issued = reserved::read::<Code>(&record, CODE).filter(|issued| {
-            let is_same = issued.hash.ct_eq(code.secret.hash().as_bytes());
-            bool::from(is_same) && self.now() < issued.until && !self.has_timed_out(&record)
-        });
-        issued.map(|_| record).ok_or(SessionError::InvalidCode)
+        let loaded = self.load_usable(
+            code.id,
+            Freshness::Source,
+            Credential::Code(&code.secret),
+            None,
+        );
+        let issuer = loaded.await?.usable().ok_or(SessionError::InvalidCode)?;
+        Ok(issuer.record)
     }
 
     /// Redeems a code for a web view. Of several requests with the same code, on any server, one
@@ -109,7 +98,7 @@ impl Sessions {
                 .set(name, text)
                 .touch()
                 .guarded_by(phone.revision());
-            match retry::apply(self.store(), code.id, &change, &phone).await? {
+            match retry::apply(self, code.id, &change, &phone).await? {
                 ApplyOutcome::Applied { .. } => {
                     self.end_children(views, EndCause::Limit).await;
                     return Ok(());

@@ -8,7 +8,7 @@ use futures_util::future::join3;
 use super::outage::{Operation, OutageReport};
 use crate::id::{SessionId, Shard};
 use crate::session::sessions::Sessions;
-use crate::store::{ErrorKind, Freshness, StoreError, StoreStatus};
+use crate::store::{ErrorKind, StoreError, StoreStatus};
 
 /// The timeout of the store's calls in a health check.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -82,7 +82,7 @@ impl Sessions {
             // Only a call can tell. No session has this id, but the store must respond to say so.
             if status.obstacles.is_none() {
                 let nobody = SessionId::generate(Shard::random());
-                with_timeout(self.store().load(nobody, Freshness::Source), self).await?;
+                with_timeout(self.load_unchecked(nobody), self).await?;
             }
             Ok::<_, StoreError>(())
         };

@@ -13,7 +13,7 @@ use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
 use crate::session::stored::live::Live;
 use crate::store::record::{SecretState, Slot};
-use crate::store::{Change, Freshness, LoadOutcome};
+use crate::store::{Change, LoadOutcome};
 use crate::time::Timestamp;
 
 /// The age at which a request in progress first has its session checked and kept alive, and the
@@ -249,7 +249,7 @@ impl Sessions {
     /// Returns whether another session of the same client has replaced this one less than a minute
     /// ago.
     async fn was_replaced(&self, live: &Live) -> Result<bool, SessionError> {
-        let loaded = self.store().load(live.id, Freshness::Source).await?;
+        let loaded = self.load_unchecked(live.id).await?;
         Ok(matches!(loaded, LoadOutcome::Ended(ended) if ended.secrets.contains(&live.secret)))
     }
 }

@@ -5,6 +5,7 @@ pub(super) mod commit;
 pub(super) mod handle;
 pub(super) mod lazy;
 pub(super) mod open;
+pub(super) mod reload;
 pub(super) mod renew;
 pub(super) mod resolve;
 pub(super) mod state;

@@ -28,10 +28,11 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::presented::Presented;
 use crate::session::sessions::{CorruptPolicy, ReusePolicy, Sessions};
+use crate::session::stored::gate::{Credential, Refusal};
 use crate::session::stored::live::Live;
-use crate::session::stored::reserved::{is_of_cookie, is_of_lineage};
-use crate::store::record::{REMEMBERED, Record, SecretVerdict};
-use crate::store::{Ended, ErrorKind, Freshness, LoadOutcome, StoreError, encryption};
+use crate::session::stored::read::Loaded;
+use crate::store::record::{REMEMBERED, Record};
+use crate::store::{Ended, ErrorKind, Freshness, StoreError};
 use crate::time::Timestamp;
 use crate::token::SessionToken;
 
@@ -39,7 +40,7 @@ use crate::token::SessionToken;
 /// arrived.
 const LONGEST_REQUEST: Duration = Duration::from_secs(10 * 60);
 
-/// What one token turned out to be.
+/// The result for one cookie of a request.
 enum TokenCheck {
     Accepted(Live),
     /// Replaced less than a minute ago, with the record of its session if that is still live.
@@ -53,22 +54,18 @@ enum TokenCheck {
 }
 
 impl TokenCheck {
-    /// Judges a token by the time at which the request arrived. But a revoked secret is refused
-    /// even to requests in progress.
-    fn of(token: &SessionToken, record: Record, arrived_at: Timestamp) -> Self {
-        let live = Live::new(token, record);
-        match live.record.judge(&live.secret, arrived_at) {
-            SecretVerdict::Accepted(standing) => Self::Accepted(Live {
-                presented: Some(standing),
-                ..live
-            }),
-            SecretVerdict::Superseded => Self::Superseded(live.id, Some(live.record)),
-            SecretVerdict::Outdated => Self::Reused(live.id, live.record),
-            // A record keeps four secrets, but its lineage covers all of them.
-            SecretVerdict::Unknown if is_of_lineage(&live.record, &token.secret) => {
-                Self::Reused(live.id, live.record)
+    /// Interprets what the store has for a token.
+    fn of(token: &SessionToken, loaded: Loaded, arrived_at: Timestamp) -> Self {
+        match loaded {
+            Loaded::Usable(live) => Self::Accepted(live),
+            Loaded::Refused(Refusal::Superseded, record) => {
+                Self::Superseded(token.id, Some(record))
             }
-            SecretVerdict::Unknown => Self::Unknown,
+            Loaded::Refused(Refusal::Outdated | Refusal::Revoked, record) => {
+                Self::Reused(token.id, record)
+            }
+            Loaded::Gone(Some(ended)) => Self::ended(token, &ended, arrived_at),
+            Loaded::Refused(Refusal::Unknown, _) | Loaded::Gone(None) => Self::Unknown,
         }
     }
 
@@ -82,15 +79,6 @@ impl TokenCheck {
             Self::Unknown
         }
     }
-
-    const fn record(&self) -> Option<&Record> {
-        match self {
-            Self::Accepted(live) => Some(&live.record),
-            Self::Superseded(_, record) => record.as_ref(),
-            Self::Reused(_, record) => Some(record),
-            Self::Ended | Self::Unknown | Self::Uncertain => None,
-        }
-    }
 }
 
 impl Sessions {
@@ -100,20 +88,9 @@ impl Sessions {
     pub(crate) fn accept_now(&self, presented: &Presented, arrival: Arrival) -> Option<Resolution> {
         let token = presented.plain_token()?;
         self.require_key().ok()?;
-        let record = self.store().load_now(token.id)?;
-        if !self.knows_time_of(arrival)
-            || encryption::key_of(&record).is_some()
-            || self.has_timed_out(&record)
-            || !is_of_cookie(&record, presented)
-        {
-            return None;
-        }
-        // A secret that is accepted in the last millisecond of all is accepted at any earlier time,
-        // so the time of arrival does not matter.
-        match TokenCheck::of(token, record, Timestamp::MAX - Duration::from_millis(1)) {
-            TokenCheck::Accepted(live) if live.link.is_none() => Some(Resolution::accepted(live)),
-            _ => None,
-        }
+        let live = self.load_usable_now(token, presented)?;
+        self.knows_time_of(arrival)
+            .then(|| Resolution::accepted(live))
     }
 
     /// Judges all that a request presents.
@@ -259,17 +236,11 @@ impl Sessions {
         presented: &Presented,
         freshness: Freshness,
     ) -> Result<Option<Live>, SessionError> {
-        let live = match self.load(id, freshness, Some(presented)).await {
-            Ok(LoadOutcome::Live(record)) => match Live::of_bearer(id, record) {
-                // No tokens are issued to an impersonator.
-                Some(live)
-                    if live.actor().is_none() && self.is_linked(&live, freshness).await? =>
-                {
-                    Some(live)
-                }
-                _ => None,
-            },
-            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => None,
+        let live = match self
+            .load_usable(id, freshness, Credential::Bearer, Some(presented))
+            .await
+        {
+            Ok(loaded) => loaded.usable(),
             Err(error) if self.starts_anew_after(&error) => {
                 self.report(EventKind::Unreadable, Some(id), None);
                 None
@@ -296,34 +267,11 @@ impl Sessions {
         arrived_at: Timestamp,
         freshness: Freshness,
     ) -> Result<TokenCheck, StoreError> {
-        let mut from = freshness;
-        let found = loop {
-            let found = match self.load(token.id, from, Some(presented)).await {
-                Ok(LoadOutcome::Live(record)) => TokenCheck::of(token, record, arrived_at),
-                // A store reports a session as absent only after a read from the source.
-                Ok(LoadOutcome::Absent) => return Ok(TokenCheck::Unknown),
-                Ok(LoadOutcome::Ended(ended)) => {
-                    return Ok(TokenCheck::ended(token, &ended, arrived_at));
-                }
-                Err(error) => return self.after_failed_load(token.id, error),
-            };
-            // Likewise, a secret is only rejected after a read from the source.
-            if matches!(found, TokenCheck::Accepted(_)) || from == Freshness::Source {
-                break found;
-            }
-            from = Freshness::Source;
-        };
-        if (found.record()).is_some_and(|record| !is_of_cookie(record, presented)) {
-            return Ok(TokenCheck::Unknown);
-        }
-        let TokenCheck::Accepted(live) = &found else {
-            return Ok(found);
-        };
-        match self.is_linked(live, freshness).await {
-            Ok(true) => Ok(found),
-            Ok(false) => Ok(TokenCheck::Unknown),
-            Err(error) if error.kind() == ErrorKind::Uncertain => Ok(TokenCheck::Uncertain),
-            Err(error) => Err(error),
+        let cookie = Credential::Cookie(&token.secret, arrived_at);
+        let loaded = self.load_usable(token.id, freshness, cookie, Some(presented));
+        match loaded.await {
+            Ok(loaded) => Ok(TokenCheck::of(token, loaded, arrived_at)),
+            Err(error) => self.after_failed_load(token.id, error),
         }
     }
 

@@ -216,7 +216,7 @@ impl State {
 
     /// Takes a session that this request created, or a new secret for the existing one.
     pub(crate) fn issue(&mut self, token: SessionToken, record: Record) {
-        let live = Live::new(&token, record);
+        let live = Live::of_cookie(token.id, &token.secret, record);
         self.orphaned = None;
         self.lacks_bound_cookie = false;
         self.saw_subject |= live.subject().is_some();

@@ -92,7 +92,7 @@ pub(crate) enum Status {
     Ended,
 }
 
-/// The fate of the former system's cookie.
+/// The response's change to the cookie of the former session system.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum LegacyCookie {
     /// There is none, or it may still be needed.

@@ -12,7 +12,7 @@ use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::sessions::Sessions;
 use crate::store::encryption::Hidden;
 use crate::store::record::Record;
-use crate::store::{Applied, Change, Consistency, Freshness, LoadOutcome, Remember, StoreError};
+use crate::store::{Applied, Change, Consistency, LoadOutcome, Remember, StoreError};
 
 /// The longest chain of replaced sessions that is ended in one call.
 const MAX_CHAIN: usize = 16;
@@ -32,7 +32,7 @@ impl Sessions {
         Ok(ended)
     }
 
-    pub(crate) async fn end_alone(
+    async fn end_alone(
         &self,
         id: SessionId,
         cause: EndCause,
@@ -114,7 +114,7 @@ impl Sessions {
     /// Ends a session that a newer cookie of the same client has replaced, as
     /// [`Sessions::end_chain`] does.
     pub(crate) async fn end_replaced(&self, id: SessionId) -> Result<(), StoreError> {
-        match self.store().load(id, Freshness::Source).await? {
+        match self.load_unchecked(id).await? {
             LoadOutcome::Live(record) => self
                 .end_chain(id, &record, EndCause::Replaced)
                 .await
@@ -192,23 +192,22 @@ impl Sessions {
         noted.map(|()| ended).map_err(StoreError::unknown)
     }
 
-    /// Ends a session that appears to have [timed out](Self::has_timed_out), unless it has been
-    /// used since. Returns what is left of it.
-    pub(crate) async fn expire(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
-        match self.store().load(id, Freshness::Source).await? {
-            LoadOutcome::Live(record) if self.has_timed_out(&record) => {
-                if self.store().delete(id, Remember::Id).await? {
-                    self.report_end(EventKind::Expired, id, Some(&record));
-                    self.end_children_of(&record).await;
-                }
-                Ok(LoadOutcome::Absent)
-            }
-            loaded => Ok(loaded),
+    /// Ends a session that has run out of shortened timeouts.
+    pub(super) async fn expire(&self, id: SessionId, record: &Record) -> Result<(), StoreError> {
+        if self.store().delete(id, Remember::Id).await? {
+            self.finish_expired(id, record).await;
         }
+        Ok(())
+    }
+
+    /// Reports an expired session that the store has removed, and ends its children.
+    pub(crate) async fn finish_expired(&self, id: SessionId, record: &Record) {
+        self.report_end(EventKind::Expired, id, Some(record));
+        self.end_children_of(record).await;
     }
 
     /// Removes the children of a session that has ended, and reports their ends.
-    pub(crate) async fn end_children_of(&self, parent: &Record) {
+    async fn end_children_of(&self, parent: &Record) {
         self.end_children(children_of(parent), EndCause::WithOuter)
             .await;
     }
@@ -242,7 +241,7 @@ impl Sessions {
             .set(name, text)
             .remove(EntryName::new(IMPERSONATION)?)
             .remove(EntryName::new(CODE)?);
-        retry::apply(self.store(), parent, &change, &record).await?;
+        retry::apply(self, parent, &change, &record).await?;
         self.end_children(others, EndCause::SignOutOthers).await;
         Ok(())
     }

@@ -63,7 +63,7 @@ impl Sessions {
         seen: &Record,
     ) -> Reply {
         match self.admit_change(id, change, seen) {
-            Admission::Send(_permit) => retry::apply(self.store(), id, change, seen).await,
+            Admission::Send(_permit) => retry::apply(self, id, change, seen).await,
             // Boxed, because it is rare, and would make the future of every change larger.
             Admission::Wait(reply) => Box::pin(self.wait_for_group(reply, id, change, seen)).await,
             Admission::Refuse => Err(self.busy()),
@@ -107,7 +107,7 @@ impl Sessions {
         let reply = async {
             match reply.await.ok()? {
                 Some(reply) => Some(reply),
-                None => Some(retry::apply(self.store(), id, change, seen).await),
+                None => Some(retry::apply(self, id, change, seen).await),
             }
         };
         let deadline = Deadline::after(self.store().facts().time_limit);
@@ -122,7 +122,7 @@ impl Sessions {
         let (Some(merged), Some(last)) = (Change::merge(changes), group.last()) else {
             return;
         };
-        let reply = retry::apply(self.store(), id, &merged, &last.seen).await;
+        let reply = retry::apply(self, id, &merged, &last.seen).await;
         // One change that is too large must not take the others with it.
         let is_too_large = reply
             .as_ref()

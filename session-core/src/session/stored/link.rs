@@ -1,12 +1,14 @@
 //! The entries by which a child session and its parent name each other.
 
 use serde::{Deserialize, Serialize};
+use subtle::ConstantTimeEq;
 
 use super::reserved::{self, IMPERSONATION, VIEWS};
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::store::record::Record;
 use crate::time::Timestamp;
+use crate::token::SessionSecret;
 
 /// The entry that links a child session to its parent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,4 +54,17 @@ pub(crate) fn impersonation_of(parent: &Record) -> Option<Impersonation> {
 pub fn children_of(parent: &Record) -> Vec<SessionId> {
     let impersonation = impersonation_of(parent).map(|impersonation| impersonation.session);
     views_of(parent).into_iter().chain(impersonation).collect()
+}
+
+/// The entry of a session for which a web view's code was issued. A newer code replaces it.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Code {
+    pub(crate) hash: [u8; 32],
+    pub(crate) until: Timestamp,
+}
+
+impl Code {
+    pub(super) fn accepts(&self, secret: &SessionSecret, now: Timestamp) -> bool {
+        bool::from(self.hash.ct_eq(secret.hash().as_bytes())) && now < self.until
+    }
 }

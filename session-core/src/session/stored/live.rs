@@ -1,12 +1,11 @@
 //! A live session, with the credential that has opened it.
 
-use super::generation;
 use super::link::ChildLink;
 use super::reserved::{self, PARENT};
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::store::record::{Record, SecretState};
-use crate::token::{SecretHash, SessionSecret, SessionToken};
+use crate::token::{SecretHash, SessionSecret};
 
 /// A live session, as this request knows it.
 #[derive(Clone, Debug)]
@@ -27,36 +26,35 @@ pub(crate) struct Live {
 }
 
 impl Live {
-    /// Creates the state of a session that this request created.
-    pub(crate) fn new(token: &SessionToken, record: Record) -> Self {
+    /// A session as the holder of this secret sees it.
+    pub(crate) fn of_cookie(id: SessionId, secret: &SessionSecret, record: Record) -> Self {
         Self {
-            id: token.id,
+            id,
             link: reserved::read(&record, PARENT),
             record,
-            own: Some(token.secret.clone()),
-            secret: token.secret.hash(),
+            own: Some(secret.clone()),
+            secret: secret.hash(),
             presented: None,
         }
     }
 
-    /// Creates the state of a session that a signed token identifies. The response that carried the
-    /// token either carried the session's secret as well, or carried the token in its place: so the
-    /// first use of a token counts as the presentation of that secret.
-    pub(crate) fn of_bearer(id: SessionId, record: Record) -> Option<Self> {
-        let last = record.slots().last()?;
-        let presented = if record.was_presented() {
-            SecretState::Current
-        } else {
-            last.state
+    /// A session as the holder of a signed token sees it. The response that carried the token
+    /// either carried the session's secret as well, or carried the token in its place: so the first
+    /// use of a token counts as the presentation of that secret.
+    pub(crate) fn without_cookie(id: SessionId, record: Record) -> Self {
+        let last = record.slots().last();
+        let presented = match record.was_presented() {
+            true => Some(SecretState::Current),
+            false => last.map(|slot| slot.state),
         };
-        Some(Self {
+        Self {
             id,
             link: reserved::read(&record, PARENT),
             record,
             own: None,
-            secret: last.hash,
-            presented: Some(presented),
-        })
+            secret: last.map_or(SecretHash::from_bytes([0; 32]), |slot| slot.hash),
+            presented,
+        }
     }
 
     /// The user who is signed in; `None` in a visitor's session.
@@ -75,16 +73,6 @@ impl Live {
     /// The session that stands for this one in the user's list of devices.
     pub(crate) fn device_id(&self) -> SessionId {
         self.link.as_ref().map_or(self.id, |link| link.parent)
-    }
-
-    /// Returns whether the client's cookie is revoked in a later `record` of the session. Routine
-    /// renewals revoke nothing, although a few of them push the secret out of the record.
-    pub(crate) fn is_revoked_in(&self, record: &Record) -> bool {
-        self.own.is_some()
-            && match record.slots().any(|slot| slot.hash == self.secret) {
-                true => record.was_cut(&self.secret),
-                false => !generation::is_unrevoked(&self.record, record),
-            }
     }
 
     /// The secret that was presented for the first time, if that is not recorded yet.

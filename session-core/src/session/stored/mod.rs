@@ -4,6 +4,7 @@ pub(super) mod csrf_token;
 pub(super) mod encryption;
 pub(super) mod end;
 pub(super) mod entry;
+pub(super) mod gate;
 pub(super) mod generation;
 pub(super) mod group_commit;
 pub(super) mod identity;

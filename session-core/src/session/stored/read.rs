@@ -1,18 +1,21 @@
-//! Reading sessions.
+//! Reading sessions. Everything here goes through the gate, unless its name says `unchecked`.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 
+use super::gate::{Credential, Refusal, Validity};
 use super::link::ChildLink;
 use super::live::Live;
-use super::reserved::{self, PARENT};
 use crate::id::SessionId;
+use crate::name::Subject;
 use crate::session::observe::event::EndCause;
 use crate::session::presented::Presented;
 use crate::session::sessions::Sessions;
 use crate::store::record::Record;
-use crate::store::{Consistency, ErrorKind, Freshness, LoadOutcome, StoreError, encryption};
+use crate::store::{Consistency, Ended, ErrorKind, Freshness, LoadOutcome, StoreError};
+use crate::time::Timestamp;
+use crate::token::SessionToken;
 
 /// The time that a change may take to reach all nodes of a cluster, with the difference of their
 /// clocks.
@@ -23,94 +26,140 @@ const RETRIES: u32 = 10;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The result of asking for a session with a credential.
+pub(crate) enum Loaded {
+    Usable(Live),
+    Refused(Refusal, Record),
+    /// The session is over, with its tombstone if the store has one.
+    Gone(Option<Ended>),
+}
+
+impl Loaded {
+    pub(crate) fn usable(self) -> Option<Live> {
+        match self {
+            Self::Usable(live) => Some(live),
+            Self::Refused(..) | Self::Gone(_) => None,
+        }
+    }
+}
+
 impl Sessions {
-    /// Loads a session in order to serve it: not if it has run out of shortened timeouts, and not
-    /// if it is encrypted. `presented` is the request that names it, if one does.
-    pub(crate) async fn load(
+    /// Loads a session for a credential. One that has timed out or has lost its parent is ended.
+    pub(crate) async fn load_usable(
         &self,
         id: SessionId,
-        freshness: Freshness,
-        presented: Option<&Presented>,
-    ) -> Result<LoadOutcome, StoreError> {
-        // Both are boxed, because they are rare, and would make the future of every request larger.
-        match self.store().load(id, freshness).await? {
-            LoadOutcome::Live(record) if encryption::key_of(&record).is_some() => {
-                Err(Box::pin(self.refuse_encrypted()).await)
-            }
-            LoadOutcome::Live(record)
-                if self.has_timed_out(&record)
-                    && presented.is_none_or(|it| self.timeouts_apply_to(&record, it)) =>
-            {
-                Box::pin(self.expire(id)).await
-            }
-            loaded => Ok(loaded),
+        mut freshness: Freshness,
+        credential: Credential<'_>,
+        request: Option<&Presented>,
+    ) -> Result<Loaded, StoreError> {
+        loop {
+            let record = match self.store().load(id, freshness).await? {
+                LoadOutcome::Live(record) => record,
+                LoadOutcome::Ended(ended) => return Ok(Loaded::Gone(Some(ended))),
+                LoadOutcome::Absent => return Ok(Loaded::Gone(None)),
+            };
+            // The rare cases are boxed, because they would make the future of every request larger.
+            return match self.check(id, record, credential, request) {
+                Validity::Usable(live) => Ok(Loaded::Usable(live)),
+                Validity::NeedsParent(live) => Box::pin(self.check_parent(live, freshness)).await,
+                Validity::Encrypted => Err(Box::pin(self.refuse_encrypted()).await),
+                // A cached copy may miss what another server changed a moment ago.
+                Validity::TimedOut(_) | Validity::Refused(..) if freshness == Freshness::Any => {
+                    freshness = Freshness::Source;
+                    continue;
+                }
+                Validity::TimedOut(record) => {
+                    Box::pin(self.expire(id, &record)).await?;
+                    Ok(Loaded::Gone(None))
+                }
+                Validity::Refused(refusal, record) => Ok(Loaded::Refused(refusal, record)),
+            };
         }
     }
 
-    /// Returns whether a session has no parent, or its parent still names it. If not, it ends as
-    /// well.
-    pub(crate) async fn is_linked(
+    /// The shortcut for a cookie whose session the store has at hand. It refuses nothing: after
+    /// `None`, [`load_usable`](Self::load_usable) decides.
+    pub(crate) fn load_usable_now(
         &self,
-        live: &Live,
-        freshness: Freshness,
-    ) -> Result<bool, StoreError> {
-        match &live.link {
-            // Boxed, because it is rare, and would make the future of every request larger.
-            Some(link) => Box::pin(self.check_parent(live, link, freshness)).await,
-            None => Ok(true),
+        token: &SessionToken,
+        request: &Presented,
+    ) -> Option<Live> {
+        let record = self.store().load_now(token.id)?;
+        // A secret that is accepted in the last millisecond of all is accepted at any earlier time,
+        // so the time of arrival does not matter.
+        let cookie = Credential::Cookie(&token.secret, Timestamp::MAX - Duration::from_millis(1));
+        match self.check(token.id, record, cookie, Some(request)) {
+            Validity::Usable(live) => Some(live),
+            Validity::NeedsParent(_)
+            | Validity::Encrypted
+            | Validity::TimedOut(_)
+            | Validity::Refused(..) => None,
         }
     }
 
-    async fn check_parent(
+    /// Loads the session that a child's link names.
+    pub(crate) async fn load_parent(
         &self,
-        live: &Live,
+        child: SessionId,
         link: &ChildLink,
         freshness: Freshness,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Loaded, StoreError> {
+        self.load_usable(link.parent, freshness, Credential::Child(child, link), None)
+            .await
+    }
+
+    async fn check_parent(&self, live: Live, freshness: Freshness) -> Result<Loaded, StoreError> {
         let facts = self.store().facts();
         let is_young = self.now() < live.record.created_at() + LONGEST_LAG;
         let may_lag = is_young && facts.consistency == Consistency::Eventual;
-        let (mut freshness, mut retries) = (freshness, RETRIES);
-        loop {
-            match self.load(link.parent, freshness, None).await? {
-                LoadOutcome::Live(parent) if link.is_confirmed_by(&parent, live.id) => {
-                    return Ok(true);
-                }
-                // A cached copy may miss what another server changed a moment ago.
-                LoadOutcome::Live(_) if freshness == Freshness::Any => {
-                    freshness = Freshness::Source;
-                }
+        let mut retries = RETRIES;
+        while let Some(link) = &live.link {
+            match self.load_parent(live.id, link, freshness).await? {
+                Loaded::Usable(_) => return Ok(Loaded::Usable(live)),
                 // A node may already have the new session, but not yet the change that names it.
-                LoadOutcome::Live(_) if may_lag && retries > 0 => {
+                Loaded::Refused(..) if may_lag && retries > 0 => {
                     retries -= 1;
                     tokio::time::sleep(RETRY_INTERVAL).await;
                 }
-                LoadOutcome::Live(_) if may_lag => {
+                Loaded::Refused(..) if may_lag => {
                     let error = StoreError::new(facts.name, ErrorKind::Uncertain);
                     return Err(error.because("the parent session does not name this one yet"));
                 }
-                _ => break,
+                Loaded::Refused(..) | Loaded::Gone(_) => break,
             }
         }
         // Nobody can open it, so it does not matter if this fails.
         let cause = EndCause::WithOuter;
         let _ = self.end(live.id, cause, Some(&live.record)).await;
-        Ok(false)
+        Ok(Loaded::Gone(None))
     }
 
     /// Returns whether a stored session belongs in a list: a request could open it. Nothing is
     /// ended here, because a child is created a moment before its parent session names it.
     pub(crate) async fn is_live(&self, id: SessionId, record: &Record) -> Result<bool, StoreError> {
-        if self.has_timed_out(record) {
-            return Ok(false);
-        }
-        let Some(link) = reserved::read::<ChildLink>(record, PARENT) else {
-            return Ok(true);
+        let validity = self.check(id, record.clone(), Credential::Any, None);
+        let Validity::NeedsParent(Live {
+            link: Some(link), ..
+        }) = validity
+        else {
+            return Ok(is_listed(&validity));
         };
+        let check = |parent| self.check(link.parent, parent, Credential::Child(id, &link), None);
         let parent = self.find_unchecked(link.parent).await?;
-        Ok(parent.is_some_and(|parent| {
-            link.is_confirmed_by(&parent, id) && !self.has_timed_out(&parent)
-        }))
+        Ok(parent.is_some_and(|parent| is_listed(&check(parent))))
+    }
+
+    /// Returns the sessions of a user that a request could open, without their children.
+    pub(crate) async fn list_usable(
+        &self,
+        user: &Subject,
+        request: Option<&Presented>,
+    ) -> Result<Vec<(SessionId, Record)>, StoreError> {
+        let mut listed = self.store().sessions_of(user).await?;
+        listed.retain(|(id, record)| {
+            is_listed(&self.check(*id, record.clone(), Credential::Any, request))
+        });
+        Ok(listed)
     }
 
     /// Returns those of the children that a parent session names which have not ended on their own.
@@ -121,16 +170,23 @@ impl Sessions {
         let records = join_all(children.iter().map(|id| self.find_unchecked(*id))).await;
         let mut live = Vec::new();
         for (id, record) in children.into_iter().zip(records) {
-            live.extend(record?.filter(|it| !self.has_timed_out(it)).map(|_| id));
+            let validity = record?.map(|record| self.check(id, record, Credential::Any, None));
+            live.extend(validity.filter(is_listed).map(|_| id));
         }
         Ok(live)
+    }
+
+    /// Loads from the source whatever it has, for a caller that grants nothing by it: a sign-out
+    /// must also find what has timed out.
+    pub(crate) async fn load_unchecked(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
+        self.store().load(id, Freshness::Source).await
     }
 
     /// Finds a replaced session. A failure to find it must not keep its successor alive: nobody can
     /// open a record that cannot be read, and a record in a part of the store that is unreachable
     /// expires there.
     pub(crate) async fn find_unchecked(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
-        match self.store().load(id, Freshness::Source).await {
+        match self.load_unchecked(id).await {
             Ok(LoadOutcome::Live(record)) => Ok(Some(record)),
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(None),
             Err(error) => match error.kind() {
@@ -138,5 +194,14 @@ impl Sessions {
                 _ => Err(error),
             },
         }
+    }
+}
+
+/// Returns whether a list shows a session, if it shows its parent. A tool without the key lists
+/// what is encrypted.
+const fn is_listed(validity: &Validity) -> bool {
+    match validity {
+        Validity::Usable(_) | Validity::NeedsParent(_) | Validity::Encrypted => true,
+        Validity::TimedOut(_) | Validity::Refused(..) => false,
     }
 }

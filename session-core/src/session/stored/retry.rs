@@ -1,11 +1,11 @@
 //! Retries of calls whose outcome the store could not report, within one deadline for all attempts.
 
 use crate::id::SessionId;
+use crate::session::sessions::Sessions;
 use crate::store::record::Record;
 use crate::store::wait::Deadline;
 use crate::store::{
-    Applied, ApplyOutcome, Change, Consistency, ErrorKind, Freshness, LoadOutcome, SharedStore,
-    StoreError, StoreFacts,
+    Applied, ApplyOutcome, Change, Consistency, ErrorKind, LoadOutcome, StoreError, StoreFacts,
 };
 
 /// The maximum number of times that one call is sent.
@@ -62,16 +62,16 @@ impl Attempts {
 /// a conflict nor an error of a later one proves that nothing was done: only the state at the
 /// source does.
 pub(crate) async fn apply(
-    store: &SharedStore,
+    sessions: &Sessions,
     id: SessionId,
     change: &Change,
     seen: &Record,
 ) -> Result<ApplyOutcome, StoreError> {
-    let attempts = Attempts::new(store.facts());
-    match store.apply(id, change, Some(seen)).await {
+    let attempts = Attempts::new(sessions.store().facts());
+    match sessions.store().apply(id, change, Some(seen)).await {
         // Boxed, because it is rare, and would make the future of every change larger.
         Err(last_error) if last_error.applied() == Applied::Unknown => {
-            Box::pin(settle(store, id, change, seen, attempts, last_error)).await
+            Box::pin(settle(sessions, id, change, seen, attempts, last_error)).await
         }
         result => result,
     }
@@ -80,32 +80,41 @@ pub(crate) async fn apply(
 /// Finds out what became of a change, and sends it again if it was lost. Returns `last_error` if
 /// the outcome stays unknown.
 async fn settle(
-    store: &SharedStore,
+    sessions: &Sessions,
     id: SessionId,
     change: &Change,
     seen: &Record,
     mut attempts: Attempts,
     mut last_error: StoreError,
 ) -> Result<ApplyOutcome, StoreError> {
-    if change.is_pure_touch() || store.facts().consistency == Consistency::Eventual {
+    if change.is_pure_touch() || sessions.store().facts().consistency == Consistency::Eventual {
         return Err(last_error);
     }
     // The guard lets only one of all attempts through.
     let guarded = change.clone().guarded_by(seen.revision());
     while attempts.again() {
-        match attempts.call(read_outcome(store, id, change, seen)).await {
+        match attempts
+            .call(read_outcome(sessions, id, change, seen))
+            .await
+        {
             Ok(Settled::Applied(application)) => return Ok(application),
             Ok(Settled::NotApplied) => {}
             Ok(Settled::Unknown) | Err(_) => return Err(last_error),
         }
-        match attempts.call(store.apply(id, &guarded, Some(seen))).await {
+        match attempts
+            .call(sessions.store().apply(id, &guarded, Some(seen)))
+            .await
+        {
             // Something was faster: an earlier attempt, or another change.
             Ok(ApplyOutcome::Conflict) => {}
             Ok(application) => return Ok(application),
             Err(error) => last_error = error.unknown(),
         }
     }
-    match attempts.call(read_outcome(store, id, change, seen)).await {
+    match attempts
+        .call(read_outcome(sessions, id, change, seen))
+        .await
+    {
         Ok(Settled::Applied(application)) => Ok(application),
         Ok(Settled::NotApplied | Settled::Unknown) | Err(_) => Err(last_error),
     }
@@ -118,12 +127,12 @@ enum Settled {
 }
 
 async fn read_outcome(
-    store: &SharedStore,
+    sessions: &Sessions,
     id: SessionId,
     change: &Change,
     seen: &Record,
 ) -> Result<Settled, StoreError> {
-    Ok(match store.load(id, Freshness::Source).await? {
+    Ok(match sessions.load_unchecked(id).await? {
         LoadOutcome::Live(record) if record.revision() == change.revision() => {
             Settled::Applied(ApplyOutcome::Applied {
                 previous: seen.clone(),

@@ -106,10 +106,4 @@ impl Sessions {
         let Lifetime { deadline, idle, .. } = self.lifetime(record);
         idle.map_or(deadline, |idle| deadline.min(record.last_seen_at() + idle))
     }
-
-    /// Returns whether a session that its store still holds has run out of shortened timeouts.
-    pub(crate) fn has_timed_out(&self, record: &Record) -> bool {
-        let expires_at = self.expires_at(record);
-        expires_at < record.expires_at() && expires_at <= self.now()
-    }
 }

@@ -1,0 +1,49 @@
+//! Asking the gate again, for a request that was let in earlier.
+
+use super::handle::SessionHandle;
+use super::verdict::Status;
+use crate::session::error::SessionError;
+use crate::session::stored::gate::Credential;
+use crate::session::stored::live::Live;
+use crate::session::stored::read::Loaded;
+use crate::store::{Freshness, StoreError};
+
+impl SessionHandle {
+    /// Returns the session as this request has loaded it.
+    pub(crate) fn loaded(&self) -> Result<Live, SessionError> {
+        self.state(|state| match &state.status {
+            Status::Live(live) => Ok(live.clone()),
+            Status::Superseded => Err(SessionError::Superseded),
+            Status::NotLoaded
+            | Status::AwaitingProof
+            | Status::Empty
+            | Status::Transient
+            | Status::Ended => Err(SessionError::Ended),
+        })
+    }
+
+    /// Loads the current state of the session from the source. Fails with [`SessionError::Ended`]
+    /// if the request's credential no longer opens it.
+    pub(crate) async fn reload(&self) -> Result<Live, SessionError> {
+        let live = self.loaded()?;
+        match self.load_again(&live).await? {
+            Loaded::Usable(current) => {
+                self.state(|state| state.refresh(live.id, current.record));
+                self.loaded()
+            }
+            // The state stays: a renewal by this very request may have overtaken the load.
+            Loaded::Refused(..) => Err(SessionError::Ended),
+            Loaded::Gone(_) => Err(self.record_refusal(SessionError::Ended, Some(live.id))),
+        }
+    }
+
+    pub(crate) async fn load_again(&self, live: &Live) -> Result<Loaded, StoreError> {
+        let (admitted, request) = (Credential::Admitted(live), Some(&self.opened().presented));
+        // Boxed, so that the futures of handlers stay small.
+        Box::pin(
+            self.sessions()
+                .load_usable(live.id, Freshness::Source, admitted, request),
+        )
+        .await
+    }
+}
