@@ -27,6 +27,7 @@ pub(crate) struct NewClaims<'a> {
     pub(crate) issued_at: u64,
     pub(crate) expires_at: u64,
     pub(crate) id: &'a str,
+    pub(crate) generation: u32,
     pub(crate) authenticated_at: u64,
     pub(crate) factors: Vec<&'a str>,
     pub(crate) confirmed_at: Option<Timestamp>,
@@ -46,6 +47,7 @@ impl Serialize for NewClaims<'_> {
         claims.serialize_entry("exp", &self.expires_at)?;
         claims.serialize_entry("jti", self.id)?;
         claims.serialize_entry("auth_time", &self.authenticated_at)?;
+        claims.serialize_entry("session:generation", &self.generation)?;
         if !self.factors.is_empty() {
             claims.serialize_entry("amr", &self.factors)?;
         }
@@ -78,6 +80,8 @@ struct Claims<'a> {
     /// In milliseconds: the seconds of `auth_time` cannot tell two confirmations apart.
     #[serde(default, rename = "session:confirmed")]
     confirmed_at: Option<u64>,
+    #[serde(default, rename = "session:generation")]
+    generation: Option<u32>,
 }
 
 /// One name, or a list of names.
@@ -135,6 +139,7 @@ pub struct AccessToken {
     subject: String,
     session: SessionId,
     pub(crate) confirmed_at: Option<Timestamp>,
+    pub(crate) generation: Option<u32>,
     begins_at: Timestamp,
     expires_at: Timestamp,
 }
@@ -167,6 +172,7 @@ impl AccessToken {
             subject,
             session,
             confirmed_at: claims.confirmed_at.map(Timestamp::from_millis),
+            generation: claims.generation,
             begins_at,
             expires_at,
             payload,

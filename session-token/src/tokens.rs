@@ -129,14 +129,14 @@ impl Tokens {
     /// [`TokenError::ByAccessToken`]; [`TokenError::TooLong`]; [`TokenError::Claim`]; the store's
     /// failure to load.
     pub async fn issue(&self, session: &SessionHandle) -> Result<TokenResponse, TokenError> {
-        refuse_access_token(session).await?;
+        let generation = generation_of_cookie(session).await?;
         let number = session.number().await?;
         // A web view's record has no owner. It gets no refresh token, which could open more views.
         let record = session.record().await?;
         if record.is_none_or(|record| record.subject().is_none()) {
             return Err(SessionError::NotSignedIn.into());
         }
-        self.response(session, Some(number)).await
+        self.response(session, generation, Some(number)).await
     }
 
     /// Issues an access token alone, for a page that calls another service. The page uses its
@@ -146,8 +146,8 @@ impl Tokens {
     ///
     /// As [`Tokens::issue`], except that a web view gets a token.
     pub async fn access(&self, session: &SessionHandle) -> Result<TokenResponse, TokenError> {
-        refuse_access_token(session).await?;
-        self.response(session, None).await
+        let generation = generation_of_cookie(session).await?;
+        self.response(session, generation, None).await
     }
 
     /// Exchanges a refresh token for new tokens. A token that was used before ends its session,
@@ -163,7 +163,7 @@ impl Tokens {
     pub async fn refresh(&self, refresh_token: &str) -> Result<TokenResponse, TokenError> {
         let token = self.read_refresh(refresh_token);
         let token = token.ok_or(TokenError::InvalidGrant)?;
-        let session = self.open(Self::presenting(token.session));
+        let session = self.open(Self::presenting_refresh(token));
         // Before the token is spent: a bug in `claims_from` must not sign the client out.
         self.shared
             .claims
@@ -174,10 +174,39 @@ impl Tokens {
         let next = next.map_err(refused)?;
         // This ends the session that the current one replaces, if there is one.
         session.commit(HandlerOutcome::Answered).await;
-        match self.response(&session, Some(next)).await {
+        let generation = session.generation().await.map_err(refused)?;
+        match self.response(&session, generation, Some(next)).await {
             Err(TokenError::Session(error)) => Err(refused(error)),
             response => response,
         }
+    }
+
+    /// Revokes all credentials of the request's session, including copies of this client's own
+    /// tokens, and returns their replacements. Its web views end. Call this after
+    /// [`SessionHandle::change_password`] or [`SessionHandle::sign_out_others`] in a request with
+    /// an access token: they leave the client's tokens valid, because they cannot send new ones.
+    ///
+    /// The client sends its refresh token along, so that a stolen access token cannot become a
+    /// session. If the response is lost, it has to sign in again.
+    ///
+    /// # Errors
+    ///
+    /// As [`Tokens::refresh`]; [`TokenError::InvalidGrant`] also for another session's token.
+    #[doc(alias = "reissue")]
+    pub async fn renew(
+        &self,
+        session: &SessionHandle,
+        refresh_token: &str,
+    ) -> Result<TokenResponse, TokenError> {
+        let token = self.read_refresh(refresh_token);
+        if token.map(|token| token.session) != session.id().await? {
+            return Err(TokenError::InvalidGrant);
+        }
+        // This detects a thief who has used the token, and shows that tokens can be made.
+        self.refresh(refresh_token).await?;
+        session.revoke_credentials().await.map_err(refused)?;
+        let (generation, number) = (session.generation().await?, session.number().await?);
+        self.response(session, generation, Some(number)).await
     }
 
     /// Returns a code with which the client can open a signed-in web view, once and within a
@@ -191,12 +220,11 @@ impl Tokens {
     pub async fn web_view_code(&self, refresh_token: &str) -> Result<String, TokenError> {
         let token = self.read_refresh(refresh_token);
         let token = token.ok_or(TokenError::InvalidGrant)?;
-        let session = self.open(Self::presenting(token.session).past_copies(true));
+        let session = self.open(Self::presenting_refresh(token).past_copies(true));
         if token.number < session.number().await.map_err(refused)? {
             return Err(TokenError::InvalidGrant);
         }
-        let code = self.sessions().web_view_code_of(token.session).await;
-        code.map_err(refused)
+        session.web_view_code().await.map_err(refused)
     }
 
     /// Ends the session of a token of either kind, and with it all its tokens. An access token may
@@ -223,7 +251,7 @@ impl Tokens {
     /// The store's failure to load.
     pub async fn introspect(&self, token: &str) -> Result<Introspection, TokenError> {
         if let Some(token) = self.read_refresh(token) {
-            let session = self.open(Self::presenting(token.session).past_copies(true));
+            let session = self.open(Self::presenting_refresh(token).past_copies(true));
             let Some(record) = session.record().await? else {
                 return Ok(Introspection::inactive());
             };
@@ -273,7 +301,9 @@ impl Tokens {
     /// As [`Tokens::verify`].
     pub fn read(&self, access_token: &str) -> Result<(AccessToken, Presented), InvalidToken> {
         let token = self.verify(access_token)?;
-        let presented = Self::presenting(token.session()).with_confirmed_at(token.confirmed_at);
+        let presented = Self::presenting(token.session())
+            .with_generation(token.generation)
+            .with_confirmed_at(token.confirmed_at);
         Ok((token, presented))
     }
 
@@ -289,6 +319,10 @@ impl Tokens {
         Presented::vouched(id)
     }
 
+    fn presenting_refresh(token: RefreshToken) -> Presented {
+        Self::presenting(token.session).with_refresh_number(token.number)
+    }
+
     fn read_refresh(&self, token: &str) -> Option<RefreshToken> {
         RefreshToken::decode(token, &self.shared.secrets, &self.shared.client)
     }
@@ -296,6 +330,7 @@ impl Tokens {
     async fn response(
         &self,
         session: &SessionHandle,
+        generation: u32,
         number: Option<u32>,
     ) -> Result<TokenResponse, TokenError> {
         let shared = &self.shared;
@@ -321,6 +356,7 @@ impl Tokens {
             issued_at: seconds(now),
             expires_at: seconds(expires_at),
             id: &token_id,
+            generation,
             authenticated_at: seconds(identity.authenticated_at),
             confirmed_at: identity.confirmed_at,
             factors: identity.factors.keys().map(String::as_str).collect(),
@@ -380,12 +416,14 @@ impl Tokens {
     }
 }
 
-/// Refuses a request that presented an access token: otherwise a stolen one could renew itself.
-async fn refuse_access_token(session: &SessionHandle) -> Result<(), TokenError> {
-    if session.is_vouched().await? {
-        return Err(TokenError::ByAccessToken);
+/// Returns the generation for the tokens that a cookie asks for. An access token is refused:
+/// otherwise a stolen one could renew itself.
+async fn generation_of_cookie(session: &SessionHandle) -> Result<u32, TokenError> {
+    let generation = session.generation().await?;
+    match session.is_vouched().await? {
+        true => Err(TokenError::ByAccessToken),
+        false => Ok(generation),
     }
-    Ok(())
 }
 
 const fn seconds(at: Timestamp) -> u64 {

@@ -25,10 +25,7 @@ pub const MAX_PRESENTED: usize = 8;
 pub struct Presented {
     // Every builder method moves this, which is cheapest up to 128 bytes: hence the compact types.
     pub(crate) tokens: Box<[SessionToken]>,
-    /// The session that a signed token identifies.
-    pub(crate) bearer: Option<SessionId>,
-    /// The last confirmation that this token was issued with.
-    pub(crate) confirmed_at: Option<Timestamp>,
+    pub(crate) bearer: Option<Box<Bearer>>,
     /// Tokens under a former name of the cookie. They count only if none of `tokens` is accepted.
     pub(crate) renamed: Box<[SessionToken]>,
     /// The names of the cookie that the tokens belong to, the current one first.
@@ -46,6 +43,21 @@ pub struct Presented {
     pub(crate) origin: RequestOrigin,
     pub(crate) origin_detail: &'static str,
     pub(crate) compared: Option<Arc<String>>,
+}
+
+/// The content of a signed token.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Bearer {
+    pub(crate) id: SessionId,
+    pub(crate) kind: BearerKind,
+    /// The last confirmation that the token was issued with.
+    pub(crate) confirmed_at: Option<Timestamp>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum BearerKind {
+    Access { generation: Option<u32> },
+    Refresh { number: u32 },
 }
 
 /// The origin of a request, as far as its adapter can tell. Signing in depends on it: otherwise
@@ -77,7 +89,11 @@ impl Presented {
     #[doc(alias = "bearer")]
     pub fn vouched(id: SessionId) -> Self {
         Self {
-            bearer: Some(id),
+            bearer: Some(Box::new(Bearer {
+                id,
+                kind: BearerKind::Access { generation: None },
+                confirmed_at: None,
+            })),
             gets_no_cookie: true,
             ..Self::default()
         }
@@ -87,8 +103,35 @@ impl Presented {
     /// with. Later ones do not count for its request.
     #[must_use]
     pub fn with_confirmed_at(mut self, confirmed_at: Option<Timestamp>) -> Self {
-        self.confirmed_at = confirmed_at;
+        if let Some(bearer) = &mut self.bearer {
+            bearer.confirmed_at = confirmed_at;
+        }
         self
+    }
+
+    /// Sets the [generation](crate::SessionHandle::generation) that the signed token was issued in.
+    /// Without one, the token is accepted for as long as its session lives.
+    #[must_use]
+    pub fn with_generation(self, generation: Option<u32>) -> Self {
+        self.with_bearer_kind(BearerKind::Access { generation })
+    }
+
+    /// Marks the signed token as a refresh token, whose one-time number implies its generation.
+    #[must_use]
+    pub fn with_refresh_number(self, number: u32) -> Self {
+        self.with_bearer_kind(BearerKind::Refresh { number })
+    }
+
+    fn with_bearer_kind(mut self, kind: BearerKind) -> Self {
+        if let Some(bearer) = &mut self.bearer {
+            bearer.kind = kind;
+        }
+        self
+    }
+
+    pub(crate) fn is_refresh_token(&self) -> bool {
+        let kind = self.bearer.as_ref().map(|bearer| bearer.kind);
+        matches!(kind, Some(BearerKind::Refresh { .. }))
     }
 
     /// Decodes the texts that a request presents: the first [`MAX_PRESENTED`] different well-formed
@@ -204,7 +247,7 @@ impl Presented {
     /// Returns the token of a request that may take the shortcut: it has one cookie, no other
     /// credential, and no reason to bypass caches.
     pub(crate) fn plain_token(&self) -> Option<&SessionToken> {
-        match (&*self.tokens, self.bearer, &self.adoptable, &self.bound) {
+        match (&*self.tokens, &self.bearer, &self.adoptable, &self.bound) {
             ([token], None, None, None) if !self.bypasses_cache => Some(token),
             _ => None,
         }

@@ -155,6 +155,20 @@ impl SessionHandle {
         }
     }
 
+    /// Like [`authenticate`](Self::authenticate), but trusts nothing that was loaded earlier: the
+    /// client decides how long its request takes. For whatever grants something.
+    pub(crate) async fn reauthenticate(&self) -> Result<(), SessionError> {
+        if self.reload_if_loaded().await? {
+            self.state(|state| {
+                state.users.clear();
+                state
+                    .checked
+                    .take_if(|(_, checked)| *checked == Checked::Valid);
+            });
+        }
+        self.authenticate().await
+    }
+
     async fn check_once(&self) -> Result<(), SessionError> {
         let _one_at_a_time = self.opened().loading.acquire().await;
         let (live, known) = self.state(|state| (state.live().cloned(), state.checked));

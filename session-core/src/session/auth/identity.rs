@@ -24,10 +24,10 @@ impl SessionHandle {
     /// [`SessionError::UnknownUser`] if the impersonated user is gone.
     pub async fn identity(&self) -> Result<Option<Identity>, SessionError> {
         self.authenticate().await?;
-        // A confirmation revokes earlier cookies, but not the tokens that a thief got with them. So
-        // a token has only the confirmations from before it was issued.
-        let presented = &self.opened().presented;
-        let counts = |at| presented.bearer.is_none() || Some(at) <= presented.confirmed_at;
+        // A confirmation on a released server revokes no tokens. So a token has only the
+        // confirmations from before it was issued.
+        let bearer = self.opened().presented.bearer.as_ref();
+        let counts = |at| bearer.is_none_or(|bearer| Some(at) <= bearer.confirmed_at);
         Ok(self.state(|state| {
             let live = state.live()?;
             Some(Identity {

@@ -46,7 +46,8 @@ impl SessionHandle {
                     return Ok(());
                 }
             };
-            let change = Change::new().presenting(live.secret).touch();
+            let mut change = Change::new().touch();
+            change.set_presented(live.presented_secret());
             // A touch would revive a session that has run out of shortened timeouts.
             let touched = match session.load_again(&live).await?.usable() {
                 Some(current) => session.apply(&current, change).await.map(drop),

@@ -3,17 +3,17 @@
 
 use std::fmt;
 
-use crate::name::{EntryName, Subject};
+use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::sessions;
-use crate::session::stored::generation;
+use crate::session::stored::generation::{Generation, Revocation};
 use crate::session::stored::link::{ChildLink, Impersonation, impersonation_of};
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, IMPERSONATION};
 use crate::session::stored::retry::{self, TRIES};
-use crate::store::record::{Renewal, SecretState};
+use crate::store::record::SecretState;
 use crate::store::{ApplyOutcome, Change, Freshness};
 use crate::token::{SessionSecret, SessionToken};
 
@@ -175,14 +175,13 @@ impl SessionHandle {
             // The browser has lost the cookie of the impersonator's own session. So that session
             // gets a new secret, and copies of the old cookie stop working.
             let secret: SessionSecret = secret.next();
-            let change = Change::new()
-                .guarded_by(own.revision())
-                .remove(EntryName::new(IMPERSONATION)?);
-            let change = generation::with_new_csrf_token(change, &own)?.renew(Renewal {
-                issue: secret.hash(),
+            let revocation = Revocation {
+                record: &own,
                 replaces: newest.hash,
-                soft: false,
-            });
+                issue: secret.hash(),
+                generation: Generation::of(&own).next(),
+            };
+            let change = revocation.with(Change::new().guarded_by(own.revision()))?;
             match retry::apply(sessions, link.parent, &change, &own).await? {
                 ApplyOutcome::Applied { record, .. } => {
                     sessions.report_for_record(EventKind::Renewed, link.parent, &record);

@@ -10,6 +10,7 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::entry::{decode, encode};
+use crate::session::stored::generation::Generation;
 use crate::session::stored::reserved::REFRESH;
 use crate::session::stored::retry::back_off;
 use crate::store::Change;
@@ -89,7 +90,9 @@ impl SessionHandle {
     pub async fn number(&self) -> Result<u32, SessionError> {
         self.authenticate().await?;
         let (_, live) = self.signed_in_as_self()?;
-        Ok(numbers(&live.record)?.0)
+        let first = live.generation().first_refresh_number();
+        let first = first.ok_or(SessionError::NotSignedIn)?;
+        Ok(first.max(numbers(&live.record)?.0))
     }
 
     /// Exchanges a one-time number for the next one, immediately. A number that was exchanged
@@ -130,6 +133,13 @@ impl SessionHandle {
         let mut is_from_source = false;
         for attempt in 0..TRIES {
             match step(numbers(&live.record)?, presented, sessions.now(), repeats) {
+                // A successor in the next generation would survive the next revocation.
+                Step::Next(next)
+                    if Generation::of_refresh_number(next.0)
+                        != Generation::of_refresh_number(presented) =>
+                {
+                    return Err(SessionError::NotSignedIn);
+                }
                 Step::Next(next) => {
                     // Guarded, so that of requests with the same number one exchanges it, and the
                     // others find its successor.

@@ -11,6 +11,7 @@ use crate::session::request::handle::SessionHandle;
 use crate::session::sessions::Sessions;
 use crate::session::stored::gate::Credential;
 use crate::session::stored::link::{ChildLink, Code, views_of};
+use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::{self, CODE, VIEWS};
 use crate::session::stored::retry::{self, TRIES};
 use crate::store::record::Record;
@@ -41,12 +42,24 @@ impl Sessions {
     /// As [`SessionHandle::web_view_code`].
     #[doc(hidden)]
     pub async fn web_view_code_of(&self, id: SessionId) -> Result<String, SessionError> {
-        self.issue_code(id, Change::new()).await
+        self.issue_code(id, Credential::Any, Change::new()).await
     }
 
     /// Issues a code in one step with `change`.
-    async fn issue_code(&self, id: SessionId, change: Change) -> Result<String, SessionError> {
-        let record = self.record_of(id).await?.ok_or(SessionError::NotSignedIn)?;
+    async fn issue_code(
+        &self,
+        id: SessionId,
+        credential: Credential<'_>,
+        change: Change,
+    ) -> Result<String, SessionError> {
+        let record = match self
+            .load_usable(id, Freshness::Source, credential, None)
+            .await?
+        {
+            Loaded::Usable(live) => live.record,
+            Loaded::Refused(..) => return Err(SessionError::Ended),
+            Loaded::Gone(_) => return Err(SessionError::NotSignedIn),
+        };
         if record.subject().is_none() {
             return Err(SessionError::NotSignedIn);
         }
@@ -134,12 +147,16 @@ impl SessionHandle {
         self.authenticate().await?;
         self.run_uncancellable(|session| async move {
             let (_, live) = session.signed_in_as_self()?;
-            if live.own.is_none() {
+            if live.own.is_none() && !session.opened().presented.is_refresh_token() {
                 return Err(SessionError::NotSignedIn);
             }
-            // A cookie that is revoked meanwhile must not leave a code behind.
-            let change = Change::new().presenting(live.secret);
-            session.sessions().issue_code(live.id, change).await
+            // A credential that is revoked meanwhile must not leave a code behind.
+            let mut change = Change::new();
+            change.set_presented(live.presented_secret());
+            session
+                .sessions()
+                .issue_code(live.id, Credential::Admitted(&live), change)
+                .await
         })
         .await
     }

@@ -11,6 +11,7 @@ use super::verdict::Status;
 use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
+use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved;
 use crate::store::record::{NewRecord, Record, Renewal};
@@ -375,6 +376,13 @@ impl SessionHandle {
             .apply_in_group(live.id, &change, &live.record)
             .await?
         {
+            // The store cannot refuse a secret that later renewals have pushed out of the record.
+            ApplyOutcome::Applied { previous, .. }
+                if previous.revision() != live.record.revision()
+                    && live.generation() < Generation::of(&previous) =>
+            {
+                Err(SessionError::Ended)
+            }
             ApplyOutcome::Applied { record, .. } => {
                 if change.touches() {
                     Box::pin(self.sessions().touch_parent(live)).await;

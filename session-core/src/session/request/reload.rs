@@ -37,6 +37,15 @@ impl SessionHandle {
         }
     }
 
+    /// Reloads a session that an earlier step of the request has loaded. Returns whether one has.
+    pub(crate) async fn reload_if_loaded(&self) -> Result<bool, SessionError> {
+        let is_loaded = self.state(|state| state.live().is_some() && !state.is_new);
+        if is_loaded {
+            self.reload().await?;
+        }
+        Ok(is_loaded)
+    }
+
     pub(crate) async fn load_again(&self, live: &Live) -> Result<Loaded, StoreError> {
         let (admitted, request) = (Credential::Admitted(live), Some(&self.opened().presented));
         // Boxed, so that the futures of handlers stay small.

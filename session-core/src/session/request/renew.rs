@@ -5,16 +5,18 @@ use super::verdict::Status;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
-use crate::session::stored::generation;
-use crate::session::stored::link::impersonation_of;
-use crate::session::stored::reserved::{self, IMPERSONATION};
-use crate::store::Change;
-use crate::store::record::Renewal;
-use crate::token::{SessionSecret, SessionToken};
+use crate::session::stored::generation::Revocation;
+use crate::session::stored::link::{children_of, impersonation_of};
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::{self, VIEWS};
+use crate::store::record::Record;
+use crate::store::{Change, ErrorKind};
+use crate::token::{SecretHash, SessionSecret, SessionToken};
 
 impl SessionHandle {
-    /// Gives the session a new secret immediately; its id stays the same. Every earlier cookie of
-    /// the session is refused from now on, including copies. Call this when a user's rights change.
+    /// Gives the session a new secret immediately; its id stays the same. Every earlier cookie,
+    /// token and web view code of the session is refused from now on, including copies. Call this
+    /// when a user's rights change. It does nothing in a request with an access token.
     ///
     /// The new cookie is sent whatever the outcome of the request. If that response is lost, the
     /// client has to start again without a session.
@@ -69,33 +71,112 @@ impl SessionHandle {
         let Some(secret) = live.own.as_ref().map(SessionSecret::next) else {
             return Ok(false);
         };
-        let mut change = generation::with_new_csrf_token(change, &live.record)?;
-        // Whoever began an impersonation with a copy of the cookie could return to this session.
-        if live.record.subject().is_some() {
-            change = change.remove(EntryName::new(IMPERSONATION)?);
-        }
-        let presented = &self.opened().presented;
-        let change = reserved::with_current_cookie(change, &live.record, presented)?;
-        let renewal = Renewal {
-            issue: secret.hash(),
-            replaces: live.secret,
-            soft: false,
-        };
-        let change = self.with_use(change.renew(renewal), &live);
-        let record = self.apply(&live, change).await?;
-        self.sessions()
-            .report_for_record(EventKind::Renewed, live.id, &record);
+        let change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
+        let record = self.revoke(&live, change, secret.hash()).await?;
         let token = SessionToken {
             id: live.id,
             secret,
         };
         self.state(|state| state.issue(token, record));
-        let impersonation = Vec::from_iter(
-            impersonation_of(&live.record).map(|impersonation| impersonation.session),
-        );
+        let impersonation = impersonation_of(&live.record).map(|entry| entry.session);
         self.sessions()
-            .end_children(impersonation, EndCause::WithOuter)
+            .end_children(Vec::from_iter(impersonation), EndCause::WithOuter)
             .await;
         Ok(true)
+    }
+
+    /// Returns the generation for a token that is about to be issued: the number of times that the
+    /// session's credentials were revoked. For token libraries, which pass it to
+    /// [`Presented::with_generation`](crate::adapter::Presented::with_generation) when the token
+    /// comes back. A cookie and its user are checked once more if they were loaded earlier.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// let before = session.generation().await?;
+    /// session.renew().await?;
+    /// assert_eq!(session.generation().await?, before + 1);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`]; [`SessionError::Ended`]; otherwise as
+    /// [`SessionHandle::identity`].
+    pub async fn generation(&self) -> Result<u32, SessionError> {
+        match self.opened().presented.bearer {
+            // Its exchange is a conditional write.
+            Some(_) => self.authenticate().await?,
+            None => self.reauthenticate().await?,
+        }
+        Ok(self.signed_in()?.1.generation().0)
+    }
+
+    /// Like [`renew`](Self::renew), but also in a request with a token, which is revoked with the
+    /// rest; and the session's web views end. For token libraries, which have to send the client
+    /// new tokens: an application calls `Tokens::renew` of `session-token`.
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; otherwise as
+    /// [`SessionHandle::renew`].
+    pub async fn revoke_credentials(&self) -> Result<(), SessionError> {
+        self.authenticate().await?;
+        self.run_uncancellable(|session| async move {
+            session.signed_in_as_self()?;
+            let live = session.reload().await?;
+            let change = Change::new().remove(EntryName::new(VIEWS)?);
+            // Tokens that this request has issued are replaced, too.
+            session.state(|state| state.has_token = false);
+            if !session.renew_with(change.clone()).await? {
+                // Nobody gets this secret. It makes the store refuse the requests in progress.
+                let secret = SessionSecret::generate().hash();
+                let newest = Live {
+                    ahead: live.ahead,
+                    ..Live::without_cookie(live.id, live.record.clone())
+                };
+                let record = session.revoke(&newest, change, secret).await?;
+                session.state(|state| {
+                    state.status = Status::Live(Live::without_cookie(live.id, record))
+                });
+            }
+            let children = children_of(&live.record);
+            session
+                .sessions()
+                .end_children(children, EndCause::WithOuter)
+                .await;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Revokes all credentials of the session in one step with `change`, and adds a secret.
+    async fn revoke(
+        &self,
+        live: &Live,
+        change: Change,
+        issue: SecretHash,
+    ) -> Result<Record, SessionError> {
+        // A visitor has no tokens. A sign-in has none but those that its response is to carry.
+        let has_no_earlier_token =
+            live.subject().is_none() || self.state(|state| state.is_new && state.has_token);
+        let revocation = Revocation {
+            record: &live.record,
+            replaces: live.secret,
+            issue,
+            generation: match has_no_earlier_token {
+                true => live.generation(),
+                false => live.generation().next(),
+            },
+        };
+        let change = self.with_use(change, live);
+        let record = match self.apply(live, revocation.with(change.clone())?).await {
+            Err(SessionError::Store(error)) if error.kind() == ErrorKind::TooLarge => {
+                self.apply(live, revocation.without_growth(change)?).await?
+            }
+            applied => applied?,
+        };
+        self.sessions()
+            .report_for_record(EventKind::Renewed, live.id, &record);
+        Ok(record)
     }
 }

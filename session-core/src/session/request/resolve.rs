@@ -26,9 +26,10 @@ use crate::id::SessionId;
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
-use crate::session::presented::Presented;
+use crate::session::presented::{Bearer, BearerKind, Presented};
 use crate::session::sessions::{CorruptPolicy, ReusePolicy, Sessions};
 use crate::session::stored::gate::{Credential, Refusal};
+use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
 use crate::store::record::{REMEMBERED, Record};
@@ -129,10 +130,8 @@ impl Sessions {
         } else {
             Freshness::Any
         };
-        if let Some(id) = presented.bearer {
-            let live = self.find_by_bearer(id, presented, freshness).await?;
-            let none = || Resolution::none(Verdict::Unknown, None, presented);
-            return Ok(live.map_or_else(none, Resolution::accepted));
+        if let Some(bearer) = &presented.bearer {
+            return self.resolve_bearer(bearer, presented, freshness).await;
         }
         let now = self.now();
         // The store may have forgotten by now what replaced the secret since the request arrived.
@@ -230,27 +229,36 @@ impl Sessions {
 
     /// Finds the session that a signed token identifies. If a part of the store does not respond,
     /// this is an error: an API client retries, whereas a page would continue without its session.
-    async fn find_by_bearer(
+    async fn resolve_bearer(
         &self,
-        id: SessionId,
+        bearer: &Bearer,
         presented: &Presented,
         freshness: Freshness,
-    ) -> Result<Option<Live>, SessionError> {
-        let live = match self
-            .load_usable(id, freshness, Credential::Bearer, Some(presented))
-            .await
-        {
-            Ok(loaded) => loaded.usable(),
+    ) -> Result<Resolution, SessionError> {
+        let credential = Credential::Bearer(match bearer.kind {
+            BearerKind::Access { generation } => generation.map(Generation),
+            BearerKind::Refresh { number } => Some(Generation::of_refresh_number(number)),
+        });
+        let loaded = self.load_usable(bearer.id, freshness, credential, Some(presented));
+        let orphaned = match loaded.await {
+            Ok(Loaded::Usable(live)) => return Ok(Resolution::accepted(live)),
+            // Like an old cookie, it can still sign out: a thief may have the replacement.
+            Ok(Loaded::Refused(
+                Refusal::Revoked | Refusal::Superseded | Refusal::Outdated,
+                record,
+            )) => Some((bearer.id, record)),
+            Ok(Loaded::Refused(Refusal::Unknown, _) | Loaded::Gone(_)) => None,
             Err(error) if self.starts_anew_after(&error) => {
-                self.report(EventKind::Unreadable, Some(id), None);
+                self.report(EventKind::Unreadable, Some(bearer.id), None);
                 None
             }
             Err(error) => return Err(error.into()),
         };
-        if live.is_none() {
-            self.report(EventKind::UnknownToken, Some(id), None);
-        }
-        Ok(live)
+        self.report(EventKind::UnknownToken, Some(bearer.id), None);
+        Ok(Resolution {
+            orphaned,
+            ..Resolution::none(Verdict::Unknown, None, presented)
+        })
     }
 
     /// Returns whether a request continues without a session that cannot be read. One that a newer

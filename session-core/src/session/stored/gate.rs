@@ -7,7 +7,7 @@
 //! Two later steps can only take away what the gate has granted, because they need more than the
 //! record: the proof of a bound session's device, and the application's table of users.
 
-use super::generation;
+use super::generation::{self, Generation};
 use super::link::{ChildLink, Code};
 use super::live::Live;
 use super::reserved::{self, CODE};
@@ -24,8 +24,9 @@ use crate::token::SessionSecret;
 pub(crate) enum Credential<'a> {
     /// The secret of a cookie, and the time at which its request arrived.
     Cookie(&'a SessionSecret, Timestamp),
-    /// An access token or a refresh token, whose signature the caller has checked.
-    Bearer,
+    /// An access token or a refresh token, whose signature the caller has checked. The access
+    /// tokens of released servers have no generation.
+    Bearer(Option<Generation>),
     /// The secret of a web view's code.
     Code(&'a SessionSecret),
     /// The credential of a request or a stream that was let in earlier.
@@ -90,7 +91,12 @@ impl Sessions {
                 state.err()
             }
             // No tokens are issued to an impersonator.
-            Credential::Bearer => live.actor().map(|_| Refusal::Unknown),
+            Credential::Bearer(_) if live.actor().is_some() => Some(Refusal::Unknown),
+            Credential::Bearer(Some(generation)) => {
+                let current = live.generation();
+                live.ahead = (generation > current).then_some(generation);
+                (generation < current).then_some(Refusal::Revoked)
+            }
             Credential::Code(secret) => {
                 let code = reserved::read::<Code>(&live.record, CODE);
                 let is_valid = code.is_some_and(|code| code.accepts(secret, self.now()));
@@ -102,7 +108,7 @@ impl Sessions {
             Credential::Child(child, link) => {
                 (!link.is_confirmed_by(&live.record, child)).then_some(Refusal::Revoked)
             }
-            Credential::Any => None,
+            Credential::Bearer(None) | Credential::Any => None,
         };
         match refusal {
             Some(refusal) => Validity::Refused(refusal, live.record),
@@ -143,7 +149,11 @@ fn check_cookie(
 
 /// Returns whether the credential that opened a session `earlier` is revoked in a later record.
 /// Automatic renewals revoke nothing, although a few of them push the secret out of the record.
-fn is_revoked(earlier: &Live, record: &Record) -> bool {
+pub(crate) fn is_revoked(earlier: &Live, record: &Record) -> bool {
+    if earlier.generation() < Generation::of(record) {
+        return true;
+    }
+    // A visitor's session has no generations, and released servers begin none.
     earlier.own.is_some()
         && match record.slots().any(|slot| slot.hash == earlier.secret) {
             true => record.was_cut(&earlier.secret),

@@ -1,26 +1,109 @@
-//! Revoking the credentials of a session.
+//! The generation of a session's credentials. A revocation begins the next one.
+//!
+//! | credential | is refused after a revocation, because |
+//! |---|---|
+//! | cookie | its secret is no longer accepted |
+//! | access token | a claim has its generation |
+//! | refresh token | the high bits of its number are its generation |
+//! | a web view's code, an impersonation | its entry is gone |
+//!
+//! All of that is one change, which the store applies only for a secret that is not revoked. So two
+//! revocations cannot begin the same generation.
 
 use super::identity::Identity;
-use super::reserved::{CSRF, csrf_entry};
+use super::reserved::{self, CODE, CSRF, GENERATION, IMPERSONATION, REFRESH};
+use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::store::Change;
-use crate::store::record::Record;
+use crate::store::record::{Record, Renewal};
+use crate::token::SecretHash;
 
-/// Replaces the session's CSRF token, if it has one: holders of earlier cookies could read the old
-/// token.
-pub(crate) fn with_new_csrf_token(change: Change, record: &Record) -> Result<Change, SessionError> {
-    Ok(match record.get(CSRF) {
-        Some(_) => {
-            let user = Identity::of(record).map(|identity| identity.subject);
-            let (name, text) = csrf_entry(user.as_ref())?;
-            change.set(name, text)
+/// The bits of a refresh token's number that count its exchanges. The generation has no field of
+/// its own, because released servers refuse a longer token.
+const EXCHANGE_BITS: u32 = 20;
+
+/// The number of revocations that a session has had.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Generation(pub(crate) u32);
+
+impl Generation {
+    pub(crate) const FIRST: Self = Self(0);
+
+    pub(crate) fn of(record: &Record) -> Self {
+        reserved::read(record, GENERATION).map_or(Self::FIRST, Self)
+    }
+
+    pub(crate) const fn of_refresh_number(number: u32) -> Self {
+        Self(number >> EXCHANGE_BITS)
+    }
+
+    /// The number of the first refresh token; `None` from the 4,096th revocation on.
+    pub(crate) const fn first_refresh_number(self) -> Option<u32> {
+        self.0.checked_mul(1 << EXCHANGE_BITS)
+    }
+
+    pub(crate) const fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+}
+
+/// The end of all earlier credentials of a session.
+pub(crate) struct Revocation<'a> {
+    pub(crate) record: &'a Record,
+    /// A secret that must still be accepted.
+    pub(crate) replaces: SecretHash,
+    /// The only secret afterwards.
+    pub(crate) issue: SecretHash,
+    /// The only generation afterwards.
+    pub(crate) generation: Generation,
+}
+
+impl Revocation<'_> {
+    /// Adds the revocation to a change.
+    pub(crate) fn with(&self, change: Change) -> Result<Change, SessionError> {
+        let mut change = self.without_growth(change)?;
+        let user = Identity::of(self.record).map(|identity| identity.subject);
+        // Holders of earlier cookies could read the CSRF token.
+        if self.record.get(CSRF).is_some() {
+            let (name, text) = reserved::csrf_entry(user.as_ref())?;
+            change = change.set(name, text);
         }
-        None => change,
-    })
+        // Released servers know no generations: they go by the next number alone.
+        if let Some(number) = self.generation.first_refresh_number()
+            && self.record.subject().is_some()
+            && self.is_new_generation()
+        {
+            let (name, text) = reserved::entry(REFRESH, &(number, None::<u32>, 0))?;
+            change = change.set(name, text);
+        }
+        Ok(change)
+    }
+
+    /// Adds the revocation in a form that fits into a full session, so that a thief cannot prevent
+    /// it by filling the session: the generation takes the place of the CSRF token.
+    pub(crate) fn without_growth(&self, mut change: Change) -> Result<Change, SessionError> {
+        // Whoever began an impersonation with a copy of the cookie could return to this session.
+        for name in [CSRF, CODE, IMPERSONATION] {
+            change = change.remove(EntryName::new(name)?);
+        }
+        if self.is_new_generation() {
+            let (name, text) = reserved::entry(GENERATION, &self.generation.0)?;
+            change = change.set(name, text);
+        }
+        Ok(change.renew(Renewal {
+            issue: self.issue,
+            replaces: self.replaces,
+            soft: false,
+        }))
+    }
+
+    fn is_new_generation(&self) -> bool {
+        self.generation != Generation::of(self.record)
+    }
 }
 
 /// Returns `true` if no cookie of a session was revoked between two of its records: every renewal
-/// that revokes also replaces the CSRF token.
+/// that revokes also replaces the CSRF token, on released servers too.
 pub(crate) fn is_unrevoked(before: &Record, now: &Record) -> bool {
     before.get(CSRF).is_some() && before.get(CSRF) == now.get(CSRF)
 }

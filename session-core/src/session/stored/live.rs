@@ -1,5 +1,6 @@
 //! A live session, with the credential that has opened it.
 
+use super::generation::Generation;
 use super::link::ChildLink;
 use super::reserved::{self, PARENT};
 use crate::id::SessionId;
@@ -21,6 +22,9 @@ pub(crate) struct Live {
     /// The state of the presented secret when it was loaded; `None` if this request created the
     /// secret.
     pub(crate) presented: Option<SecretState>,
+    /// The generation of the signed token, if that is later than the record's: the record is a
+    /// cached copy, or its store has lost a revocation or has yet to receive it.
+    pub(crate) ahead: Option<Generation>,
     /// The link to the parent, if this is a child session. Boxed, because few are.
     pub(crate) link: Option<Box<ChildLink>>,
 }
@@ -30,6 +34,7 @@ impl Live {
     pub(crate) fn of_cookie(id: SessionId, secret: &SessionSecret, record: Record) -> Self {
         Self {
             id,
+            ahead: None,
             link: reserved::read(&record, PARENT),
             record,
             own: Some(secret.clone()),
@@ -49,6 +54,7 @@ impl Live {
         };
         Self {
             id,
+            ahead: None,
             link: reserved::read(&record, PARENT),
             record,
             own: None,
@@ -75,6 +81,11 @@ impl Live {
         self.link.as_ref().map_or(self.id, |link| link.parent)
     }
 
+    /// The generation of the credential that has opened the session.
+    pub(crate) fn generation(&self) -> Generation {
+        self.ahead.unwrap_or_else(|| Generation::of(&self.record))
+    }
+
     /// The secret that was presented for the first time, if that is not recorded yet.
     pub(crate) fn unrecorded_presentation(&self) -> Option<SecretHash> {
         (self.presented == Some(SecretState::Unpresented)).then_some(self.secret)
@@ -82,6 +93,6 @@ impl Live {
 
     /// The secret that a change presents: the store refuses the change if it was revoked since.
     pub(crate) fn presented_secret(&self) -> Option<SecretHash> {
-        self.own.is_some().then_some(self.secret)
+        self.ahead.is_none().then_some(self.secret)
     }
 }

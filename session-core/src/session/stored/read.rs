@@ -58,16 +58,17 @@ impl Sessions {
                 LoadOutcome::Ended(ended) => return Ok(Loaded::Gone(Some(ended))),
                 LoadOutcome::Absent => return Ok(Loaded::Gone(None)),
             };
+            let validity = self.check(id, record, credential, request);
+            if freshness == Freshness::Any && needs_source(&validity) {
+                freshness = Freshness::Source;
+                continue;
+            }
             // The rare cases are boxed, because they would make the future of every request larger.
-            return match self.check(id, record, credential, request) {
+            return match validity {
                 Validity::Usable(live) => Ok(Loaded::Usable(live)),
                 Validity::NeedsParent(live) => Box::pin(self.check_parent(live, freshness)).await,
                 Validity::Encrypted => Err(Box::pin(self.refuse_encrypted()).await),
-                // A cached copy may miss what another server changed a moment ago.
-                Validity::TimedOut(_) | Validity::Refused(..) if freshness == Freshness::Any => {
-                    freshness = Freshness::Source;
-                    continue;
-                }
+
                 Validity::TimedOut(record) => {
                     Box::pin(self.expire(id, &record)).await?;
                     Ok(Loaded::Gone(None))
@@ -194,6 +195,16 @@ impl Sessions {
                 _ => Err(error),
             },
         }
+    }
+}
+
+/// Returns whether a decision must not rest on a cached copy, which may miss what another server
+/// changed a moment ago.
+const fn needs_source(validity: &Validity) -> bool {
+    match validity {
+        Validity::Usable(live) | Validity::NeedsParent(live) => live.ahead.is_some(),
+        Validity::TimedOut(_) | Validity::Refused(..) => true,
+        Validity::Encrypted => false,
     }
 }
 

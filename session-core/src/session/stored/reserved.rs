@@ -39,6 +39,8 @@ pub(crate) const DEFAULTS: &str = "session:defaults";
 pub(crate) const FACTORS: &str = "session:factors";
 /// The factors that the user has confirmed since, each with its last time.
 pub(crate) const CONFIRMED: &str = "session:confirmed";
+/// The generation of the credentials that the session accepts. Without this entry, it is 0.
+pub(crate) const GENERATION: &str = "session:generation";
 /// The beginning of the name of a lease: the right to refresh one entry.
 pub(crate) const LEASE: &str = "session:lease:";
 const LABELS: &str = "session:labels";
