@@ -39,7 +39,7 @@ impl SessionHandle {
     ) -> Result<(), SessionError> {
         let verified = self.sessions().user_from_row(user)?;
         self.check_csrf().await?;
-        self.authenticate().await?;
+        self.reauthenticate().await?;
         let current = self
             .current_user()
             .await?

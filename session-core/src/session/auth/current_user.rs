@@ -86,6 +86,8 @@ impl SessionHandle {
     ///
     /// `save` writes to your database, within 30 s, and returns the changed user. Ask for the old
     /// password first, or require a recent sign-in: a thief with the cookie can call this, too.
+    /// The user is checked once more before `save` runs. Let it update the row only if that still
+    /// has the old hash, so that it cannot undo a reset in the very last moment.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -107,7 +109,7 @@ impl SessionHandle {
         let sessions = self.sessions();
         sessions.require_users::<U>()?;
         self.refuse_prefetch()?;
-        self.authenticate().await?;
+        self.reauthenticate().await?;
         let (subject, live) = self.signed_in_as_self()?;
         let before = self
             .current_user()

@@ -9,6 +9,7 @@ pub(super) mod hook;
 pub(super) mod identity;
 pub(super) mod keep;
 pub(super) mod notices;
+pub(super) mod previous;
 pub(super) mod second_factor;
 pub(super) mod sign_in;
 pub(super) mod sign_in_options;

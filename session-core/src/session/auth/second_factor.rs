@@ -16,6 +16,9 @@ use crate::session::linked::provider::ProviderSession;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::verdict::Status;
 use crate::session::stored::entry::decode;
+use crate::session::stored::generation::Generation;
+use crate::session::stored::live::Live;
+use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::{self, PENDING, TICKET};
 use crate::session::stored::timeouts::timeouts;
 use crate::session::users::Digest;
@@ -61,7 +64,8 @@ impl<U> SecondFactor<U> {
     ///
     /// # Errors
     ///
-    /// As [`SessionHandle::sign_in`].
+    /// [`SessionError::SignInExpired`] if the sign-in was cancelled meanwhile, or the browser has
+    /// signed out; otherwise as [`SessionHandle::sign_in`].
     pub async fn finish(self, factor: &'static str) -> Result<String, SessionError> {
         let sign_in = self.pending.sign_in().factor(factor);
         self.session.sign_in(sign_in).await?;
@@ -273,12 +277,52 @@ impl SessionHandle {
     pub async fn kept_ticket(&self) -> Result<Option<Ticket>, SessionError> {
         let text = self.text(TICKET).await?;
         let ticket = text.map(|text| decode(TICKET, &text)).transpose()?;
-        Ok(ticket.filter(|ticket| self.sessions().now() < self.expiry_of(ticket)))
+        // A token sees what it may have kept itself, but not what a cookie keeps for somebody else.
+        let is_hidden = |ticket: &Ticket, live: &Live| {
+            live.own.is_none()
+                && live.generation() != Generation::FIRST
+                && live.subject() != Some(ticket.subject().as_str())
+        };
+        Ok(ticket.filter(|ticket| {
+            self.sessions().now() < self.expiry_of(ticket)
+                && !self.loaded().is_ok_and(|live| is_hidden(ticket, &live))
+        }))
+    }
+
+    /// Refuses the last step of a sign-in that has stopped waiting in the session since this
+    /// request loaded it. Any other sign-in does not depend on the previous session.
+    pub(super) async fn require_still_pending(&self, sign_in: &SignIn) -> Result<(), SessionError> {
+        let has_ticket = |live: &Live| {
+            let ticket = match sign_in.options.is_pending {
+                true => reserved::read(&live.record, PENDING).map(|entry: Pending| entry.ticket),
+                false => reserved::read(&live.record, TICKET),
+            };
+            ticket.as_ref() == Some(&sign_in.proof)
+        };
+        let live = match self.loaded() {
+            Ok(live) if has_ticket(&live) => live,
+            _ if sign_in.options.is_pending => return Err(SessionError::SignInExpired),
+            _ => return Ok(()),
+        };
+        match self.load_again(&live).await? {
+            Loaded::Usable(current) if has_ticket(&current) => Ok(()),
+            // Another sign-in of this client was faster.
+            Loaded::Gone(Some(ended)) if ended.secrets.contains(&live.secret) => {
+                Err(SessionError::Superseded)
+            }
+            Loaded::Usable(_) | Loaded::Refused(..) | Loaded::Gone(_) => {
+                Err(SessionError::SignInExpired)
+            }
+        }
     }
 
     /// Returns the pending sign-in of the loaded session, if it can be attempted.
     fn pending(&self) -> Result<Pending, SessionError> {
-        let pending = self.state(|state| reserved::read::<Pending>(&state.live()?.record, PENDING));
+        let pending = self.state(|state| {
+            // A token is the previous user's, who may have left the browser to somebody else.
+            let live = state.live().filter(|live| live.own.is_some())?;
+            reserved::read::<Pending>(&live.record, PENDING)
+        });
         match pending.filter(|it| self.sessions().now() < self.expiry_of(&it.ticket)) {
             Some(pending) if pending.attempts_left > 0 => Ok(pending),
             Some(_) => Err(SessionError::TooManyAttempts),
@@ -354,6 +398,7 @@ impl Pending {
                 .map(|(name, at)| (name.clone(), Some(*at)))
                 .collect(),
             digest: self.digest.clone(),
+            is_pending: true,
         };
         let proof = self.ticket.clone();
         SignIn { proof, options }

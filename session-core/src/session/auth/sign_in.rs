@@ -3,13 +3,13 @@
 use futures_util::future::BoxFuture;
 
 use super::current_user::Stamp;
+use super::previous::Previous;
 use super::sign_in_options::{Options, SignIn};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::visible_entries;
 use crate::session::stored::gate::{Credential, Validity};
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
@@ -17,7 +17,7 @@ use crate::session::stored::reserved::{self, DEFAULTS, FACTORS, PROVIDER, STAMP}
 use crate::session::stored::retry::Attempts;
 use crate::session::users::{Digest, User};
 use crate::store::record::{NewRecord, Record};
-use crate::store::{Applied, Change, ErrorKind, Freshness, LoadOutcome, SignInOutcome, StoreError};
+use crate::store::{Applied, Change, ErrorKind, Freshness, SignInOutcome, StoreError};
 use crate::token::{SessionSecret, SessionToken};
 use crate::value::JsonText;
 
@@ -34,9 +34,7 @@ impl SignIn<Verified> {
     pub(crate) async fn with_ticket(self) -> Result<(SessionHandle, SignIn), SessionError> {
         let (Verified { session, user }, mut options) = (self.proof, self.options);
         let user = user?;
-        if !options.any_origin {
-            session.check_csrf().await?;
-        }
+        session.check_request(&options).await?;
         let proof = session.sessions().begin_sign_in(&user.id).await?;
         session.state(|state| state.users.remove(proof.subject()));
         options.digest = Some(user.digest);
@@ -132,9 +130,7 @@ impl SessionHandle {
     /// which nobody is signed in.
     pub async fn sign_in(&self, sign_in: SignIn) -> Result<(), SessionError> {
         let mut sign_in = sign_in;
-        if !sign_in.options.any_origin {
-            self.check_csrf().await?;
-        }
+        self.check_request(&sign_in.options).await?;
         let _ = self.load().await;
         let subject = sign_in.proof.subject().clone();
         sign_in.options.digest = self.check_signing_in(&sign_in).await?;
@@ -150,6 +146,13 @@ impl SessionHandle {
             signed_in.map_err(|error| session.refusal(error, &subject))
         })
         .await
+    }
+
+    async fn check_request(&self, options: &Options) -> Result<(), SessionError> {
+        match options.any_origin {
+            true => self.refuse_prefetch(),
+            false => self.check_csrf().await,
+        }
     }
 
     /// Checks that the user who signs in exists, with the stamp that was verified. Returns their
@@ -216,6 +219,7 @@ impl SessionHandle {
                 .absolute();
             sessions.index(names, ticket.subject(), life).await?;
         }
+        self.require_still_pending(&sign_in).await?;
         let mut before = self.before(&sign_in);
         let mut admitted = self.admit(&sign_in, &before).await;
         if matches!(admitted, Err(SessionError::LimitReached)) && self.end_stale(&sign_in).await {
@@ -368,108 +372,5 @@ impl SessionHandle {
             }
         }
         has_ended_any
-    }
-
-    /// Checks the previous session again, now that the new one exists. Its entries may have changed
-    /// in the meantime. If it was signed out, none of its entries are kept.
-    async fn with_current_entries(
-        &self,
-        sign_in: &SignIn,
-        before: &Previous,
-        live: &Live,
-    ) -> Result<Record, SessionError> {
-        let Some(source) = &before.source else {
-            return Ok(live.record.clone());
-        };
-        let mut loaded = self.sessions().load_unchecked(source.id).await;
-        if loaded.is_err() {
-            loaded = self.sessions().load_unchecked(source.id).await;
-        }
-        let present = match loaded {
-            Ok(LoadOutcome::Live(present))
-                if present.entries_block() == source.record.entries_block() =>
-            {
-                return Ok(live.record.clone());
-            }
-            // Another sign-in of this client was faster.
-            Ok(LoadOutcome::Ended(ended)) if ended.secrets.contains(&source.secret) => {
-                return Ok(live.record.clone());
-            }
-            Ok(LoadOutcome::Live(present)) => Some(present),
-            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) | Err(_) => None,
-        };
-        let set = |change: Change, (name, text)| change.set(name, text);
-        let entries = before.entries(sign_in, present.as_ref()).into_iter();
-        self.apply(live, entries.fold(Change::new().clear(), set))
-            .await
-    }
-
-    fn before(&self, sign_in: &SignIn) -> Previous {
-        let subject = sign_in.proof.subject().as_str();
-        self.state(|state| {
-            let pending = std::mem::take(&mut state.pending);
-            let orphaned = state.orphaned.as_ref().map(|(id, _)| *id);
-            let Some(live) = state.live().cloned() else {
-                return Previous {
-                    replaces: orphaned,
-                    ends: orphaned.into_iter().collect(),
-                    source: None,
-                    pending,
-                    is_of_another: false,
-                };
-            };
-            let impersonation = live.link.as_ref().filter(|link| link.actor.is_some());
-            let own = impersonation.map(|link| link.parent);
-            let owner = live.subject();
-            let is_of_another = own.is_some() || owner.is_some_and(|owner| owner != subject);
-            let before = live.record.predecessor();
-            let ends = [
-                is_of_another.then_some(live.id),
-                // The browser has lost the cookie of the impersonator's own session.
-                own,
-                // The client has presented the cookie that replaced this session.
-                before.filter(|_| live.presented.is_some()),
-                reserved::orphaned(&live.record),
-                orphaned,
-            ];
-            Previous {
-                replaces: Some(live.id),
-                ends: ends.into_iter().flatten().collect(),
-                source: Some(live).filter(|_| !is_of_another),
-                pending,
-                is_of_another,
-            }
-        })
-    }
-}
-
-/// The session before a sign-in.
-struct Previous {
-    /// The session that ends when the new cookie is presented.
-    replaces: Option<SessionId>,
-    /// The sessions that end as soon as the new one exists: one of another subject, and those for
-    /// which the client has no accepted cookie.
-    ends: Vec<SessionId>,
-    /// The session from which entries are copied.
-    source: Option<Live>,
-    /// The request's own edits.
-    pending: Change,
-    is_of_another: bool,
-}
-
-impl Previous {
-    /// The entries to copy if the source now holds `record`.
-    fn entries(&self, sign_in: &SignIn, record: Option<&Record>) -> Vec<(EntryName, JsonText)> {
-        if self.is_of_another {
-            return Vec::new();
-        }
-        sign_in
-            .options
-            .keep
-            .of(visible_entries(record, &self.pending))
-    }
-
-    fn has_entries(&self) -> bool {
-        self.source.is_some() || self.pending.has_edits()
     }
 }

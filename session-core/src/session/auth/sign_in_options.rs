@@ -44,6 +44,8 @@ pub(crate) struct Options {
     pub(crate) factors: BTreeMap<String, Option<Timestamp>>,
     /// The user whose credentials were verified.
     pub(crate) digest: Option<Digest>,
+    /// `true` for the last step of a sign-in that waits in the session.
+    pub(crate) is_pending: bool,
 }
 
 impl Options {
@@ -58,6 +60,7 @@ impl Options {
             provider: None,
             factors: BTreeMap::new(),
             digest: None,
+            is_pending: false,
         }
     }
 

@@ -144,6 +144,7 @@ impl SessionHandle {
     #[doc(alias = "logout_other_devices")]
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
+        self.reload_if_loaded().await?;
         self.authenticate().await?;
         self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
@@ -204,6 +205,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_everywhere(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
+        self.reload_if_loaded().await?;
         self.authenticate().await?;
         self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;

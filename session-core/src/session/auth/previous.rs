@@ -1,0 +1,122 @@
+//! The session before a sign-in: which entries it passes on, and when it ends.
+
+use super::sign_in_options::SignIn;
+use crate::id::SessionId;
+use crate::name::EntryName;
+use crate::session::error::SessionError;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::visible_entries;
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved;
+use crate::store::record::Record;
+use crate::store::{Change, LoadOutcome};
+use crate::value::JsonText;
+
+impl SessionHandle {
+    pub(super) fn before(&self, sign_in: &SignIn) -> Previous {
+        let subject = sign_in.proof.subject().as_str();
+        self.state(|state| {
+            let pending = std::mem::take(&mut state.pending);
+            let orphaned = state.orphaned.as_ref().map(|(id, _)| *id);
+            let Some(live) = state.live().cloned() else {
+                return Previous {
+                    replaces: orphaned,
+                    ends: orphaned.into_iter().collect(),
+                    source: None,
+                    pending,
+                    is_of_another: false,
+                };
+            };
+            let impersonation = live.link.as_ref().filter(|link| link.actor.is_some());
+            let own = impersonation.map(|link| link.parent);
+            let owner = live.subject();
+            let is_of_another = own.is_some() || owner.is_some_and(|owner| owner != subject);
+            let before = live.record.predecessor();
+            let ends = [
+                is_of_another.then_some(live.id),
+                // The browser has lost the cookie of the impersonator's own session.
+                own,
+                // The client has presented the cookie that replaced this session.
+                before.filter(|_| live.presented.is_some()),
+                reserved::orphaned(&live.record),
+                orphaned,
+            ];
+            Previous {
+                replaces: Some(live.id),
+                ends: ends.into_iter().flatten().collect(),
+                source: Some(live).filter(|_| !is_of_another),
+                pending,
+                is_of_another,
+            }
+        })
+    }
+
+    /// Checks the previous session again, now that the new one exists. Its entries may have changed
+    /// in the meantime. If it was signed out, none of its entries are kept.
+    pub(super) async fn with_current_entries(
+        &self,
+        sign_in: &SignIn,
+        before: &Previous,
+        live: &Live,
+    ) -> Result<Record, SessionError> {
+        let Some(source) = &before.source else {
+            return Ok(live.record.clone());
+        };
+        let mut loaded = self.sessions().load_unchecked(source.id).await;
+        if loaded.is_err() {
+            loaded = self.sessions().load_unchecked(source.id).await;
+        }
+        let present = match loaded {
+            Ok(LoadOutcome::Live(present))
+                if present.entries_block() == source.record.entries_block() =>
+            {
+                return Ok(live.record.clone());
+            }
+            // Another sign-in of this client was faster.
+            Ok(LoadOutcome::Ended(ended)) if ended.secrets.contains(&source.secret) => {
+                return Ok(live.record.clone());
+            }
+            Ok(LoadOutcome::Live(present)) => Some(present),
+            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) | Err(_) => None,
+        };
+        let set = |change: Change, (name, text)| change.set(name, text);
+        let entries = before.entries(sign_in, present.as_ref()).into_iter();
+        self.apply(live, entries.fold(Change::new().clear(), set))
+            .await
+    }
+}
+
+/// The session before a sign-in.
+pub(super) struct Previous {
+    /// The session that ends when the new cookie is presented.
+    pub(super) replaces: Option<SessionId>,
+    /// The sessions that end as soon as the new one exists: one of another subject, and those for
+    /// which the client has no accepted cookie.
+    pub(super) ends: Vec<SessionId>,
+    /// The session from which entries are copied.
+    pub(super) source: Option<Live>,
+    /// The request's own edits.
+    pub(super) pending: Change,
+    is_of_another: bool,
+}
+
+impl Previous {
+    /// The entries to copy if the source now holds `record`.
+    pub(super) fn entries(
+        &self,
+        sign_in: &SignIn,
+        record: Option<&Record>,
+    ) -> Vec<(EntryName, JsonText)> {
+        if self.is_of_another {
+            return Vec::new();
+        }
+        sign_in
+            .options
+            .keep
+            .of(visible_entries(record, &self.pending))
+    }
+
+    pub(super) fn has_entries(&self) -> bool {
+        self.source.is_some() || self.pending.has_edits()
+    }
+}
