@@ -338,7 +338,9 @@ impl SessionHandle {
     ) -> Result<(), SessionError> {
         let (name, text) = reserved::entry(STAMP, stamp)?;
         match retry::apply(self.sessions(), id, &change.set(name, text), seen).await? {
-            ApplyOutcome::Applied { record, .. } => self.state(|state| state.refresh(id, record)),
+            ApplyOutcome::Applied { record, .. } => {
+                self.state(|state| state.refresh_unless_revoked(id, &record))
+            }
             ApplyOutcome::Conflict => return Err(SessionError::Conflict),
             ApplyOutcome::Absent => return Err(SessionError::Ended),
         }

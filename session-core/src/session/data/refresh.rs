@@ -15,15 +15,17 @@ use sha2::{Digest, Sha256};
 use tokio::time::{sleep, timeout};
 
 use super::key::Named;
+use crate::id::SessionId;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::entry::{decode, encode, writable};
+use crate::session::stored::gate::Credential;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, LEASE};
-use crate::session::stored::retry::back_off;
+use crate::session::stored::retry::{self, back_off};
 use crate::store::wait::Deadline;
-use crate::store::{Applied, Change, ErrorKind, Record};
+use crate::store::{Applied, ApplyOutcome, Change, ErrorKind, Freshness, Record};
 use crate::time::Timestamp;
 use crate::value::JsonText;
 
@@ -44,9 +46,12 @@ struct RefreshLock {
 /// One call's attempt at refreshing an entry.
 struct Attempt {
     session: SessionHandle,
+    /// The result belongs to this session, whatever becomes of the request and its cookie.
+    id: SessionId,
     name: EntryName,
     lease: EntryName,
     holder: u64,
+    may_hold_lease: bool,
 }
 
 /// The result of waiting for the lease.
@@ -106,12 +111,20 @@ impl SessionHandle {
             held => return Ok(held),
         }
         self.save().await?;
-        let attempt = Attempt::new(self.clone(), name)?;
+        let mut attempt = Attempt::new(self.clone(), name)?;
         let task = tokio::spawn(async move {
-            match attempt.wait_for_turn(is_due).await? {
-                Turn::Done(value) => Ok(value),
-                Turn::Ours(held, text) => attempt.run(async { refresh(held).await }, &text).await,
+            let result = match attempt.wait_for_turn(is_due).await {
+                Ok(Turn::Ours(held, text)) => {
+                    return attempt.run(async { refresh(held).await }, &text).await;
+                }
+                Ok(Turn::Done(value)) => Ok(value),
+                Err(error) => Err(error.into()),
+            };
+            // The request does not wait for this: the store may be down.
+            if attempt.may_hold_lease {
+                tokio::spawn(async move { attempt.release("", None).await });
             }
+            result
         });
         match task.await {
             Ok(result) => result,
@@ -127,6 +140,8 @@ impl Attempt {
         let digest = Sha256::digest(name.as_str());
         let digest = URL_SAFE_NO_PAD.encode(digest.get(..9).unwrap_or_default());
         Ok(Self {
+            id: session.loaded()?.id,
+            may_hold_lease: false,
             session,
             name,
             lease: EntryName::new(format!("{LEASE}{digest}"))?,
@@ -135,7 +150,7 @@ impl Attempt {
     }
 
     async fn wait_for_turn<T: DeserializeOwned>(
-        &self,
+        &mut self,
         is_due: impl Fn(&T) -> bool,
     ) -> Result<Turn<T>, SessionError> {
         let deadline = Deadline::after(PATIENCE);
@@ -169,12 +184,19 @@ impl Attempt {
     }
 
     /// Tries to write the lease. The next read shows whether that worked.
-    async fn claim(&self, live: &Live, now: Timestamp, attempt: u32) -> Result<(), SessionError> {
+    async fn claim(
+        &mut self,
+        live: &Live,
+        now: Timestamp,
+        attempt: u32,
+    ) -> Result<(), SessionError> {
         let (holder, until) = (self.holder, now + LEASE_LIFE);
         let lease = encode(LEASE, &RefreshLock { holder, until })?;
         let change = Change::new().set(self.lease.clone(), lease);
         let change = change.guarded_by(live.record.revision());
-        match self.session.apply(live, change).await {
+        let applied = self.session.apply(live, change).await;
+        self.may_hold_lease |= !matches!(applied, Err(SessionError::Conflict));
+        match applied {
             Err(SessionError::Conflict) => back_off(attempt).await,
             Err(SessionError::Store(error)) if error.applied() == Applied::Unknown => {
                 back_off(attempt).await;
@@ -245,7 +267,10 @@ impl Attempt {
         before: &str,
         after: Option<&JsonText>,
     ) -> Result<Record, SessionError> {
-        let live = self.session.reload().await?;
+        let sessions = self.session.sessions();
+        let request = Some(&self.session.opened().presented);
+        let loaded = sessions.load_usable(self.id, Freshness::Source, Credential::Any, request);
+        let live = loaded.await?.usable().ok_or(SessionError::Ended)?;
         let mut change = Change::new();
         if self
             .lease_in(&live)
@@ -257,11 +282,20 @@ impl Attempt {
         if let Some(after) = after.filter(|_| live.record.get(self.name.as_str()) == Some(before)) {
             change = change.set(self.name.clone(), after.clone());
         }
-        if !change.has_edits() {
-            return Ok(live.record);
-        }
         let change = change.guarded_by(live.record.revision());
-        self.session.apply(&live, change).await
+        let record = match change.has_edits() {
+            false => live.record,
+            true => match retry::apply(sessions, self.id, &change, &live.record).await? {
+                ApplyOutcome::Applied { record, .. } => record,
+                ApplyOutcome::Conflict => return Err(SessionError::Conflict),
+                ApplyOutcome::Absent => return Err(SessionError::Ended),
+            },
+        };
+        self.session.state(|state| {
+            state.has_changed |= change.has_edits();
+            state.refresh_unless_revoked(self.id, &record);
+        });
+        Ok(record)
     }
 
     fn lease_in(&self, live: &Live) -> Option<RefreshLock> {

@@ -10,6 +10,7 @@ use crate::id::SessionId;
 use crate::limits::Timeouts;
 use crate::name::{EntryName, Subject, is_reserved};
 use crate::session::error::SessionError;
+use crate::session::stored::gate::is_revoked;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::outlives_browser;
 use crate::session::users::User;
@@ -244,6 +245,14 @@ impl State {
                 live.presented = Some(SecretState::Current);
             }
             live.record = record;
+        }
+    }
+
+    /// Takes a record that was written without this request's credential. After a revocation, the
+    /// request must not pass for one of the new generation.
+    pub(crate) fn refresh_unless_revoked(&mut self, id: SessionId, record: &Record) {
+        if self.live().is_some_and(|live| !is_revoked(live, record)) {
+            self.refresh(id, record.clone());
         }
     }
 
