@@ -29,7 +29,7 @@ pub(crate) struct NewClaims<'a> {
     pub(crate) id: &'a str,
     pub(crate) generation: u32,
     pub(crate) authenticated_at: u64,
-    pub(crate) factors: Vec<&'a str>,
+    pub(crate) factors: BTreeMap<&'a str, u64>,
     pub(crate) confirmed_at: Option<Timestamp>,
     /// The claims of the application: chosen entries of the session, and those of the user.
     pub(crate) entries: BTreeMap<String, Box<RawValue>>,
@@ -49,7 +49,11 @@ impl Serialize for NewClaims<'_> {
         claims.serialize_entry("auth_time", &self.authenticated_at)?;
         claims.serialize_entry("session:generation", &self.generation)?;
         if !self.factors.is_empty() {
-            claims.serialize_entry("amr", &self.factors)?;
+            claims.serialize_entry("amr", &Vec::from_iter(self.factors.keys()))?;
+        }
+        // Otherwise a service would take all of `amr` to be as recent as `auth_time`.
+        if self.factors.values().any(|at| *at != self.authenticated_at) {
+            claims.serialize_entry("session:factors", &self.factors)?;
         }
         if let Some(at) = self.confirmed_at {
             claims.serialize_entry("session:confirmed", &at.as_millis())?;

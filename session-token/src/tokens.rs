@@ -359,7 +359,11 @@ impl Tokens {
             generation,
             authenticated_at: seconds(identity.authenticated_at),
             confirmed_at: identity.confirmed_at,
-            factors: identity.factors.keys().map(String::as_str).collect(),
+            factors: identity
+                .factors
+                .iter()
+                .map(|(name, at)| (name.as_str(), seconds(*at)))
+                .collect(),
             entries,
         };
         // Without a number, the caller wants an access token alone.

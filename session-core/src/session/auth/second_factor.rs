@@ -398,6 +398,9 @@ impl Pending {
                 .map(|(name, at)| (name.clone(), Some(*at)))
                 .collect(),
             digest: self.digest.clone(),
+
+            // The last factor is given now, and the earlier ones have their times.
+            authenticated_at: None,
             is_pending: true,
         };
         let proof = self.ticket.clone();

@@ -13,7 +13,7 @@ use crate::session::request::handle::SessionHandle;
 use crate::session::stored::gate::{Credential, Validity};
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
-use crate::session::stored::reserved::{self, DEFAULTS, FACTORS, PROVIDER, STAMP};
+use crate::session::stored::reserved::{self, AUTHENTICATED, DEFAULTS, FACTORS, PROVIDER, STAMP};
 use crate::session::stored::retry::Attempts;
 use crate::session::users::{Digest, User};
 use crate::store::record::{NewRecord, Record};
@@ -341,6 +341,9 @@ impl SessionHandle {
         }
         if let Some(digest) = &options.digest {
             entries.push(reserved::entry(STAMP, &Stamp::new(digest.clone()))?);
+        }
+        if let Some(at) = &options.authenticated_at {
+            entries.push(reserved::entry(AUTHENTICATED, at)?);
         }
         if !options.factors.is_empty() {
             entries.push(reserved::entry(

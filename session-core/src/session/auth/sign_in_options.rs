@@ -42,6 +42,8 @@ pub(crate) struct Options {
     pub(crate) provider: Option<ProviderSession>,
     /// The factors, with their times if those were before the sign-in.
     pub(crate) factors: BTreeMap<String, Option<Timestamp>>,
+    /// The time at which an identity provider has authenticated the user.
+    pub(crate) authenticated_at: Option<Timestamp>,
     /// The user whose credentials were verified.
     pub(crate) digest: Option<Digest>,
     /// `true` for the last step of a sign-in that waits in the session.
@@ -59,6 +61,7 @@ impl Options {
             is_remembered: false,
             provider: None,
             factors: BTreeMap::new(),
+            authenticated_at: None,
             digest: None,
             is_pending: false,
         }
@@ -66,6 +69,7 @@ impl Options {
 
     /// The factors with their times, for a sign-in at `now`.
     pub(crate) fn factors_at(&self, now: Timestamp) -> BTreeMap<String, Timestamp> {
+        let now = self.authenticated_at.map_or(now, |at| at.min(now));
         let dated = |(name, at): (&String, &Option<Timestamp>)| (name.clone(), at.unwrap_or(now));
         self.factors.iter().map(dated).collect()
     }
@@ -193,6 +197,22 @@ impl<P> SignIn<P> {
     #[doc(alias = "amr")]
     pub fn factor(mut self, name: &'static str) -> Self {
         self.options.factors.insert(name.to_owned(), None);
+        self
+    }
+
+    /// Sets the time at which the user gave their factors, if that was earlier: the `auth_time` of
+    /// an identity provider's ID token. A silent single sign-on then does not count as a recent
+    /// sign-in. A time in the future counts as now, and the timeouts begin now in any case.
+    ///
+    /// ```
+    /// # use session_core::{SignIn, Timestamp};
+    /// fn with_auth_time(sign_in: SignIn, auth_time: u64) -> SignIn {
+    ///     sign_in.authenticated_at(Timestamp::from_millis(auth_time.saturating_mul(1000)))
+    /// }
+    /// ```
+    #[doc(alias = "auth_time", alias = "max_age")]
+    pub const fn authenticated_at(mut self, at: Timestamp) -> Self {
+        self.options.authenticated_at = Some(at);
         self
     }
 

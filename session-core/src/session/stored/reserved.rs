@@ -28,6 +28,8 @@ pub(crate) const TICKET: &str = crate::ticket::TICKET_ENTRY;
 pub(crate) const ADOPTED: &str = "session:adopted";
 /// The user that the session's owner is impersonating, and the session for it.
 pub(crate) const IMPERSONATION: &str = "session:acting";
+/// The time at which an identity provider had authenticated the user.
+pub(crate) const AUTHENTICATED: &str = "session:authenticated";
 /// The key of the session's device, and its bound cookies.
 pub(crate) const BOUND: &str = "session:bound";
 /// The time from which a request needs a bound cookie.
@@ -170,7 +172,9 @@ pub(crate) fn outlives_browser(record: &Record) -> bool {
 pub(crate) fn signed_in_at(record: &Record) -> Timestamp {
     match record.get(ADOPTED) {
         Some(_) => Timestamp::from_millis(0),
-        None => record.created_at(),
+        None => record
+            .created_at()
+            .min(read(record, AUTHENTICATED).unwrap_or(Timestamp::MAX)),
     }
 }
 
