@@ -350,6 +350,7 @@ impl SessionsBuilder {
         let sessions = Sessions {
             shared: Arc::new(self.shared),
             client: Client::default(),
+            request: None,
         };
         // If there is no runtime yet, the first request starts it.
         sessions.start_cleanup();

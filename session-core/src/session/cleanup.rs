@@ -116,7 +116,11 @@ impl Sessions {
 async fn clean_up_every(interval: Duration, shared: Weak<Shared>) {
     let sessions = || {
         let (shared, client) = (shared.upgrade()?, Client::default());
-        Some(Sessions { shared, client })
+        Some(Sessions {
+            shared,
+            client,
+            request: None,
+        })
     };
     if let Some(sessions) = sessions() {
         sessions.check_store().await;

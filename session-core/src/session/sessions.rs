@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use super::client::Client;
@@ -12,6 +12,7 @@ use super::observe::event::{EndCause, Event, EventKind, Observers};
 use super::observe::outage::Outages;
 use super::observe::{log, metrics};
 use super::presented::Presented;
+use super::request::lazy::Lazy;
 use super::stored::group_commit::Queues;
 use super::stored::identity::Identity;
 use super::users::AnyUsers;
@@ -34,6 +35,8 @@ pub struct Sessions {
     pub(crate) shared: Arc<Shared>,
     /// The client on whose behalf this clone is used.
     pub(crate) client: Client,
+    /// The request that this clone comes from.
+    pub(crate) request: Option<Weak<Lazy>>,
 }
 
 #[derive(Debug)]
@@ -124,6 +127,7 @@ impl Sessions {
         Self {
             shared: Arc::clone(&self.shared),
             client,
+            request: self.request.clone(),
         }
     }
 

@@ -9,7 +9,6 @@ use futures_util::future::{Either, select};
 use tokio::time::Sleep;
 
 use super::sessions::Sessions;
-use crate::store::StoreError;
 
 /// The timeout of a call that a sign-out can do without.
 const BEST_EFFORT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -28,9 +27,9 @@ impl Sessions {
     }
 
     /// Returns the result of a call that a sign-out must not depend on, if it succeeds promptly.
-    pub(crate) async fn best_effort<T>(
+    pub(crate) async fn best_effort<T, E>(
         &self,
-        call: impl Future<Output = Result<T, StoreError>>,
+        call: impl Future<Output = Result<T, E>>,
     ) -> Option<T> {
         self.timeout(BEST_EFFORT_TIMEOUT, call).await?.ok()
     }

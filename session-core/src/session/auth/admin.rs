@@ -120,6 +120,39 @@ impl Sessions {
         Ok(self.sign_out_everywhere(&subject, None).await?.len())
     }
 
+    /// Ends all sessions of a subject except `except`, and refuses every sign-in of the subject
+    /// that is in progress. Call this when a password changes or an account is closed.
+    ///
+    /// Copies of the excepted session's cookie stay valid. To make them worthless, use
+    /// [`SessionHandle::sign_out_others`](crate::SessionHandle::sign_out_others).
+    ///
+    /// ```
+    /// # use session_core::Subject;
+    /// # test_example::alice(async |session| {
+    /// # let sessions = session.sessions();
+    /// # let phone = test_example::sign_in(sessions, "alice").await?;
+    /// let alice = Subject::new("alice")?;
+    /// let ended = sessions.sign_out_everywhere(&alice, session.id().await?).await?;
+    /// assert_eq!(ended, [phone.id().await?.ok_or("no session")?]);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable`. Some sessions may then still be live; calling again is safe. `Config` if
+    /// encryption hides the user's sessions from this server.
+    #[doc(alias = "revoke_all")]
+    pub async fn sign_out_everywhere(
+        &self,
+        subject: &Subject,
+        except: Option<SessionId>,
+    ) -> Result<Vec<SessionId>, StoreError> {
+        let own = self.own_session().await;
+        let ended = self.revoke(subject, except).await?;
+        own.leave_if_among(&ended);
+        Ok(ended)
+    }
+
     /// Ends a session, whoever it belongs to, even if it cannot be read. Returns `false` if it was
     /// not live.
     ///
@@ -135,6 +168,7 @@ impl Sessions {
     ///
     /// The store's failure: calling again is safe.
     pub async fn end_session(&self, id: SessionId) -> Result<bool, SessionError> {
+        let own = self.own_session().await;
         let ended = match self.load_unchecked(id).await {
             Ok(LoadOutcome::Live(record)) => self.end_chain(id, &record, EndCause::Staff).await,
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(false),
@@ -142,8 +176,9 @@ impl Sessions {
                 self.end(id, EndCause::Staff, None).await
             }
             Err(error) => Err(error),
-        };
-        Ok(ended?)
+        }?;
+        own.leave_if_among(&[id]);
+        Ok(ended)
     }
 
     /// Returns the number of live sessions, of users and of visitors. The store scans all of them,

@@ -131,8 +131,8 @@ impl SessionHandle {
     }
 
     /// Ends one session of the signed-in subject. Returns `false` if there is no such session, or
-    /// if it belongs to another subject. To end the current session, use
-    /// [`SessionHandle::sign_out`].
+    /// if it belongs to another subject. For the current session, this is a
+    /// [sign-out](SessionHandle::sign_out).
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -160,9 +160,12 @@ impl SessionHandle {
                 return Ok(false);
             }
             let sessions = session.sessions();
-            Ok(sessions
+            let own = sessions.own_session().await;
+            let ended = sessions
                 .end_chain(id, &record, EndCause::SignOutOthers)
-                .await?)
+                .await?;
+            own.leave_if_among(&[id]);
+            Ok(ended)
         })
         .await
     }

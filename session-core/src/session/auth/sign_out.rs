@@ -172,7 +172,7 @@ impl SessionHandle {
         live: &Live,
     ) -> Result<usize, SessionError> {
         let (sessions, own) = (self.sessions(), live.device_id());
-        let ended = sessions.sign_out_everywhere(user, Some(own)).await?;
+        let ended = sessions.revoke(user, Some(own)).await?;
         sessions.end_other_children(own, live.id).await?;
         Ok(ended.len())
     }
@@ -210,7 +210,7 @@ impl SessionHandle {
         self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             let sessions = session.sessions();
-            let ended = sessions.sign_out_everywhere(&subject, None).await?;
+            let ended = sessions.revoke(&subject, None).await?;
             session.state(State::mark_signed_out);
             if let Some(id) = live.record.predecessor()
                 && let Some(record) = sessions.find_unchecked(id).await?

@@ -205,7 +205,7 @@ impl Sessions {
         users: &BTreeSet<Subject>,
         named: &ProviderSession,
     ) -> Result<usize, StoreError> {
-        let mut ended = 0;
+        let (own, mut ended) = (self.own_session().await, Vec::new());
         for user in users {
             for (id, record) in self.store().sessions_of(user).await? {
                 let began = reserved::read::<ProviderSession>(&record, PROVIDER);
@@ -216,11 +216,12 @@ impl Sessions {
                 if let Some(record) = self.find_unchecked(id).await?
                     && self.end_chain(id, &record, EndCause::Provider).await?
                 {
-                    ended += 1;
+                    ended.push(id);
                 }
             }
         }
-        Ok(ended)
+        own.leave_if_among(&ended);
+        Ok(ended.len())
     }
 
     /// Lets a user be found by the provider's names, before there is a session that lives for

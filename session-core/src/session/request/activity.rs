@@ -4,10 +4,12 @@
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::Duration;
 
+use super::current::CURRENT;
 use super::handle::SessionHandle;
 use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
@@ -120,7 +122,8 @@ impl SessionHandle {
         // Most handlers are done before anything has to be kept alive.
         let (mut handler, mut keep_alive) = (pin!(handler), None);
         poll_fn(|context| {
-            let output = handler.as_mut().poll(context);
+            let request = Arc::downgrade(&self.inner);
+            let output = CURRENT.sync_scope(request, || handler.as_mut().poll(context));
             if output.is_pending() {
                 let keep_alive = keep_alive.get_or_insert_with(|| Box::pin(self.keep_alive()));
                 let Poll::<Infallible>::Pending = keep_alive.as_mut().poll(context);

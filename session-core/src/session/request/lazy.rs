@@ -44,11 +44,16 @@ impl Lazy {
 
     /// Returns the state. The first call reads the request.
     #[inline]
-    pub(super) fn opened(&self) -> &Opened {
+    pub(super) fn opened(self: &Arc<Self>) -> &Opened {
         self.opened.get_or_init(|| {
             let (client, presented) = (self.read)(&self.application);
             let is_committed = !self.claim();
-            Opened::new(self.application.for_client(client), presented, is_committed)
+            let sessions = Sessions {
+                shared: Arc::clone(&self.application.shared),
+                client,
+                request: Some(Arc::downgrade(self)),
+            };
+            Opened::new(sessions, presented, is_committed)
         })
     }
 

@@ -2,6 +2,7 @@
 
 pub(super) mod activity;
 pub(super) mod commit;
+pub(super) mod current;
 pub(super) mod handle;
 pub(super) mod lazy;
 pub(super) mod open;

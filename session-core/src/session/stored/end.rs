@@ -123,29 +123,8 @@ impl Sessions {
         }
     }
 
-    /// Ends all sessions of a subject except `except`, and refuses every sign-in of the subject
-    /// that is in progress. Call this when a password changes or an account is closed.
-    ///
-    /// Copies of the excepted session's cookie stay valid. [`SessionHandle::sign_out_others`] also
-    /// renews the cookie, which makes copies worthless.
-    ///
-    /// ```
-    /// # use session_core::Subject;
-    /// # test_example::alice(async |session| {
-    /// # let sessions = session.sessions();
-    /// # let phone = test_example::sign_in(sessions, "alice").await?;
-    /// let alice = Subject::new("alice")?;
-    /// let ended = sessions.sign_out_everywhere(&alice, session.id().await?).await?;
-    /// assert_eq!(ended, [phone.id().await?.ok_or("no session")?]);
-    /// # Ok(()) });
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// `Unavailable`. Some sessions may then still be live; calling again is safe. `Config` if
-    /// encryption hides the user's sessions from this server.
-    #[doc(alias = "revoke_all")]
-    pub async fn sign_out_everywhere(
+    /// Ends all sessions of a subject except `except`, and voids the subject's tickets.
+    pub(crate) async fn revoke(
         &self,
         subject: &Subject,
         except: Option<SessionId>,

@@ -1,0 +1,49 @@
+//! The request on whose behalf [`Sessions`] are used. If they end its own session, it goes on as
+//! after its own sign-out, and not as if somebody else had interrupted it.
+
+use std::sync::Weak;
+
+use super::handle::SessionHandle;
+use super::lazy::Lazy;
+use crate::id::SessionId;
+use crate::session::sessions::Sessions;
+use crate::session::stored::live::Live;
+
+tokio::task_local! {
+    /// The request whose handler is being polled: the application's state has `Sessions` that come
+    /// from no request.
+    pub(super) static CURRENT: Weak<Lazy>;
+}
+
+/// The session of the current request, before sessions are ended.
+pub(crate) struct OwnSession(Option<(SessionHandle, Live)>);
+
+impl Sessions {
+    pub(crate) async fn own_session(&self) -> OwnSession {
+        let requests = [self.request.clone(), CURRENT.try_with(Weak::clone).ok()];
+        let request = requests.iter().flatten().find_map(Weak::upgrade);
+        let Some(inner) = request.filter(|request| request.application == *self) else {
+            return OwnSession(None);
+        };
+        let session = SessionHandle { inner };
+        // A sign-out does not depend on this.
+        self.best_effort(session.peek()).await;
+        OwnSession(session.loaded().ok().map(|live| (session, live)))
+    }
+}
+
+impl OwnSession {
+    /// Signs the request out if its session, or the parent of that, is one of these.
+    pub(crate) fn leave_if_among(self, ended: &[SessionId]) {
+        let Some((session, live)) = self.0 else {
+            return;
+        };
+        if ended.contains(&live.id) || ended.contains(&live.device_id()) {
+            session.state(|state| {
+                if !state.committed && state.live().is_none_or(|now| now.id == live.id) {
+                    state.mark_signed_out();
+                }
+            });
+        }
+    }
+}
