@@ -1,7 +1,7 @@
 //! The store's time, which is the only one that times in records are compared with.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -12,7 +12,7 @@ use super::sessions::Sessions;
 use crate::store::estimate::Estimate;
 use crate::store::wait::{self, Deadline};
 use crate::store::{ClockSource, SessionStore, metadata};
-use crate::time::{Clock, Timestamp};
+use crate::time::{Clock, Timestamp, whole_millis};
 
 /// The clock skew from which a warning is logged.
 const MAX_SKEW: Duration = Duration::from_secs(2);
@@ -27,6 +27,9 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// After a store has failed to report its time, requests do not wait for it for this long.
 const BACKOFF: Duration = Duration::from_secs(30);
 
+/// The server's time, the round trip and the time since are each rounded down to a millisecond.
+const ROUNDING: Duration = Duration::from_millis(3);
+
 /// The clock of [`Sessions`]. Where a store reads its server's clock, it follows that one: every
 /// ticket carries the server's time.
 #[derive(Debug)]
@@ -35,6 +38,8 @@ pub(crate) struct StoreClock {
     /// `false` if the application has chosen the clock.
     follows_servers: bool,
     server: Estimate,
+    /// The time by which the estimate may be behind the server, in milliseconds.
+    lag: AtomicU64,
     is_skewed: AtomicBool,
     backoff: Mutex<Option<Deadline>>,
 }
@@ -54,6 +59,7 @@ impl StoreClock {
             wall,
             follows_servers: true,
             server: Estimate::new(),
+            lag: AtomicU64::new(0),
             is_skewed: AtomicBool::new(false),
             backoff: Mutex::new(None),
         }
@@ -76,6 +82,8 @@ impl StoreClock {
         let round_trip = wait::now() - sent;
         self.server
             .observe(server_time, round_trip, self.wall.now());
+        let lag = (server_time + round_trip).since(self.now()) + ROUNDING;
+        self.lag.store(whole_millis(lag), Ordering::Relaxed);
         let problem = self.problem();
         let was_skewed = self.is_skewed.swap(problem.is_some(), Ordering::Relaxed);
         match problem {
@@ -83,6 +91,11 @@ impl StoreClock {
             None if was_skewed => tracing::info!(target: TARGET, "the clocks agree again"),
             _ => {}
         }
+    }
+
+    /// Returns the latest time that the store's clock can have shown when this one showed `time`.
+    pub(crate) fn latest(&self, time: Timestamp) -> Timestamp {
+        time + Duration::from_millis(self.lag.load(Ordering::Relaxed))
     }
 
     /// Describes the skew between this machine's clock and the server's, if it is large.

@@ -278,7 +278,12 @@ impl Sessions {
         let cookie = Credential::Cookie(&token.secret, arrived_at);
         let loaded = self.load_usable(token.id, freshness, cookie, Some(presented));
         match loaded.await {
-            Ok(loaded) => Ok(TokenCheck::of(token, loaded, arrived_at)),
+            // A request counts as earlier than an end only if it certainly was.
+            Ok(loaded) => Ok(TokenCheck::of(
+                token,
+                loaded,
+                self.shared.clock.latest(arrived_at),
+            )),
             Err(error) => self.after_failed_load(token.id, error),
         }
     }
