@@ -117,6 +117,9 @@ pub enum SessionError {
         /// The mistake, and its remedy.
         detail: &'static str,
     },
+    /// A second factor was sent again, after it had completed the sign-in.
+    #[error("the sign-in is already complete")]
+    AlreadySignedIn,
 }
 
 impl From<StoreError> for SessionError {

@@ -65,6 +65,7 @@ impl ErrorPage<'_> {
                 "That took too long",
                 "Your sign-in has expired. Please begin again.",
             ),
+            "already-signed-in" => ("You are signed in", "There is nothing more to enter."),
             "too-many-attempts" => (
                 "Too many attempts",
                 "The code was wrong too often. Please sign in again.",

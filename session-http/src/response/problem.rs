@@ -102,6 +102,12 @@ impl Problem {
         "sign-in-expired",
         "The sign-in has expired",
     );
+    /// A second factor was sent again, after it had completed the sign-in.
+    pub const ALREADY_SIGNED_IN: Self = problem(
+        StatusCode::CONFLICT,
+        "already-signed-in",
+        "The sign-in is already complete",
+    );
     /// The pending sign-in has no attempt left.
     pub const TOO_MANY_ATTEMPTS: Self = problem(
         StatusCode::TOO_MANY_REQUESTS,
@@ -421,6 +427,7 @@ impl From<&SessionError> for Problem {
             SessionError::Revoked => Self::REVOKED,
             SessionError::LimitReached => Self::LIMIT_REACHED,
             SessionError::SignInExpired => Self::SIGN_IN_EXPIRED,
+            SessionError::AlreadySignedIn => Self::ALREADY_SIGNED_IN,
             SessionError::TooManyAttempts => Self::TOO_MANY_ATTEMPTS,
             SessionError::Users(_) => Self::UNAVAILABLE,
             SessionError::Unproven => Self::UNPROVEN,

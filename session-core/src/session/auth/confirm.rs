@@ -2,11 +2,15 @@
 
 use std::time::Duration;
 
+use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::identity::factors_in;
+use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, CONFIRMED};
+use crate::session::stored::submission::Form;
+use crate::session::users::User;
 use crate::store::Change;
 
 impl SessionHandle {
@@ -14,7 +18,8 @@ impl SessionHandle {
     /// have verified against `user`. This counts as a recent sign-in.
     ///
     /// The session keeps its id, entries, labels and lifetime. It gets a new secret, as with
-    /// [`renew`](Self::renew), so a stolen copy of the cookie gains nothing.
+    /// [`renew`](Self::renew), so a stolen copy of the cookie gains nothing. To survive a form that
+    /// is sent twice, take `user` from [`user_to_confirm`](Self::user_to_confirm).
     ///
     /// ```
     /// # use test_example::User;
@@ -39,6 +44,72 @@ impl SessionHandle {
     ) -> Result<(), SessionError> {
         let verified = self.sessions().user_from_row(user)?;
         self.check_csrf().await?;
+        let refusal = match self.confirm_once(&verified, factor).await {
+            Err(
+                refusal
+                @ (SessionError::NotSignedIn | SessionError::Ended | SessionError::Conflict),
+            ) => refusal,
+            confirmed => return confirmed,
+        };
+        match self.resubmitted_confirmation().await? {
+            Some((confirmed, user, live))
+                if confirmed == factor && user.digest == verified.digest =>
+            {
+                self.run_uncancellable(|session| async move {
+                    session.recover(&live, Change::new()).await
+                })
+                .await
+            }
+            _ => Err(refusal),
+        }
+    }
+
+    /// Returns the user against whom to verify a factor before [`confirm`](Self::confirm): the
+    /// signed-in one, or the one whose confirmation has revoked this request's cookie less than a
+    /// minute ago, as after a double click. **That request is not signed in,** so use the user for
+    /// nothing else.
+    ///
+    /// ```
+    /// # test_example::alice(async |session| {
+    /// # use test_example::User;
+    /// let user: User = session.user_to_confirm().await?;
+    /// // Verify the password here.
+    /// session.confirm(&user, "pwd").await?;
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`]; otherwise as [`SessionHandle::user`].
+    #[doc(alias = "double submit")]
+    pub async fn user_to_confirm<U: Clone + 'static>(&self) -> Result<U, SessionError> {
+        if let Some(user) = self.user().await? {
+            return Ok(user);
+        }
+        let resubmitted = self.resubmitted_confirmation().await?;
+        let (_, user, _) = resubmitted.ok_or(SessionError::NotSignedIn)?;
+        user.row()
+    }
+
+    /// Returns the factor, the user and the session of a confirmation that is sent again.
+    async fn resubmitted_confirmation(&self) -> Result<Option<(String, User, Live)>, SessionError> {
+        // An earlier step of the request may have loaded the user long ago.
+        self.state(|state| state.users.clear());
+        let Some((Form::Confirmation(factor), live)) = Box::pin(self.resubmitted()).await? else {
+            return Ok(None);
+        };
+        let subject = Subject::new(live.subject().ok_or(SessionError::NotSignedIn)?)?;
+        Ok(self
+            .user_of(&subject)
+            .await?
+            .map(|user| (factor, user, live)))
+    }
+
+    async fn confirm_once(
+        &self,
+        verified: &User,
+        factor: &'static str,
+    ) -> Result<(), SessionError> {
         self.reauthenticate().await?;
         let current = self
             .current_user()
@@ -54,7 +125,11 @@ impl SessionHandle {
             let after = confirmed.values().map(|at| *at + Duration::from_millis(1));
             confirmed.insert(factor.to_owned(), after.fold(sessions.now(), Ord::max));
             let (name, text) = reserved::entry(CONFIRMED, &confirmed)?;
-            if !session.renew_with(Change::new().set(name, text)).await? {
+            let form = Form::Confirmation(factor.to_owned());
+            if !session
+                .renew_for(Some(form), Change::new().set(name, text))
+                .await?
+            {
                 return Err(SessionError::NoCookie);
             }
             sessions.report_for_record(EventKind::Confirmed, live.id, &live.record);

@@ -180,7 +180,7 @@ impl SessionHandle {
         let checked = match known {
             Some((id, checked)) if id == live.id => checked,
             _ => {
-                let checked = self.check(&live).await?;
+                let checked = self.check_users(&live).await?;
                 if checked == Checked::ImpersonatedUserGone {
                     self.return_to_impersonator().await?;
                 }
@@ -214,7 +214,7 @@ impl SessionHandle {
             is_due
         });
         if is_due {
-            return Ok(self.check(live).await? == Checked::Valid);
+            return Ok(self.check_users(live).await? == Checked::Valid);
         }
         let is_gone = |user| matches!(self.state(|it| it.users.get(user).cloned()), Some(Ok(None)));
         Ok(!live
@@ -224,7 +224,7 @@ impl SessionHandle {
     }
 
     /// Checks the owner of a session, and the user whom the owner impersonates.
-    async fn check(&self, live: &Live) -> Result<Checked, SessionError> {
+    pub(super) async fn check_users(&self, live: &Live) -> Result<Checked, SessionError> {
         let sessions = self.sessions();
         if sessions.shared.users.is_none() {
             return Ok(Checked::Valid);
@@ -339,7 +339,7 @@ impl SessionHandle {
         let (name, text) = reserved::entry(STAMP, stamp)?;
         match retry::apply(self.sessions(), id, &change.set(name, text), seen).await? {
             ApplyOutcome::Applied { record, .. } => {
-                self.state(|state| state.refresh_unless_revoked(id, &record))
+                self.state(|state| state.refresh_unless_revoked(id, &record));
             }
             ApplyOutcome::Conflict => return Err(SessionError::Conflict),
             ApplyOutcome::Absent => return Err(SessionError::Ended),

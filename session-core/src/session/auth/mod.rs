@@ -10,6 +10,7 @@ pub(super) mod identity;
 pub(super) mod keep;
 pub(super) mod notices;
 pub(super) mod previous;
+pub(super) mod resubmit;
 pub(super) mod second_factor;
 pub(super) mod sign_in;
 pub(super) mod sign_in_options;

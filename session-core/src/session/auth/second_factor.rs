@@ -19,7 +19,8 @@ use crate::session::stored::entry::decode;
 use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
-use crate::session::stored::reserved::{self, PENDING, TICKET};
+use crate::session::stored::reserved::{self, FACTORS, PENDING, TICKET};
+use crate::session::stored::submission::Form;
 use crate::session::stored::timeouts::timeouts;
 use crate::session::users::Digest;
 use crate::store::Change;
@@ -99,7 +100,8 @@ impl SignIn<Verified> {
         let pending = Pending::new(sign_in, return_to, session.sessions().now());
         // Like a sign-in, this may replace a cookie that the browser has withheld.
         let entry = reserved::entry(PENDING, &pending)?;
-        session.keep_under_new_secret(entry, true).await
+        let form = Form::FirstFactor(pending.ticket.subject().clone());
+        session.keep_under_new_secret(entry, Some(form), true).await
     }
 }
 
@@ -144,7 +146,8 @@ impl SessionHandle {
     ///
     /// # Errors
     ///
-    /// [`SessionError::SignInExpired`] if no sign-in is pending;
+    /// [`SessionError::SignInExpired`] if no sign-in is pending, or
+    /// [`SessionError::AlreadySignedIn`] if it is complete;
     /// [`SessionError::TooManyAttempts`]; [`SessionError::Conflict`] if another request spends an
     /// attempt at the same moment; otherwise as a sign-in.
     #[doc(alias = "mfa", alias = "2fa", alias = "totp")]
@@ -155,7 +158,10 @@ impl SessionHandle {
         self.check_csrf().await?;
         self.load().await?;
         // Before the attempt is spent, so that an outage of the database costs none.
-        let sign_in = self.pending()?.sign_in();
+        let sign_in = match self.pending() {
+            Err(SessionError::SignInExpired) => return Err(self.why_none_is_pending().await?),
+            pending => pending?.sign_in(),
+        };
         self.check_signing_in(&sign_in).await?;
         let user = self.user_of(sign_in.proof.subject()).await?;
         let user = user.ok_or(SessionError::Revoked)?;
@@ -222,7 +228,8 @@ impl SessionHandle {
     pub async fn keep_ticket(&self, ticket: &Ticket) -> Result<(), SessionError> {
         let creates = !self.opened().presented.gets_no_cookie;
         let entry = reserved::entry(TICKET, ticket)?;
-        self.keep_under_new_secret(entry, creates).await
+        // A ticket may be kept before anything is proved, so it recovers no session.
+        self.keep_under_new_secret(entry, None, creates).await
     }
 
     /// Stores an entry, and renews the secret in the same step. If there is no secret to renew and
@@ -230,6 +237,7 @@ impl SessionHandle {
     async fn keep_under_new_secret(
         &self,
         (name, text): (EntryName, JsonText),
+        form: Option<Form>,
         creates: bool,
     ) -> Result<(), SessionError> {
         // A session whose user is gone must end now, and not later with the entry. One that cannot
@@ -237,13 +245,20 @@ impl SessionHandle {
         let _ = self.authenticate().await;
         self.run_uncancellable(move |session| async move {
             let keep = |change: Change| change.set(name.clone(), text.clone());
-            match session.renew_with(keep(Change::new())).await {
+            match session.renew_for(form.clone(), keep(Change::new())).await {
                 Ok(true) => return Ok(()),
                 // There is no cookie to renew, or it was replaced: the ticket gets a session of its
                 // own.
                 Ok(false) | Err(SessionError::Conflict | SessionError::Ended) => {}
                 Err(SessionError::Store(error)) if error.is_capacity_error() => {}
                 Err(error) => return Err(error),
+            }
+            if let Some(form) = form
+                && let Ok(Some((earlier, live))) = session.resubmitted().await
+                && earlier == form
+                && session.recover(&live, keep(Change::new())).await.is_ok()
+            {
+                return Ok(());
             }
             session.state(|state| {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
@@ -328,6 +343,25 @@ impl SessionHandle {
             Some(_) => Err(SessionError::TooManyAttempts),
             None => Err(SessionError::SignInExpired),
         }
+    }
+
+    /// Tells a code that is sent twice from one that comes too late.
+    async fn why_none_is_pending(&self) -> Result<SessionError, SessionError> {
+        self.authenticate().await?;
+        Ok(self.state(|state| match &state.status {
+            // The first step of another sign-in would have begun a generation.
+            Status::Live(live)
+                if live.own.is_some()
+                    && live.record.get(FACTORS).is_some()
+                    && live.record.get(PENDING).is_none()
+                    && live.generation() == Generation::FIRST =>
+            {
+                SessionError::AlreadySignedIn
+            }
+            // A sign-in has replaced the session of this cookie.
+            Status::Superseded if state.orphaned.is_none() => SessionError::Superseded,
+            _ => SessionError::SignInExpired,
+        }))
     }
 
     fn expiry_of(&self, ticket: &Ticket) -> Timestamp {

@@ -8,7 +8,8 @@ use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::stored::generation::Revocation;
 use crate::session::stored::link::{children_of, impersonation_of};
 use crate::session::stored::live::Live;
-use crate::session::stored::reserved::{self, VIEWS};
+use crate::session::stored::reserved::{self, SUBMISSION, VIEWS};
+use crate::session::stored::submission::{Form, Submission};
 use crate::store::record::Record;
 use crate::store::{Change, ErrorKind};
 use crate::token::{SecretHash, SessionSecret, SessionToken};
@@ -53,6 +54,15 @@ impl SessionHandle {
     /// Renews the secret in one step with `change`. Returns `false` if there is no live session
     /// with a cookie.
     pub(crate) async fn renew_with(&self, change: Change) -> Result<bool, SessionError> {
+        self.renew_for(None, change).await
+    }
+
+    /// Like [`renew_with`](Self::renew_with), for a form that may be sent again.
+    pub(crate) async fn renew_for(
+        &self,
+        form: Option<Form>,
+        mut change: Change,
+    ) -> Result<bool, SessionError> {
         if self.state(|state| state.committed) {
             return Err(SessionError::Committed);
         }
@@ -71,6 +81,11 @@ impl SessionHandle {
         let Some(secret) = live.own.as_ref().map(SessionSecret::next) else {
             return Ok(false);
         };
+        if let Some(form) = form {
+            let submission = Submission::new(form, &live.secret, &secret.hash());
+            let (name, text) = reserved::entry(SUBMISSION, &submission)?;
+            change = change.set(name, text);
+        }
         let change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
         let record = self.revoke(&live, change, secret.hash()).await?;
         let token = SessionToken {
@@ -136,7 +151,7 @@ impl SessionHandle {
                 };
                 let record = session.revoke(&newest, change, secret).await?;
                 session.state(|state| {
-                    state.status = Status::Live(Live::without_cookie(live.id, record))
+                    state.status = Status::Live(Live::without_cookie(live.id, record));
                 });
             }
             let children = children_of(&live.record);

@@ -11,6 +11,7 @@ use super::generation::{self, Generation};
 use super::link::{ChildLink, Code};
 use super::live::Live;
 use super::reserved::{self, CODE};
+use super::submission::Submission;
 use crate::id::SessionId;
 use crate::session::presented::Presented;
 use crate::session::sessions::Sessions;
@@ -24,6 +25,9 @@ use crate::token::SessionSecret;
 pub(crate) enum Credential<'a> {
     /// The secret of a cookie, and the time at which its request arrived.
     Cookie(&'a SessionSecret, Timestamp),
+    /// A cookie that a form has revoked less than a minute ago. It counts only together with the
+    /// proof in that form, which the caller has to verify.
+    Resubmitted(&'a SessionSecret),
     /// An access token or a refresh token, whose signature the caller has checked. The access
     /// tokens of released servers have no generation.
     Bearer(Option<Generation>),
@@ -81,7 +85,9 @@ impl Sessions {
             return Validity::TimedOut(record);
         }
         let mut live = match credential {
-            Credential::Cookie(secret, _) => Live::of_cookie(id, secret, record),
+            Credential::Cookie(secret, _) | Credential::Resubmitted(secret) => {
+                Live::of_cookie(id, secret, record)
+            }
             _ => Live::without_cookie(id, record),
         };
         let refusal = match credential {
@@ -89,6 +95,12 @@ impl Sessions {
                 let state = check_cookie(&live, secret, arrived_at, request);
                 live.presented = state.ok();
                 state.err()
+            }
+            Credential::Resubmitted(secret) => {
+                let is_recent =
+                    check_cookie(&live, secret, self.now(), request) == Err(Refusal::Superseded);
+                let submission = Submission::that_revoked(&live.secret, &live.record);
+                (!is_recent || submission.is_none()).then_some(Refusal::Unknown)
             }
             // No tokens are issued to an impersonator.
             Credential::Bearer(_) if live.actor().is_some() => Some(Refusal::Unknown),

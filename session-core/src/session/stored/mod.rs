@@ -13,5 +13,6 @@ pub(super) mod live;
 pub(super) mod read;
 pub(super) mod reserved;
 pub(super) mod retry;
+pub(super) mod submission;
 pub(super) mod timeouts;
 pub(super) mod write;

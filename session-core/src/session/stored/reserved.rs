@@ -57,6 +57,8 @@ pub(crate) const PROVIDER: &str = "session:provider";
 /// The exchanges of refresh tokens. Without this entry, the next number is 0.
 pub(crate) const REFRESH: &str = "session:refresh";
 const REMEMBERED: &str = "session:remembered";
+/// The form that has revoked the last cookie, in case it is sent again.
+pub(crate) const SUBMISSION: &str = "session:submission";
 /// The digest of the stamp that the owner had at the sign-in.
 pub(crate) const STAMP: &str = "session:stamp";
 /// The web views that were opened from this session, the newest last.

@@ -1,0 +1,96 @@
+//! A form that is sent twice, after a double click or a lost response.
+//!
+//! The first request has revoked the cookie that the second one presents. That cookie opens
+//! nothing. But the second request proves the same factor again, and for that it gets another
+//! secret. The one of the first response stays valid: the browser may have kept either.
+
+use crate::session::error::SessionError;
+use crate::session::observe::event::EventKind;
+use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::Checked;
+use crate::session::request::verdict::{Resolution, Status, Verdict};
+use crate::session::stored::gate::Credential;
+use crate::session::stored::live::Live;
+use crate::session::stored::retry;
+use crate::session::stored::submission::{Form, Submission};
+use crate::store::record::Renewal;
+use crate::store::{ApplyOutcome, Change, Freshness};
+use crate::token::{SessionSecret, SessionToken};
+
+impl SessionHandle {
+    /// Returns the form that has just revoked the request's cookie, and its session.
+    pub(super) async fn resubmitted(&self) -> Result<Option<(Form, Live)>, SessionError> {
+        let (sessions, presented) = (self.sessions(), &self.opened().presented);
+        if !matches!(
+            self.state(|state| state.verdict),
+            Verdict::Accepted | Verdict::Superseded
+        ) {
+            return Ok(None);
+        }
+        for token in [&presented.tokens[..], &presented.renamed].concat() {
+            let credential = Credential::Resubmitted(&token.secret);
+            let loaded =
+                sessions.load_usable(token.id, Freshness::Source, credential, Some(presented));
+            let Some(live) = loaded.await?.usable() else {
+                continue;
+            };
+            let mut resolution = Resolution::accepted(live);
+            if let Some(cookies) = &presented.bound {
+                resolution = sessions
+                    .enforce_binding(cookies, resolution, presented, sessions.arrival())
+                    .await?;
+            }
+            if let Status::Live(live) = resolution.status
+                && self.check_users(&live).await? == Checked::Valid
+            {
+                let submission = Submission::that_revoked(&live.secret, &live.record);
+                return Ok(submission.map(|submission| (submission.form, live)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Gives the request a [resubmitted](Self::resubmitted) session under one more secret, in one
+    /// step with `change`.
+    pub(super) async fn recover(&self, live: &Live, change: Change) -> Result<(), SessionError> {
+        if self.state(|state| state.committed) {
+            return Err(SessionError::Committed);
+        }
+        let secret = live.own.as_ref().map(SessionSecret::next);
+        let (secret, newest) = secret
+            .zip(live.record.slots().last())
+            .ok_or(SessionError::Ended)?;
+        let renewal = Renewal {
+            issue: secret.hash(),
+            replaces: newest.hash,
+            soft: true,
+        };
+        // Without the promotion, the store would wait for that secret instead of adding another.
+        let change = change
+            .presenting(newest.hash)
+            .promote(newest.hash)
+            .renew(renewal);
+        let record = match retry::apply(self.sessions(), live.id, &change, &live.record).await? {
+            ApplyOutcome::Applied { record, .. }
+                if record.slots().any(|slot| slot.hash == renewal.issue) =>
+            {
+                record
+            }
+            ApplyOutcome::Applied { .. } | ApplyOutcome::Conflict => {
+                return Err(SessionError::Conflict);
+            }
+            ApplyOutcome::Absent => return Err(SessionError::Ended),
+        };
+        self.sessions()
+            .report_for_record(EventKind::Renewed, live.id, &record);
+        let token = SessionToken {
+            id: live.id,
+            secret,
+        };
+        self.state(|state| {
+            state.has_changed = true;
+            state.issue(token, record);
+        });
+        Ok(())
+    }
+}
