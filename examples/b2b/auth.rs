@@ -85,11 +85,12 @@ async fn code(session: Session, db: Data, form: Form<Code>) -> Reply {
     go(&attempt.finish("otp").await?)
 }
 
-async fn confirm(session: Session, user: Me, query: SignInQuery, form: Form<Password>) -> Reply {
+async fn confirm(session: Session, query: SignInQuery, form: Form<Password>) -> Reply {
+    let user: User = session.user_to_confirm().await?;
     if !user.has_password(form.0.password).await {
         return Ok(pages::ask_again(pages::confirm(&query)));
     }
-    session.confirm(&user.0, "pwd").await?;
+    session.confirm(&user, "pwd").await?;
     go(&query.return_to)
 }
 
@@ -169,7 +170,6 @@ pub fn app(sessions: Sessions, db: Db, own: &str, spa: &str) -> Result<Router, B
     let cors = CorsLayer::very_permissive().allow_origin(HeaderValue::from_str(spa)?);
     Ok(Router::new()
         .route("/", get(home))
-        .route("/confirm", post(confirm))
         .route("/organisations/{id}", post(choose))
         .route("/billing", get(billing))
         .route("/devices", get(devices))
@@ -182,6 +182,7 @@ pub fn app(sessions: Sessions, db: Db, own: &str, spa: &str) -> Result<Router, B
         .route_layer(require_sign_in("/sign-in"))
         .route("/sign-in", get(sign_in_form).post(sign_in))
         .route("/code", get(code_form).post(code))
+        .route("/confirm", post(confirm))
         .route("/sign-out", post(sign_out))
         .layer(SessionLayer::new(sessions).with_same_origin(guard))
         .layer(cors)

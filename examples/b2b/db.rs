@@ -115,10 +115,12 @@ impl Db {
         Ok(user.has_password(password).await.then_some(user))
     }
 
-    pub async fn set_password(&self, id: i64, password: String) -> sqlx::Result<User> {
-        let hash = hash(password).await;
-        let query = sqlx::query_as("UPDATE users SET password_hash = ? WHERE id = ? RETURNING *");
-        query.bind(hash).bind(id).fetch_one(&self.0).await
+    /// Fails if the password has changed since `user` was loaded, so it cannot undo a reset.
+    pub async fn set_password(&self, user: &User, password: String) -> sqlx::Result<User> {
+        let sql =
+            "UPDATE users SET password_hash = ? WHERE id = ? AND password_hash = ? RETURNING *";
+        let query = sqlx::query_as(sql).bind(hash(password).await).bind(user.id);
+        query.bind(&user.password_hash).fetch_one(&self.0).await
     }
 
     /// Accepts each code once, and gives a user ten attempts in a quarter of an hour.

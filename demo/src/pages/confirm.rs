@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use session_core::SessionHandle;
-use session_tower::Current;
+use session_tower::Session;
 
 use super::authenticated::Authenticated;
 use super::check_out::place_order;
@@ -30,11 +30,19 @@ pub(crate) struct Confirmation {
 /// Confirms the password. The session keeps its id, its labels and "remember me".
 pub(crate) async fn confirm(
     State(app): State<App>,
-    Authenticated(session): Authenticated,
-    Current(user): Current<User>,
+    session: Session,
+    authenticated: Result<Authenticated, Response>,
     Form(form): Form<Confirmation>,
 ) -> Result<Response, Problem> {
-    if session.in_person().is_err() {
+    // The second request of a double click is not signed in, but still has a user to confirm.
+    let (user, is_impersonating) = match (session.user_to_confirm::<User>().await, authenticated) {
+        (Err(_), Err(refusal)) => return Ok(refusal),
+        (user, signed_in) => (
+            user?,
+            signed_in.is_ok_and(|user| user.0.in_person().is_err()),
+        ),
+    };
+    if is_impersonating {
         return Ok(to(form.next.path(), Notice::InPersonOnly).into_response());
     }
     let Some(user) = users::verify(&user.name, &form.password) else {

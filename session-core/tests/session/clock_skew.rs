@@ -122,3 +122,15 @@ async fn a_server_learns_the_time_even_if_it_has_the_session_at_hand() {
     behind.request(&jar).id().await.unwrap();
     assert_eq!(behind.sessions.now(), world.clock.now());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_request_just_after_an_end_is_not_taken_for_an_earlier_one() {
+    let world = World::new();
+    let server = server(&world, &ManualClock::default());
+    let mut jar = server.signed_in("alice").await;
+    // The estimate is now a millisecond behind.
+    world.clock.advance(Duration::from_millis(1));
+    world.sign_out(&mut jar.clone()).await;
+    server.write(&mut jar, "n", 1).await;
+    assert_eq!(server.read(&mut jar, "n").await, Some(1));
+}

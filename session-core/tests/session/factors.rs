@@ -271,3 +271,20 @@ async fn a_pending_sign_in_does_not_end_with_a_session_whose_password_has_change
     assert_eq!(world.who(&mut jar).await, None);
     finish(&world, &mut jar).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_silent_single_sign_on_is_as_old_as_its_provider_says() {
+    let (world, _) = World::with_users();
+    let now = world.sessions.now();
+    for (auth_time, expected) in [(now - MONTH, now - MONTH), (now + MONTH, now)] {
+        let mut jar = Jar::default();
+        let sign_in =
+            async |session: &SessionHandle| alice(session).authenticated_at(auth_time).await;
+        world.handle(&mut jar, sign_in).await.unwrap();
+        let identity = identity(&world, &jar).await;
+        assert_eq!(
+            [identity.authenticated_at, identity.factors["pwd"]],
+            [expected; 2]
+        );
+    }
+}

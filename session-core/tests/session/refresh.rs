@@ -192,3 +192,33 @@ async fn a_value_of_the_application_wins_and_a_sign_out_ends_the_refresh() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_result_is_kept_if_another_tab_revokes_the_cookie_meanwhile() {
+    let (world, mut jar, provider) = signed_in().await;
+    let session = world.request(&jar);
+    let revoke = async {
+        sleep(SECOND / 2).await;
+        world.renew(&mut jar).await;
+        assert_fails!(session.touch().await, Ended);
+    };
+    let _ = join(provider.refresh(&session), revoke).await;
+    assert_eq!(world.read(&mut jar, "token").await, Some(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_read_after_the_claim_leaves_no_lease() {
+    let (world, jar, provider) = signed_in().await;
+    let (session, mut pause) = (world.request(&jar), world.store.pause(&[Verb::Apply]));
+    let fail = async {
+        pause.arrival().await;
+        world.store.fail(Verb::Load, Fault::Refused);
+        drop(pause);
+    };
+    assert_fails!(join(provider.refresh(&session), fail).await.0, Store(_));
+    sleep(SECOND).await;
+    assert_eq!(
+        provider.refresh(&world.request(&jar)).await.unwrap(),
+        Some(2)
+    );
+}

@@ -37,6 +37,7 @@ async fn a_token_has_the_claims_of_rfc_9068_and_the_chosen_entries_alone() {
         "iss",
         "jti",
         "role",
+        "session:generation",
         "sid",
         "sub",
     ];

@@ -15,6 +15,7 @@
 mod access;
 mod child_sessions;
 mod forms;
+mod generations;
 #[cfg(feature = "public-keys")]
 mod interop;
 #[cfg(feature = "public-keys")]

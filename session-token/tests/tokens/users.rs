@@ -161,3 +161,16 @@ async fn a_token_has_only_the_confirmations_from_before_it_was_issued() {
     assert_eq!(factors(&between).await, ["pwd"]);
     assert_eq!(factors(&after).await, ["otp", "pwd"]);
 }
+
+#[tokio::test]
+async fn a_factor_that_is_older_than_auth_time_is_dated() {
+    let (tokens, _, clock) = set_up();
+    let (browser, user) = (tokens.new_session(), User::new("alice"));
+    browser.sign_in_as(&user).factor("otp").await.unwrap();
+    let before = claims(&tokens, &tokens.access(&browser).await.unwrap());
+    clock.advance(Duration::from_secs(600));
+    browser.confirm(&user, "pwd").await.unwrap();
+    let after = claims(&tokens, &tokens.access(&browser).await.unwrap());
+    let expected = json!({ "otp": before["auth_time"], "pwd": after["auth_time"] });
+    assert_eq!(after["session:factors"], expected);
+}

@@ -148,8 +148,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
-        self.reload_if_loaded().await?;
-        self.authenticate().await?;
+        self.authenticate_for_sign_out().await?;
         self.run_uncancellable(move |session| async move {
             let (subject, _) = session.signed_in_as_self()?;
             let loaded = session.sessions().load_unchecked(id).await?;

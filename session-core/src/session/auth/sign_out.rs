@@ -144,8 +144,7 @@ impl SessionHandle {
     #[doc(alias = "logout_other_devices")]
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
-        self.reload_if_loaded().await?;
-        self.authenticate().await?;
+        self.authenticate_for_sign_out().await?;
         self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             // First, because this refuses a cookie that was replaced: its holder must not sign out
@@ -205,8 +204,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_everywhere(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
-        self.reload_if_loaded().await?;
-        self.authenticate().await?;
+        self.authenticate_for_sign_out().await?;
         self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             let sessions = session.sessions();

@@ -5,8 +5,9 @@ use serde::de::DeserializeOwned;
 
 use super::key::Named;
 use crate::session::error::SessionError;
+use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
-use crate::session::stored::entry::{encode, writable};
+use crate::session::stored::entry::{decode, encode, writable};
 use crate::value::JsonText;
 
 impl SessionHandle {
@@ -179,5 +180,31 @@ impl SessionHandle {
     /// A session that is superseded, ended or committed; the store's failure to load.
     pub async fn clear(&self) -> Result<(), SessionError> {
         self.edit(crate::store::Change::clear).await
+    }
+
+    /// Decodes the text of an entry. A text that is not a `T` is treated as absent, unless the key
+    /// is strict.
+    pub(crate) fn decoded<T: DeserializeOwned>(
+        &self,
+        key: &impl Named<T>,
+        text: Option<&str>,
+    ) -> Result<Option<T>, SessionError> {
+        let Some(text) = text else { return Ok(None) };
+        match decode(key.name(), text) {
+            Ok(value) => Ok(Some(value)),
+            Err(error) if key.is_strict() => Err(error),
+            Err(_) => {
+                let id = self.state(|state| state.live().map(|live| live.id));
+                self.sessions().report(EventKind::UnreadableEntry, id, None);
+                // The decoder's error is not logged: it can quote the value of the entry.
+                tracing::warn!(
+                    entry = key.name(),
+                    expected = std::any::type_name::<T>(),
+                    "a session's entry holds another type than expected, and is treated as absent: the application \
+                     may have changed the type since the entry was stored"
+                );
+                Ok(None)
+            }
+        }
     }
 }

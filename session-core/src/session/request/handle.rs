@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures_util::FutureExt as _;
-use serde::de::DeserializeOwned;
 use tokio::sync::SemaphorePermit;
 
 use super::lazy::{Lazy, Opened};
@@ -13,11 +12,8 @@ use super::verdict::{Resolution, Status, Verdict};
 use crate::id::SessionId;
 use crate::limits::{Size, TooLarge, check_limit};
 use crate::name::EntryName;
-use crate::session::data::key::Named;
 use crate::session::error::SessionError;
-use crate::session::observe::event::EventKind;
 use crate::session::sessions::Sessions;
-use crate::session::stored::entry::decode;
 use crate::store::record::Record;
 use crate::time::Timestamp;
 use crate::value::JsonText;
@@ -223,32 +219,6 @@ impl SessionHandle {
     #[inline]
     pub(crate) fn opened(&self) -> &Opened {
         self.inner.opened()
-    }
-
-    /// Decodes the text of an entry. A text that is not a `T` is treated as absent, unless the key
-    /// is strict.
-    pub(crate) fn decoded<T: DeserializeOwned>(
-        &self,
-        key: &impl Named<T>,
-        text: Option<&str>,
-    ) -> Result<Option<T>, SessionError> {
-        let Some(text) = text else { return Ok(None) };
-        match decode(key.name(), text) {
-            Ok(value) => Ok(Some(value)),
-            Err(error) if key.is_strict() => Err(error),
-            Err(_) => {
-                let id = self.state(|state| state.live().map(|live| live.id));
-                self.sessions().report(EventKind::UnreadableEntry, id, None);
-                // The decoder's error is not logged: it can quote the value of the entry.
-                tracing::warn!(
-                    entry = key.name(),
-                    expected = std::any::type_name::<T>(),
-                    "a session's entry holds another type than expected, and is treated as absent: the application \
-                     may have changed the type since the entry was stored"
-                );
-                Ok(None)
-            }
-        }
     }
 
     /// Loads the session if it is not loaded yet. A failure is not remembered: the next use tries

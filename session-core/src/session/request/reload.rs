@@ -26,12 +26,17 @@ impl SessionHandle {
     /// if the request's credential no longer opens it.
     pub(crate) async fn reload(&self) -> Result<Live, SessionError> {
         let live = self.loaded()?;
-        match self.load_again(&live).await? {
+        let loaded = self.load_again(&live).await?;
+        // A clone of this handle may have renewed the secret, and so has a newer record.
+        if self.loaded()?.secret != live.secret {
+            return self.loaded();
+        }
+        match loaded {
             Loaded::Usable(current) => {
                 self.state(|state| state.refresh(live.id, current.record));
                 self.loaded()
             }
-            // The state stays: a renewal by this very request may have overtaken the load.
+            // The state stays: a renewal by this very request may still be in progress.
             Loaded::Refused(..) => Err(SessionError::Ended),
             Loaded::Gone(_) => Err(self.record_refusal(SessionError::Ended, Some(live.id))),
         }
@@ -44,6 +49,16 @@ impl SessionHandle {
             self.reload().await?;
         }
         Ok(is_loaded)
+    }
+
+    /// Authenticates a request that is about to end other sessions, unless its own has ended since
+    /// it was loaded. The user is not loaded again: the handler may just have changed their row.
+    pub(crate) async fn authenticate_for_sign_out(&self) -> Result<(), SessionError> {
+        match self.reload_if_loaded().await {
+            // A store that cannot read may still end sessions.
+            Ok(_) | Err(SessionError::Store(_)) => self.authenticate().await,
+            Err(error) => Err(error),
+        }
     }
 
     pub(crate) async fn load_again(&self, live: &Live) -> Result<Loaded, StoreError> {

@@ -9,6 +9,7 @@ mod cookies;
 mod csrf;
 mod error_pages;
 mod failures;
+mod forms;
 mod in_flight;
 mod lifetimes;
 mod linked_sessions;
@@ -42,6 +43,7 @@ pub(crate) fn all() -> Vec<Case> {
         linked_sessions::cases(),
         return_to::cases(),
         users::cases(),
+        forms::cases(),
         browsers::cases(),
         prefetch::cases(),
         problems::cases(),

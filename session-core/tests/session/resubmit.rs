@@ -1,0 +1,78 @@
+//! Forms that are sent twice. The HTTP suite has the usual double click; these are its limits.
+
+use session_core::{SessionError, SessionHandle};
+use test_example::User;
+
+use crate::support::{Jar, World, assert_fails};
+
+async fn confirm(session: &SessionHandle) -> Result<(), SessionError> {
+    let user: User = session.user_to_confirm().await?;
+    session.confirm(&user, "pwd").await
+}
+
+#[tokio::test]
+async fn after_overlapping_confirmations_the_browser_may_keep_any_of_the_cookies() {
+    for kept in 0..3 {
+        let (world, _) = World::with_users();
+        let jar = world.signed_in("alice").await;
+        let mut clicks = [(); 3].map(|()| (world.request(&jar), jar.clone()));
+        for (session, _) in &clicks {
+            session.subject().await.unwrap();
+        }
+        for (session, jar) in &mut clicks {
+            confirm(session).await.unwrap();
+            world.answer(session, jar).await;
+        }
+        assert!(world.who(&mut clicks[kept].1).await.is_some());
+    }
+}
+
+/// SECURITY 114
+#[tokio::test]
+async fn only_the_same_form_with_the_same_cookie_recovers_a_session_and_only_for_a_minute() {
+    for way in 0..7 {
+        let (world, db) = World::with_users();
+        let mut owner = world.signed_in("alice").await;
+        let older = owner.clone();
+        world.renew(&mut owner).await;
+        let mut copy = owner.clone();
+        world.handle(&mut owner, confirm).await.unwrap();
+        let (mut user, mut factor) = (User::new("alice"), "pwd");
+        match way {
+            0 => world.pass(60),
+            1 => world.renew(&mut owner).await,
+            2 => world.sign_out(&mut owner).await,
+            3 => user = db.change("alice", |user| user.password_hash.clear()),
+            4 => user = User::new("bob"),
+            5 => factor = "otp",
+            _ => copy = older,
+        }
+        assert_fails!(
+            world.request(&copy).confirm(&user, factor).await,
+            NotSignedIn
+        );
+    }
+}
+
+/// SECURITY 22
+#[tokio::test]
+async fn a_planted_cookie_and_another_password_recover_nothing() {
+    let ((world, _), mut victim) = (World::with_users(), Jar::default());
+    world.write(&mut victim, "cart", 1).await;
+    let mut planted = victim.clone();
+    for (jar, user) in [(&mut victim, "alice"), (&mut planted, "mallory")] {
+        assert_fails!(
+            world.request(jar).user_to_confirm::<User>().await,
+            NotSignedIn
+        );
+        let begin = async |session: &SessionHandle| {
+            session
+                .sign_in_as(&User::new(user))
+                .require_second_factor("/")
+                .await
+        };
+        world.handle(jar, begin).await.unwrap();
+    }
+    assert_eq!(world.read(&mut planted, "cart").await, None);
+    assert_eq!(world.read(&mut victim, "cart").await, Some(1));
+}

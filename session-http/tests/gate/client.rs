@@ -1,0 +1,68 @@
+//! Requests as an adapter serves them, without a socket.
+
+use std::collections::BTreeMap;
+
+use http::{Request, Response};
+use session_core::{SessionError, SessionHandle, Sessions};
+use session_http::{Problem, RequestHead, Transport};
+
+pub(crate) struct Server {
+    pub(crate) sessions: Sessions,
+    pub(crate) transport: Transport,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Client {
+    pub(crate) cookies: BTreeMap<String, String>,
+    pub(crate) access_token: Option<String>,
+}
+
+impl Client {
+    pub(crate) fn with_token(token: String) -> Self {
+        Self {
+            access_token: Some(token),
+            ..Self::default()
+        }
+    }
+
+    /// Posts a request. Returns the result of its handler if the response reports a success.
+    pub(crate) async fn post<T>(
+        &mut self,
+        server: &Server,
+        handler: impl AsyncFnOnce(&SessionHandle) -> Result<T, SessionError>,
+    ) -> Option<T> {
+        let mut request =
+            Request::post("https://example.com/").header("sec-fetch-site", "same-origin");
+        for (name, value) in &self.cookies {
+            request = request.header("cookie", format!("{name}={value}"));
+        }
+        if let Some(token) = &self.access_token {
+            request = request.header("authorization", format!("Bearer {token}"));
+        }
+        let request = request.body(()).unwrap();
+        let (exchange, session) = server
+            .transport
+            .read(&server.sessions, RequestHead::from(&request));
+        exchange.guard(&session).await.ok()?;
+        let result = Box::pin(handler(&session)).await;
+        let response = match &result {
+            Ok(_) => Response::default(),
+            Err(error) => Problem::from(error).response(),
+        };
+        let (mut head, _) = response.into_parts();
+        exchange.finish(&session, &mut head, false).await;
+        for cookie in head.headers.get_all("set-cookie") {
+            let (pair, _) = cookie.to_str().unwrap().split_once(';').unwrap();
+            match pair.split_once('=').unwrap() {
+                (name, "") => self.cookies.remove(name),
+                (name, value) => self.cookies.insert(name.to_owned(), value.to_owned()),
+            };
+        }
+        result.ok().filter(|_| head.status.is_success())
+    }
+
+    /// Returns who is signed in.
+    pub(crate) async fn user(&mut self, server: &Server) -> Option<String> {
+        self.post(server, SessionHandle::subject).await.flatten()
+    }
+}

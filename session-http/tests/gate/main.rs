@@ -1,0 +1,54 @@
+//! Every credential against every ending. Each cell tries a read, a write and a sign-out, with and
+//! without the store's shortcuts.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::panic,
+    reason = "a test fails by panicking"
+)]
+
+mod client;
+mod scene;
+mod table;
+
+use scene::Scene;
+use table::{Credential, Ending, works};
+
+/// SECURITY 35, 66, 77, 101, 109, 112, 114, 116, 118
+#[tokio::test(start_paused = true)]
+async fn each_credential_works_as_the_table_says_and_no_success_is_made_up() {
+    let mut wrong = Vec::new();
+    for &(credential, _) in Credential::ALL {
+        for &(ending, _) in Ending::ALL {
+            for has_shortcuts in [true, false] {
+                let scene = || Box::pin(Scene::after(credential, ending, has_shortcuts));
+                let expected = works(credential, ending);
+                let seen = [
+                    ("read", Ok(scene().await.read().await)),
+                    ("write", scene().await.write().await),
+                    // A refused credential may still end its session.
+                    (
+                        "sign-out",
+                        scene()
+                            .await
+                            .sign_out()
+                            .await
+                            .map(|is_done| is_done && expected),
+                    ),
+                ];
+                for (attempt, seen) in seen {
+                    if seen != Ok(expected) {
+                        wrong.push(format!("{credential:?} after {ending:?}, shortcuts {has_shortcuts}: {attempt} {seen:?}"));
+                    }
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_manual_shows_the_table() {
+    let (manual, table) = (include_str!("../../../docs/security.md"), table::markdown());
+    assert!(manual.contains(&table), "docs/security.md lacks:\n{table}");
+}

@@ -1,0 +1,126 @@
+//! The decisions. No `match` has a wildcard, so a new row or column does not compile without one.
+
+/// An enum with the list of its variants and their names in the manual.
+macro_rules! listed {
+    ($name:ident { $($variant:ident => $text:literal,)* }) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum $name { $($variant),* }
+
+        impl $name {
+            pub(crate) const ALL: &[(Self, &str)] = &[$((Self::$variant, $text)),*];
+        }
+    };
+}
+
+listed!(Credential {
+    Cookie => "cookie",
+    RenamedCookie => "renamed cookie",
+    Bridge => "cookie on a bridge",
+    LegacyCookie => "former system's cookie",
+    BoundCookie => "bound cookie",
+    PendingSignIn => "pending sign-in",
+    AccessToken => "access token",
+    RefreshToken => "refresh token",
+    Stream => "stream",
+    Code => "web view code",
+    Impersonation => "impersonation",
+    WebView => "web view",
+});
+
+listed!(Ending {
+    Nothing => "nothing",
+    ElevenMinutes => "eleven minutes",
+    AutomaticRenewal => "an automatic renewal, and 30 s",
+    Renew => "`renew`",
+    Confirm => "`confirm`",
+    FirstFactor => "`require_second_factor`",
+    StopImpersonation => "`stop_acting`",
+    SignOutOthersByToken => "`sign_out_others` by token",
+    ChangePasswordByToken => "`change_password` by token",
+    SignOutOthers => "`sign_out_others`",
+    ChangePassword => "`change_password`",
+    RenewTokens => "`Tokens::renew`",
+    ProviderLogout => "an identity provider's logout",
+    SignOut => "`sign_out`",
+    SignOutDevice => "`sign_out_device`",
+    SignOutOthersElsewhere => "`sign_out_others` elsewhere",
+    SignOutEverywhere => "`sign_out_everywhere`",
+    EndSession => "`end_session`",
+    RevokeToken => "`Tokens::revoke`",
+    NewSignIn => "a new sign-in",
+    Eviction => "eviction",
+    Reuse => "a reused refresh token",
+    IdleTimeout => "the idle timeout",
+    AbsoluteTimeout => "the absolute timeout",
+    ShorterTimeouts => "shortened timeouts",
+    Ban => "a ban",
+    Reset => "a new stamp",
+});
+
+/// Returns whether a copy of a credential still works after this has happened to its session.
+pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
+    use {Credential as C, Ending as E};
+    match ending {
+        E::Nothing => true,
+        E::ElevenMinutes => match credential {
+            C::BoundCookie | C::PendingSignIn | C::AccessToken | C::Code => false,
+            C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
+            C::RefreshToken | C::Stream | C::Impersonation | C::WebView => true,
+        },
+        E::AutomaticRenewal => match credential {
+            C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => false,
+            C::BoundCookie | C::PendingSignIn => false,
+            C::AccessToken | C::RefreshToken | C::Stream => true,
+            C::Code | C::Impersonation | C::WebView => true,
+        },
+        E::Renew | E::Confirm | E::FirstFactor | E::StopImpersonation => match credential {
+            // It has a cookie of its own.
+            C::WebView => true,
+            C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => false,
+            C::BoundCookie | C::PendingSignIn | C::Code | C::Impersonation => false,
+            C::AccessToken | C::RefreshToken | C::Stream => false,
+        },
+        // The response carries no replacements.
+        E::SignOutOthersByToken | E::ChangePasswordByToken => match credential {
+            C::PendingSignIn | C::Code | C::Impersonation | C::WebView => false,
+            C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
+            C::BoundCookie | C::AccessToken | C::RefreshToken | C::Stream => true,
+        },
+        // No provider knows an adopted session.
+        E::ProviderLogout => matches!(credential, C::LegacyCookie),
+        E::SignOutOthers | E::ChangePassword | E::RenewTokens => false,
+        E::SignOut | E::SignOutDevice | E::SignOutOthersElsewhere | E::SignOutEverywhere => false,
+        E::EndSession | E::RevokeToken | E::NewSignIn | E::Eviction | E::Reuse => false,
+        E::IdleTimeout | E::AbsoluteTimeout | E::ShorterTimeouts | E::Ban | E::Reset => false,
+    }
+}
+
+/// The table as the manual has it, in which neighbours with the same decisions are joined.
+pub(crate) fn markdown() -> String {
+    fn names<T>(group: &[(T, &str)]) -> String {
+        Vec::from_iter(group.iter().map(|(_, name)| *name)).join(", ")
+    }
+    let columns = Vec::from_iter(Credential::ALL.chunk_by(|one, next| {
+        Ending::ALL
+            .iter()
+            .all(|(ending, _)| works(one.0, *ending) == works(next.0, *ending))
+    }));
+    let cells = |ending| -> String {
+        let decisions = columns
+            .iter()
+            .filter_map(|column| column.first())
+            .map(|(credential, _)| works(*credential, ending));
+        decisions
+            .map(|works| if works { " works |" } else { " – |" })
+            .collect()
+    };
+    let head = Vec::from_iter(columns.iter().map(|column| names(column))).join(" | ");
+    let mut table = format!(
+        "| after | {head} |\n|---|{}\n",
+        "---|".repeat(columns.len())
+    );
+    for row in Ending::ALL.chunk_by(|one, next| cells(one.0) == cells(next.0)) {
+        table += &format!("| {} |{}\n", names(row), cells(row.first().unwrap().0));
+    }
+    table
+}
