@@ -187,7 +187,9 @@ impl Tokens {
     /// an access token: they leave the client's tokens valid, because they cannot send new ones.
     ///
     /// The client sends its refresh token along, so that a stolen access token cannot become a
-    /// session. If the response is lost, it has to sign in again.
+    /// session. If the response is lost, it has to sign in again. Ask for the password first: a
+    /// thief with both tokens can call this, too. A replaced refresh token that comes back after a
+    /// minute is treated as the [`ReusePolicy`](session_core::ReusePolicy) says.
     ///
     /// # Errors
     ///

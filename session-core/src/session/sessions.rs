@@ -27,9 +27,9 @@ use crate::token::{SessionToken, TokenFormat};
 
 /// The sessions of one application. Clones are cheap and share everything.
 ///
-/// `Sessions` opens a [`SessionHandle`](crate::SessionHandle) for the tokens that a request presents. Framework crates do
-/// that for you; a program without HTTP can use it directly. That page also says which of the ways
-/// to sign out to use.
+/// `Sessions` opens a [`SessionHandle`](crate::SessionHandle) for the tokens that a request
+/// presents. Framework crates do that for you; a program without HTTP can use it directly. That
+/// page also says which of the ways to sign out to use.
 #[derive(Clone, Debug)]
 pub struct Sessions {
     pub(crate) shared: Arc<Shared>,

@@ -69,6 +69,8 @@ async fn the_last_step_of_a_sign_in_fails_after_a_cancellation_a_sign_out_or_a_r
             1 => world.sign_out(&mut jar).await,
             _ => world.renew(&mut jar).await,
         }
+        // As the request's keep-alive does, which gives it a newer record or tells it of the end.
+        let _ = by_ticket.touch().await;
         assert_fails!(attempt.finish("otp").await, SignInExpired);
         assert_fails!(by_ticket.sign_in(SignIn::new(ticket)).await, SignInExpired);
         assert_eq!(world.sessions.ids_of("alice").await.unwrap(), []);
@@ -100,4 +102,14 @@ async fn a_prefetch_signs_nobody_in_even_if_any_origin_may() {
     assert_fails!(session.sign_in(by_ticket).await, CrossOrigin { .. });
     let by_user = session.sign_in_as(&User::new("alice")).from_any_origin();
     assert_fails!(by_user.require_second_factor("/").await, CrossOrigin { .. });
+}
+
+/// SECURITY 113
+#[tokio::test]
+async fn a_reset_during_the_wait_for_an_approval_refuses_the_sign_in() {
+    let ((world, db), mut jar) = (World::with_users(), Jar::default());
+    world.handle(&mut jar, first_factor).await;
+    let attempt = world.request(&jar).try_second_factor::<User>().await;
+    db.set_password_hash("alice", "reset").await.unwrap();
+    assert_fails!(attempt.unwrap().finish("otp").await, Revoked);
 }

@@ -264,6 +264,11 @@ impl Scene {
                 _ = phone.post(server, SessionHandle::sign_out_others).await?;
             }
             Ending::ChangePasswordByToken => phone.post(server, change_password).await?,
+            Ending::ChangePasswordInWebView => {
+                let code = tokens.web_view_code(&refresh_token).await.ok()?;
+                elsewhere.open_web_view(&code).await.ok()?;
+                change_password(&elsewhere).await.ok()?;
+            }
             Ending::SignOutOthers => _ = owner.post(server, SessionHandle::sign_out_others).await?,
             Ending::ChangePassword => owner.post(server, change_password).await?,
             Ending::RenewTokens => {

@@ -37,6 +37,7 @@ listed!(Ending {
     StopImpersonation => "`stop_acting`",
     SignOutOthersByToken => "`sign_out_others` by token",
     ChangePasswordByToken => "`change_password` by token",
+    ChangePasswordInWebView => "`change_password` in another web view",
     SignOutOthers => "`sign_out_others`",
     ChangePassword => "`change_password`",
     RenewTokens => "`Tokens::renew`",
@@ -81,11 +82,13 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
             C::AccessToken | C::RefreshToken | C::Stream => false,
         },
         // The response carries no replacements.
-        E::SignOutOthersByToken | E::ChangePasswordByToken => match credential {
-            C::PendingSignIn | C::Code | C::Impersonation | C::WebView => false,
-            C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
-            C::BoundCookie | C::AccessToken | C::RefreshToken | C::Stream => true,
-        },
+        E::SignOutOthersByToken | E::ChangePasswordByToken | E::ChangePasswordInWebView => {
+            match credential {
+                C::PendingSignIn | C::Code | C::Impersonation | C::WebView => false,
+                C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
+                C::BoundCookie | C::AccessToken | C::RefreshToken | C::Stream => true,
+            }
+        }
         // No provider knows an adopted session.
         E::ProviderLogout => matches!(credential, C::LegacyCookie),
         E::SignOutOthers | E::ChangePassword | E::RenewTokens => false,

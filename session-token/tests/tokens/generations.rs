@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
-use session_core::{SessionError, SessionHandle, Sessions};
+use session_core::{EventKind, SessionError, SessionHandle, Sessions};
 use session_token::{TokenError, TokenResponse, Tokens};
 use store_layers::Cached;
 use tokio::time::timeout;
@@ -149,4 +149,22 @@ async fn a_replacement_is_not_judged_by_a_cached_copy_from_before_it() {
         request(&world.tokens, &owner).text("n").await.unwrap(),
         None
     );
+}
+
+/// SECURITY 72
+#[tokio::test]
+async fn a_replaced_refresh_token_is_reported_unless_it_may_have_been_on_its_way() {
+    let world = World::new();
+    let copy = world.sign_in().await;
+    renew(&world.tokens, &copy).await;
+    for (seconds, is_reported) in [(59, false), (1, true)] {
+        world.pass(seconds);
+        world.who(&copy.access_token).await;
+        assert!(!world.events().contains(&EventKind::ReuseSuspected));
+        world.tokens.refresh(refresh_of(&copy)).await.unwrap_err();
+        assert_eq!(
+            world.events().contains(&EventKind::ReuseSuspected),
+            is_reported
+        );
+    }
 }

@@ -202,6 +202,7 @@ impl SessionHandle {
     ///
     /// As [`SessionHandle::save`].
     pub async fn cancel_sign_in(&self) -> Result<(), SessionError> {
+        self.state(|state| state.kept_ticket = None);
         let (pending, ticket) = (EntryName::new(PENDING)?, EntryName::new(TICKET)?);
         self.edit(|change| change.remove(pending).remove(ticket))
             .await?;
@@ -298,15 +299,22 @@ impl SessionHandle {
                 && live.generation() != Generation::FIRST
                 && live.subject() != Some(ticket.subject().as_str())
         };
-        Ok(ticket.filter(|ticket| {
+        let live = self.loaded().ok();
+        let ticket = ticket.filter(|ticket| {
             self.sessions().now() < self.expiry_of(ticket)
-                && !self.loaded().is_ok_and(|live| is_hidden(ticket, &live))
-        }))
+                && !live.as_ref().is_some_and(|live| is_hidden(ticket, live))
+        });
+        self.state(|state| state.kept_ticket = live.and(ticket.clone()).map(Box::new));
+        Ok(ticket)
     }
 
     /// Refuses the last step of a sign-in that has stopped waiting in the session since this
     /// request loaded it. Any other sign-in does not depend on the previous session.
     pub(super) async fn require_still_pending(&self, sign_in: &SignIn) -> Result<(), SessionError> {
+        let was_kept = self.state(|state| state.kept_ticket.as_deref() == Some(&sign_in.proof));
+        if !was_kept && !sign_in.options.is_pending {
+            return Ok(());
+        }
         let has_ticket = |live: &Live| {
             let ticket = match sign_in.options.is_pending {
                 true => reserved::read(&live.record, PENDING).map(|entry: Pending| entry.ticket),
@@ -314,11 +322,7 @@ impl SessionHandle {
             };
             ticket.as_ref() == Some(&sign_in.proof)
         };
-        let live = match self.loaded() {
-            Ok(live) if has_ticket(&live) => live,
-            _ if sign_in.options.is_pending => return Err(SessionError::SignInExpired),
-            _ => return Ok(()),
-        };
+        let live = self.loaded().map_err(|_| SessionError::SignInExpired)?;
         match self.load_again(&live).await? {
             Loaded::Usable(current) if has_ticket(&current) => Ok(()),
             // Another sign-in of this client was faster.

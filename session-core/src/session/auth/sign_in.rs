@@ -165,8 +165,9 @@ impl SessionHandle {
         if self.sessions().shared.users.is_none() {
             return Ok(None);
         }
-        if verified.is_none() {
-            // The handler may have changed the password since it asked who is signed in.
+        if verified.is_none() || sign_in.options.is_pending {
+            // The handler may have changed the password since it loaded the user, or may have
+            // waited long for an approval.
             self.state(|state| state.users.remove(subject));
         }
         match self.user_of(subject).await? {

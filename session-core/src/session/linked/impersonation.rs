@@ -179,7 +179,7 @@ impl SessionHandle {
                 record: &own,
                 replaces: newest.hash,
                 issue: secret.hash(),
-                generation: Generation::of(&own).next(),
+                generation: Generation::of(&own).next(&own),
             };
             let change = revocation.with(Change::new().guarded_by(own.revision()))?;
             match retry::apply(sessions, link.parent, &change, &own).await? {

@@ -180,7 +180,7 @@ impl SessionHandle {
             issue,
             generation: match has_no_earlier_token {
                 true => live.generation(),
-                false => live.generation().next(),
+                false => live.generation().next(&live.record),
             },
         };
         let change = self.with_use(change, live);

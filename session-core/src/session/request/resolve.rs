@@ -32,6 +32,7 @@ use crate::session::stored::gate::{Credential, Refusal};
 use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
+use crate::session::stored::reserved;
 use crate::store::record::{REMEMBERED, Record};
 use crate::store::{Ended, ErrorKind, Freshness, StoreError};
 use crate::time::Timestamp;
@@ -254,6 +255,16 @@ impl Sessions {
             }
             Err(error) => return Err(error.into()),
         };
+        // Otherwise a thief could hide the reuse of a phone's token by revoking it.
+        if let Some((id, record)) = &orphaned
+            && presented.is_refresh_token()
+            && !reserved::has_cookie(record)
+            && record
+                .slots()
+                .all(|slot| slot.issued_at + REMEMBERED <= self.now())
+        {
+            Box::pin(self.reused(*id, record)).await?;
+        }
         self.report(EventKind::UnknownToken, Some(bearer.id), None);
         Ok(Resolution {
             orphaned,

@@ -16,6 +16,7 @@ use crate::session::stored::reserved::outlives_browser;
 use crate::session::users::User;
 use crate::store::Change;
 use crate::store::record::{Record, SecretState};
+use crate::ticket::Ticket;
 use crate::token::SessionToken;
 use crate::value::JsonText;
 
@@ -78,6 +79,8 @@ pub(crate) struct State {
     pub(crate) showed_csrf_token: bool,
     /// `true` if the client gets a signed token for the session.
     pub(crate) has_token: bool,
+    /// The kept ticket that the handler has read, until this request itself drops it.
+    pub(crate) kept_ticket: Option<Box<Ticket>>,
     /// The results of the application's hook in this request.
     pub(crate) users: BTreeMap<Subject, Result<Option<User>, SessionError>>,
     /// The time of its last call.
@@ -107,6 +110,7 @@ impl State {
             saw_subject: false,
             showed_csrf_token: false,
             has_token: false,
+            kept_ticket: None,
             users: BTreeMap::new(),
             users_loaded_at: None,
             checked: None,
@@ -294,6 +298,7 @@ impl State {
             Status::Empty
         };
         self.pending = Change::new();
+        self.kept_ticket = None;
         self.removes_legacy_cookie = true;
         self.cookie = if has_cookie {
             CookieAction::Remove

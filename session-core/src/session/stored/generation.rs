@@ -8,7 +8,7 @@
 //! | a web view's code, an impersonation | its entry is gone |
 //!
 //! All of that is one change, which the store applies only for a secret that is not revoked. So two
-//! revocations cannot begin the same generation.
+//! revocations cannot begin the same generation, except on two nodes of a cluster.
 
 use super::identity::Identity;
 use super::reserved::{self, CODE, CSRF, GENERATION, IMPERSONATION, REFRESH};
@@ -42,8 +42,12 @@ impl Generation {
         self.0.checked_mul(1 << EXCHANGE_BITS)
     }
 
-    pub(crate) const fn next(self) -> Self {
-        Self(self.0.saturating_add(1))
+    /// The generation after this one, and after that of every refresh token in use: the store may
+    /// have lost the revocation that began it.
+    pub(crate) fn next(self, record: &Record) -> Self {
+        let exchanges = reserved::read::<(u32, Option<u32>, u64)>(record, REFRESH);
+        let in_use = Self::of_refresh_number(exchanges.unwrap_or_default().0);
+        Self(self.max(in_use).0.saturating_add(1))
     }
 }
 

@@ -14,11 +14,13 @@ use crate::time::Timestamp;
 pub struct Identity {
     /// The user whose pages the session shows.
     pub subject: Subject,
-    /// The [impersonator](crate::SessionHandle::act_as); `None` if the user is signed in themselves.
+    /// The [impersonator](crate::SessionHandle::act_as); `None` if the user is signed in
+    /// themselves.
     #[doc(alias = "impersonator")]
     pub actor: Option<Subject>,
-    /// The time of the sign-in, or of the last [confirmation](crate::SessionHandle::confirm). A web view
-    /// begins with that of the phone, and an [adopted](crate::Adoption) session with the epoch.
+    /// The time of the sign-in, or of the last [confirmation](crate::SessionHandle::confirm). A web
+    /// view begins with that of the phone, and an [adopted](crate::Adoption) session with the
+    /// epoch.
     #[doc(alias = "auth_time")]
     pub authenticated_at: Timestamp,
     /// The [factors](crate::SignIn::factor) that the user has given, each with its last time.

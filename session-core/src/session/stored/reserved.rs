@@ -102,6 +102,11 @@ pub(crate) fn orphaned(record: &Record) -> Option<SessionId> {
     text.parse().ok()
 }
 
+/// Returns `true` if the session was created for a cookie, and not for tokens alone.
+pub(crate) fn has_cookie(record: &Record) -> bool {
+    record.get(COOKIE).is_some()
+}
+
 /// Returns `true` if the session belongs to the request's cookie, or to none, like those of the
 /// first releases.
 pub(crate) fn is_of_cookie(record: &Record, presented: &Presented) -> bool {
