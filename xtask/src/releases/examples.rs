@@ -74,12 +74,12 @@ struct Wrapper {
 }
 
 /// The examples of the README, of `docs/` and of the comments of the published crates, each in a
-/// module of its own.
+/// module of its own, unless the `earlier` releases have it.
 ///
 /// # Errors
 ///
 /// When rustdoc fails.
-pub(super) fn documentation(workspace: &Workspace) -> Result<String, String> {
+pub(super) fn documentation(workspace: &Workspace, earlier: &str) -> Result<String, String> {
     let (mut examples, mut unreadable) = (Vec::new(), None);
     process::read(
         super::rustdoc(workspace, "doctest").args(["--package", PAGES]),
@@ -98,11 +98,13 @@ pub(super) fn documentation(workspace: &Workspace) -> Result<String, String> {
         return Err(format!("cannot read rustdoc's list of examples: {error}"));
     }
     examples.sort_by(|one, other| (&one.file, one.line).cmp(&(&other.file, other.line)));
-    let modules = examples.iter().filter_map(module);
+    let modules = examples
+        .iter()
+        .filter_map(|example| module(example, earlier));
     Ok(std::iter::once(RUN.to_owned()).chain(modules).collect())
 }
 
-fn module(example: &Example) -> Option<String> {
+fn module(example: &Example, earlier: &str) -> Option<String> {
     let attributes = &example.attributes;
     if attributes.compile_fail || attributes.ignore != "None" {
         return None;
@@ -122,29 +124,33 @@ fn module(example: &Example) -> Option<String> {
         .to_lowercase()
         .replace(|c: char| !c.is_alphanumeric(), "_");
     let (line, code) = (example.line, &code.code);
-    Some(format!(
-        "mod {name}_{line} {{\n{before}{code}{after}{test}\n}}\n\n"
-    ))
+    let body = format!("{{\n{before}{code}{after}{test}\n}}\n\n");
+    (!earlier.contains(&body)).then(|| format!("mod {name}_{line} {body}"))
 }
 
-/// Copies the programs of `examples/`, and the stores that the guide shows.
-pub(super) fn copy(root: &Path, folder: &Path) -> io::Result<()> {
+/// Copies the programs of `examples/`, which their tests need, and those of the guide's stores
+/// that the `earlier` releases lack.
+pub(super) fn copy(root: &Path, folder: &Path, earlier: &str) -> io::Result<()> {
     let examples = root.join(PAGES);
     for file in super::files(&examples)? {
         let to = folder.join(file.strip_prefix(&examples).unwrap_or(&file));
         let is_program = to.extension().is_some_and(|extension| extension == "rs");
-        if is_program && !NOT_FOR_LIBRARIES.iter().any(|name| to.ends_with(name)) {
+        if is_program && !NOT_FOR_LIBRARIES.iter().any(|name| to == folder.join(name)) {
             fs::create_dir_all(to.parent().unwrap_or(folder))?;
             fs::copy(&file, to)?;
         }
     }
     fs::create_dir_all(folder.join("store"))?;
+    let mut modules = String::new();
     for file in super::files(&root.join(STORES))? {
-        let name = file.file_name().filter(|name| *name != "lib.rs");
-        let name = name.unwrap_or("mod.rs".as_ref());
-        fs::copy(&file, folder.join("store").join(name))?;
+        let name = file.file_stem().unwrap_or_default().to_string_lossy();
+        let code = fs::read_to_string(&file)?;
+        if name != "lib" && !earlier.contains(&code) {
+            fs::write(folder.join(format!("store/{name}.rs")), code)?;
+            modules += &format!("pub mod {name};\n");
+        }
     }
-    Ok(())
+    fs::write(folder.join("store/mod.rs"), modules)
 }
 
 /// The root of the test program: the tests of `examples/`, with everything else as modules.

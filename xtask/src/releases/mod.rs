@@ -3,7 +3,7 @@
 //!
 //! Each release has a folder among the tests of `compat-programs`, which is a test program: the
 //! examples that the release showed. In the same folder stand its public items ([`signatures`]),
-//! and a hash of each file.
+//! and a hash of each file. What an earlier release has unchanged is not recorded again.
 
 mod examples;
 mod signatures;
@@ -94,10 +94,14 @@ fn freeze_programs(workspace: &Workspace, release: &str) -> Result<(), String> {
     if folder.exists() {
         return Err(format!("{} is there already", folder.display()));
     }
-    let signatures = signatures::list(workspace)?;
-    let documentation = examples::documentation(workspace)?;
+    let earlier = recorded_text(&workspace.root).map_err(|error| format!("{RELEASES}: {error}"))?;
+    let mut signatures = signatures::list(workspace)?;
+    for line in earlier.lines() {
+        signatures.remove(line);
+    }
+    let documentation = examples::documentation(workspace, &earlier)?;
     let write = || {
-        examples::copy(&workspace.root, &folder)?;
+        examples::copy(&workspace.root, &folder, &earlier)?;
         fs::write(folder.join("documentation.rs"), documentation)?;
         let main = examples::main(&workspace.root, release)?;
         fs::write(folder.join("main.rs"), main)?;
@@ -107,6 +111,12 @@ fn freeze_programs(workspace: &Workspace, release: &str) -> Result<(), String> {
     write().map_err(|error: std::io::Error| format!("{}: {error}", folder.display()))?;
     println!("{} is written", folder.display());
     Ok(())
+}
+
+/// The files of all recorded releases as one text.
+fn recorded_text(root: &Path) -> std::io::Result<String> {
+    let files = files(&root.join(RELEASES))?;
+    files.iter().map(fs::read_to_string).collect()
 }
 
 /// Compares the public items with those of every release, and every release with its hashes.

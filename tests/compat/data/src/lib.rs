@@ -20,6 +20,7 @@
 )]
 
 pub mod interface;
+pub mod proofs;
 pub mod release;
 pub mod stored;
 pub mod stories;

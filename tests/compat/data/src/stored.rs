@@ -346,5 +346,14 @@ fn dump_of_mysql(url: &str) -> Result<String, Failure> {
     let mut dump = Command::new(program);
     dump.args(["--no-defaults", "--compact", "--hex-blob", "--user=root"]);
     dump.args(["--host", host, "--port", port, name]);
-    Ok(output(&mut dump)?)
+    // The table of shards has a row for each 16-bit number. One statement generates them.
+    let rows: Vec<_> = (0..=u16::MAX).map(|shard| format!("({shard})")).collect();
+    let digits: Vec<_> = (0..16).map(|n| format!("SELECT {n} AS n")).collect();
+    let listed = format!("VALUES\n{};", rows.join(",\n"));
+    let generated = format!(
+        "WITH digits AS ({})\nSELECT a.n * 4096 + b.n * 256 + c.n * 16 + d.n \
+         FROM digits AS a JOIN digits AS b JOIN digits AS c JOIN digits AS d;",
+        digits.join(" UNION ALL ")
+    );
+    Ok(output(&mut dump)?.replace(&listed, &generated))
 }

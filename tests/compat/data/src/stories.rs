@@ -5,13 +5,15 @@ use std::error::Error;
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
-use session_core::adapter::{CookieAction, HandlerOutcome, Presented, RequestOrigin};
+use session_core::adapter::{Commit, CookieAction, HandlerOutcome, Presented, RequestOrigin};
 use session_core::store::SharedStore;
 use session_core::{
     Clock as _, JsonText, Key, ManualClock, ProviderSession, SessionError, SessionHandle, Sessions,
     SignIn,
 };
 use session_token::{Secret, Tokens};
+
+use crate::proofs::Application;
 
 /// An error of any kind: a story that fails is not recorded.
 pub type Failure = Box<dyn Error + Send + Sync>;
@@ -69,20 +71,21 @@ impl Browser {
     }
 
     /// Ends a request, and takes the cookie of its answer.
-    pub async fn close(&mut self, session: SessionHandle) {
+    pub async fn close(&mut self, session: SessionHandle) -> Commit {
         let commit = session.commit(HandlerOutcome::Answered).await;
-        match commit.cookie {
+        match &commit.cookie {
             CookieAction::Set {
                 token,
                 outlives_browser,
                 ..
             } => {
-                self.cookie = session.sessions().encode(&token);
-                self.is_remembered = outlives_browser;
+                self.cookie = session.sessions().encode(token);
+                self.is_remembered = *outlives_browser;
             }
             CookieAction::Remove => self.cookie.clear(),
             CookieAction::Keep => {}
         }
+        commit
     }
 
     /// Puts something into the cart.
@@ -196,7 +199,7 @@ impl Browser {
 ///
 /// Those of the store and of the sessions.
 pub async fn play(store: SharedStore, clock: &ManualClock) -> Result<Value, Failure> {
-    let sessions = &sessions(store);
+    let sessions = &sessions(store.clone());
     let mut browsers: Vec<(&str, Browser)> = Vec::new();
 
     let mut visitor = Browser::default();
@@ -289,6 +292,7 @@ pub async fn play(store: SharedStore, clock: &ManualClock) -> Result<Value, Fail
         .await?;
 
     let linked = play_linked(sessions).await?;
+    let proofs = Application::new(store).play(clock).await?;
 
     clock.advance(Duration::from_secs(1));
     let mut recording = Map::new();
@@ -301,6 +305,7 @@ pub async fn play(store: SharedStore, clock: &ManualClock) -> Result<Value, Fail
         "now": clock.now(),
         "browsers": recording,
         "linked": linked,
+    "proofs": proofs,
         "used_refresh_token": first,
         "refresh_token": second,
         "revoked_ticket": revoked,

@@ -9,10 +9,12 @@
     reason = "a test that cannot go on has failed"
 )]
 
+use compat_data::proofs::Application;
 use compat_data::stored::{self, Layer, Place, releases_with};
 use compat_data::stories::{self, Browser};
 use compat_data::{CLUSTER_MESSAGES, recorded, release};
 use serde_json::Value;
+use session_core::store::SharedStore;
 use session_core::{
     ManualClock, SessionError, SessionHandle, SessionId, Sessions, SignIn, Ticket, Timeouts,
     Timestamp,
@@ -175,6 +177,15 @@ impl Recording {
         assert_eq!(subject(&mut ida).await, None, "{}", self.place);
     }
 
+    async fn factors_bindings_and_adoptions_hold(&self, store: SharedStore) {
+        let place = &self.place;
+        let Some(held) = self.recording.get("proofs") else {
+            return assert!(place.starts_with("b105123") || place.starts_with("1e0176a"));
+        };
+        let application = Application::new(store);
+        application.check(held, place).await.expect(place);
+    }
+
     async fn expired_sessions_are_removed(&self) {
         self.clock.advance(Timeouts::MAX_ABSOLUTE);
         let removed = self.sessions.purge_expired().await.unwrap();
@@ -205,9 +216,10 @@ async fn opens_behind(store: &str, layer: Layer) {
         let now: Timestamp = serde_json::from_value(recording["now"].clone()).unwrap();
         let clock = ManualClock::at(now);
         let opened = place.open(clock.clone()).await.unwrap();
+        let opened = layer.over(opened).unwrap();
         let recording = Recording {
             recording,
-            sessions: stories::sessions(layer.over(opened).unwrap()),
+            sessions: stories::sessions(opened.clone()),
             clock,
             place: name,
         };
@@ -217,6 +229,7 @@ async fn opens_behind(store: &str, layer: Layer) {
         recording.sign_ins_go_on_unless_they_were_revoked().await;
         recording.a_refresh_token_is_good_for_one_use().await;
         recording.linked_sessions_keep_their_links().await;
+        recording.factors_bindings_and_adoptions_hold(opened).await;
         recording.expired_sessions_are_removed().await;
         drop(recording);
         place.remove().await.unwrap();
