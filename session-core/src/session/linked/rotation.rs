@@ -11,11 +11,14 @@ use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::entry::{decode, encode};
 use crate::session::stored::generation::Generation;
-use crate::session::stored::reserved::REFRESH;
+use crate::session::stored::reserved::{self, REFRESH, REFRESHED};
 use crate::session::stored::retry::back_off;
 use crate::store::Change;
 use crate::store::record::Record;
 use crate::time::Timestamp;
+
+/// The maximum number of exchanges that keep their window.
+const MAX_RECENT: usize = 64;
 
 /// The maximum number of attempts at an exchange while other requests change the session.
 const TRIES: u32 = 8;
@@ -23,8 +26,8 @@ const TRIES: u32 = 8;
 /// The rules for a one-time number that is presented again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repeats {
-    /// The time after the first exchange during which the same number gives the same successor
-    /// again.
+    /// The time after the first exchange during which the same number is accepted again. It gives
+    /// the newest number: its successor, unless that has been exchanged, too.
     pub window: Duration,
     /// `true` if the last exchanged number stays valid after the window until its successor is
     /// used. It then gives a new successor, and the previous successor becomes invalid.
@@ -36,32 +39,44 @@ pub struct Repeats {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 struct Exchanges(u32, Option<u32>, u64);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The numbers that were exchanged shortly before the last one, each with its time, the oldest
+/// first. Parallel requests of one client overtake each other, so any of them may still arrive.
+type Earlier = Vec<(u32, u64)>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
     /// The number is exchanged; these are the new numbers.
-    Next(Exchanges),
-    /// The number was exchanged a moment ago, for this successor.
+    Next(Exchanges, Earlier),
+    /// The number was exchanged a moment ago; this is the newest one.
     Again(u32),
     /// The number was exchanged before, and is no longer valid.
     Reused,
 }
 
-fn step(numbers: Exchanges, presented: u32, now: Timestamp, repeats: Repeats) -> Step {
+fn step(
+    numbers: Exchanges,
+    mut recent: Earlier,
+    presented: u32,
+    now: Timestamp,
+    repeats: Repeats,
+) -> Step {
     let Exchanges(current, from, at) = numbers;
     let next = Exchanges(
         current.max(presented).saturating_add(1),
         Some(presented),
         now.as_millis(),
     );
-    let is_last_exchanged = from == Some(presented);
+    recent.extend(from.map(|from| (from, at)));
+    recent.drain(..recent.len().saturating_sub(MAX_RECENT));
+    recent.retain(|(_, at)| now.since(Timestamp::from_millis(*at)) < repeats.window);
     // A number ahead of the record is genuine as well: the store has lost a write, or has yet to
     // receive it.
     if presented >= current {
-        Step::Next(next)
-    } else if is_last_exchanged && now.since(Timestamp::from_millis(at)) < repeats.window {
+        Step::Next(next, recent)
+    } else if recent.iter().any(|(number, _)| *number == presented) {
         Step::Again(current)
-    } else if is_last_exchanged && repeats.forgive {
-        Step::Next(next)
+    } else if from == Some(presented) && repeats.forgive {
+        Step::Next(next, recent)
     } else {
         Step::Reused
     }
@@ -132,20 +147,27 @@ impl SessionHandle {
         let (subject, mut live) = self.signed_in_as_self()?;
         let mut is_from_source = false;
         for attempt in 0..TRIES {
-            match step(numbers(&live.record)?, presented, sessions.now(), repeats) {
+            let numbers = numbers(&live.record)?;
+            let earlier = reserved::read(&live.record, REFRESHED).unwrap_or_default();
+            match step(numbers, earlier, presented, sessions.now(), repeats) {
                 // A successor in the next generation would survive the next revocation.
-                Step::Next(next)
+                Step::Next(next, _)
                     if Generation::of_refresh_number(next.0)
                         != Generation::of_refresh_number(presented) =>
                 {
                     return Err(SessionError::NotSignedIn);
                 }
-                Step::Next(next) => {
+                Step::Next(next, earlier) => {
                     // Guarded, so that of requests with the same number one exchanges it, and the
                     // others find its successor.
                     let change = Change::new()
                         .set(EntryName::new(REFRESH)?, encode(REFRESH, &next)?)
                         .guarded_by(live.record.revision());
+                    let (name, text) = reserved::entry(REFRESHED, &earlier)?;
+                    let change = match earlier.is_empty() {
+                        true => change.remove(name),
+                        false => change.set(name, text),
+                    };
                     match self.apply(&live, self.with_use(change, &live)).await {
                         Ok(_) => {
                             sessions.report(
@@ -203,6 +225,7 @@ mod tests {
     /// A model of a session under these rules.
     struct Model {
         numbers: Exchanges,
+        earlier: Earlier,
         now: Timestamp,
         repeats: Repeats,
     }
@@ -211,6 +234,7 @@ mod tests {
         fn new(repeats: Repeats) -> Self {
             Self {
                 numbers: Exchanges::default(),
+                earlier: Earlier::new(),
                 now: Timestamp::from_millis(1_000_000),
                 repeats,
             }
@@ -218,9 +242,15 @@ mod tests {
 
         /// Presents a number. Returns its successor, or `None` once the session has ended.
         fn present(&mut self, number: u32) -> Option<u32> {
-            match step(self.numbers, number, self.now, self.repeats) {
-                Step::Next(next) => {
-                    self.numbers = next;
+            match step(
+                self.numbers,
+                self.earlier.clone(),
+                number,
+                self.now,
+                self.repeats,
+            ) {
+                Step::Next(next, earlier) => {
+                    (self.numbers, self.earlier) = (next, earlier);
                     Some(next.0)
                 }
                 Step::Again(current) => Some(current),
@@ -297,15 +327,29 @@ mod tests {
             }
         }
 
-        /// SECURITY 74: a number two steps old always ends the session.
+        /// SECURITY 74: an older number is accepted in its own window, and never after it.
         #[test]
-        fn a_number_two_steps_old_is_never_taken(steps in 2_u32..50, old in 0_u32..48, forgive: bool) {
+        fn a_number_two_steps_old_is_taken_only_in_its_window(
+            steps in 2_u32..50, old in 0_u32..48, forgive: bool,
+        ) {
             let mut model = Model::new(Repeats { window: WINDOW, forgive });
             for number in 0..steps {
                 prop_assert_eq!(model.present(number), Some(number + 1));
+                model.now = model.now + seconds(1);
             }
-            prop_assert_eq!(model.present(old.min(steps - 2)), None);
+            let old = old.min(steps - 2);
+            prop_assert_eq!(model.present(old), (steps - old < 30).then_some(steps));
         }
+    }
+
+    #[test]
+    fn a_flood_of_exchanges_keeps_only_the_latest_windows() {
+        let mut model = Model::new(STRICT);
+        for number in 0..100 {
+            model.present(number);
+        }
+        assert_eq!(model.earlier.len(), MAX_RECENT);
+        assert_eq!([36, 35].map(|old| model.present(old)), [Some(100), None]);
     }
 
     /// SECURITY 75: without a window, a number is valid for a single use.
