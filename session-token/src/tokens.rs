@@ -117,8 +117,8 @@ impl Tokens {
         &self.shared.key_set
     }
 
-    /// Issues an access token and a refresh token for a signed-in session. Writes nothing; a second
-    /// call returns the same refresh token.
+    /// Issues an access token and a refresh token for a signed-in session, and [keeps it
+    /// listed](SessionHandle::keep_listed). A second call returns the same refresh token.
     ///
     /// Give the tokens to the client that signed in, in the body of the response. A page in a
     /// browser keeps its cookie instead, which a script cannot read, and gets [`Tokens::access`].
@@ -127,7 +127,7 @@ impl Tokens {
     ///
     /// [`SessionError::NotSignedIn`], also in a web view; [`SessionError::Acting`];
     /// [`TokenError::ByAccessToken`]; [`TokenError::TooLong`]; [`TokenError::Claim`]; the store's
-    /// failure to load.
+    /// failure.
     pub async fn issue(&self, session: &SessionHandle) -> Result<TokenResponse, TokenError> {
         let generation = generation_of_cookie(session).await?;
         let number = session.number().await?;
@@ -136,7 +136,9 @@ impl Tokens {
         if record.is_none_or(|record| record.subject().is_none()) {
             return Err(SessionError::NotSignedIn.into());
         }
-        self.response(session, generation, Some(number)).await
+        let response = self.response(session, generation, Some(number)).await?;
+        session.keep_listed().await?;
+        Ok(response)
     }
 
     /// Issues an access token alone, for a page that calls another service. The page uses its

@@ -6,7 +6,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use session_core::adapter::{HandlerOutcome, Presented, SessionToken};
-use session_core::{EndCause, EventKind, SignIn, SignInLimit, Subject, TokenFormat};
+use session_core::{EndCause, EventKind, LimitPolicy, SignIn, SignInLimit, Subject, TokenFormat};
 use session_token::{Secret, TokenError, TokenResponse, Tokens};
 use test_intercept::{Fault, Verb};
 
@@ -70,6 +70,7 @@ async fn an_old_token_from_a_backup_ends_the_session() {
     for _ in 0..5 {
         held = world.tokens.refresh(refresh_of(&held)).await.unwrap();
     }
+    world.pass(30);
     assert!(is_refused(&world.tokens.refresh(refresh_of(&first)).await));
     assert_eq!(world.who(&held.access_token).await, None);
 }
@@ -244,36 +245,43 @@ async fn a_session_stays_where_it_is_while_its_store_is_drained() {
     assert!(world.tokens.refresh(refresh_of(&second)).await.is_ok());
 }
 
-/// Case 15.
+/// Case 15: a client that has not come back may have its tokens, or its response was lost.
 #[tokio::test]
-async fn a_sign_in_whose_response_was_lost_is_evicted_first() {
-    for presents in [false, true] {
+async fn a_silent_client_is_listed_and_is_evicted_first_only_to_prevent_a_lockout() {
+    for policy in [LimitPolicy::EndOldest, LimitPolicy::Refuse] {
         let world = World::new();
-        let first = world.sign_in().await;
-        if presents {
-            world.who(&first.access_token).await;
-        }
+        let sessions = world.tokens.sessions();
+        let sign_in = async || {
+            let max = NonZeroUsize::new(2).unwrap();
+            let ticket = sessions.begin_sign_in("alice").await.unwrap();
+            let limited = SignIn::new(ticket).limit(Some(SignInLimit { max, policy }));
+            let session = world.tokens.new_session();
+            session.sign_in(limited).await.unwrap();
+            world.tokens.issue(&session).await.unwrap().access_token
+        };
+        let oldest = sign_in().await;
+        world.who(&oldest).await;
+        world.pass(1);
+        let silent = sign_in().await;
         world.pass(61);
-        let second = world.sign_in().await;
-        world.who(&second.access_token).await;
-        world.pass(61);
-        let session = world.tokens.sessions().open(Presented::nothing());
-        let alice = Subject::new("alice").unwrap();
-        let ticket = world.tokens.sessions().begin_sign_in(&alice).await.unwrap();
-        let max = NonZeroUsize::new(2).unwrap();
-        let limit = Some(SignInLimit {
-            max,
-            policy: session_core::LimitPolicy::EndOldest,
-        });
-        session
-            .sign_in(SignIn::new(ticket).limit(limit))
-            .await
-            .unwrap();
-        // Either way the first goes: it is the oldest, too. The second stays.
-        assert_eq!(world.who(&first.access_token).await, None);
-        assert!(world.who(&second.access_token).await.is_some());
-        session.commit(HandlerOutcome::Answered).await;
+        assert_eq!(sessions.devices_of("alice").await.unwrap().len(), 2);
+        sign_in().await;
+        let refuses = policy == LimitPolicy::Refuse;
+        assert_eq!(world.who(&oldest).await.is_some(), refuses);
+        assert_eq!(world.who(&silent).await.is_some(), !refuses);
     }
+}
+
+#[tokio::test]
+async fn a_second_sign_in_whose_response_is_lost_leaves_the_earlier_tokens_valid() {
+    let world = World::new();
+    let (first, sessions) = (world.sign_in().await, world.tokens.sessions());
+    let session = sessions.open(world.tokens.read(&first.access_token).unwrap().1);
+    let ticket = sessions.begin_sign_in("alice").await.unwrap();
+    session.sign_in(SignIn::new(ticket)).await.unwrap();
+    world.tokens.issue(&session).await.unwrap();
+    session.commit(HandlerOutcome::Answered).await;
+    assert!(world.who(&first.access_token).await.is_some());
 }
 
 /// SECURITY 62; case 16.
@@ -368,6 +376,7 @@ async fn both_sides_of_a_split_give_the_same_successor() {
     let next = sides[0].refresh(refresh_of(&there)).await.unwrap();
     assert!(sides[1].refresh(refresh_of(&next)).await.is_ok());
     // A thief on one side is found out once the record of the other is there.
+    clock.advance(Duration::from_secs(30));
     assert!(is_refused(&sides[1].refresh(refresh_of(&first)).await));
 }
 

@@ -16,7 +16,7 @@ use crate::session::stored::link::impersonation_of;
 use crate::session::stored::reserved;
 use crate::session::users::Digest;
 use crate::store::record::UNPRESENTED_GRACE;
-use crate::store::{LoadOutcome, Record, StoreError};
+use crate::store::{Change, LoadOutcome, Record, StoreError};
 use crate::time::Timestamp;
 
 /// One session of a subject, as shown to its owner.
@@ -66,6 +66,7 @@ impl Sessions {
         listed.retain(|(id, record)| {
             Some(*id) == current
                 || record.was_presented()
+                || record.get(reserved::LISTED).is_some()
                 || now < record.created_at() + UNPRESENTED_GRACE
         });
         let replaced: BTreeSet<_> = listed
@@ -105,7 +106,8 @@ impl Sessions {
 impl SessionHandle {
     /// Returns the live sessions of the signed-in subject, the newest first. A session that another
     /// one has replaced is not listed beside its successor. A session whose cookie did not come
-    /// back within a minute is not listed either: the response to that sign-in was lost.
+    /// back within a minute is not listed either, unless it has a refresh token: the response to
+    /// that sign-in was lost.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -128,6 +130,47 @@ impl SessionHandle {
         let (current, presented) = (Some(live.device_id()), &self.opened().presented);
         let devices = (self.sessions()).devices(&subject, current, presented, digest.as_ref());
         Ok(devices.await?)
+    }
+
+    /// Keeps a new session in the list of devices, even if its client does not come back within a
+    /// minute. `Tokens::issue` calls this: a client with tokens may stay away for weeks.
+    ///
+    /// The session is no longer evicted first either, unless its sign-in had a limit that
+    /// [refuses](crate::LimitPolicy::Refuse), or replaced another session: a lost response must
+    /// lock nobody out.
+    ///
+    /// ```
+    /// # test_example::visitor(async |session| {
+    /// # let user = test_example::User::new("alice");
+    /// session.sign_in_as(&user).label("device", "command line").await?;
+    /// session.keep_listed().await?;
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; [`SessionError::Ended`]; the
+    /// store's failure.
+    pub async fn keep_listed(&self) -> Result<(), SessionError> {
+        self.authenticate().await?;
+        self.run_uncancellable(|session| async move {
+            let (_, live) = session.signed_in_as_self()?;
+            // A cookie that has come back is recorded by the commit.
+            if live.presented.is_some() || live.record.was_presented() {
+                return Ok(());
+            }
+            let may_lock_out = live.record.predecessor().is_some()
+                || session.state(|state| state.has_refusing_limit);
+            let change = if may_lock_out {
+                let (name, text) = reserved::entry(reserved::LISTED, &true)?;
+                Change::new().set(name, text)
+            } else {
+                Change::new().promote(live.secret)
+            };
+            let applied = session.apply(&live, change).await.map(drop);
+            applied.map_err(|error| session.record_refusal(error, Some(live.id)))
+        })
+        .await
     }
 
     /// Ends one session of the signed-in subject. Returns `false` if there is no such session, or

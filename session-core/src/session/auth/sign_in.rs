@@ -6,6 +6,7 @@ use super::current_user::Stamp;
 use super::previous::Previous;
 use super::sign_in_options::{Options, SignIn};
 use crate::id::SessionId;
+use crate::limits::LimitPolicy;
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
@@ -280,6 +281,8 @@ impl SessionHandle {
         let sessions = self.sessions();
         let timeouts = sign_in.options.timeouts.unwrap_or(sessions.timeouts());
         let limit = sign_in.options.limit.unwrap_or(sessions.shared.limit);
+        let refuses = limit.is_some_and(|limit| limit.policy == LimitPolicy::Refuse);
+        self.state(|state| state.has_refusing_limit = refuses);
         let kept = before.entries(sign_in, before.source.as_ref().map(|live| &live.record));
         let of_options = self.entries_of(&sign_in.options)?;
         let store = sessions.store();

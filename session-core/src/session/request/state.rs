@@ -79,6 +79,8 @@ pub(crate) struct State {
     pub(crate) showed_csrf_token: bool,
     /// `true` if the client gets a signed token for the session.
     pub(crate) has_token: bool,
+    /// `true` if this request signs in under a limit that refuses further sign-ins.
+    pub(crate) has_refusing_limit: bool,
     /// The kept ticket that the handler has read, until this request itself drops it.
     pub(crate) kept_ticket: Option<Box<Ticket>>,
     /// The results of the application's hook in this request.
@@ -110,6 +112,7 @@ impl State {
             saw_subject: false,
             showed_csrf_token: false,
             has_token: false,
+            has_refusing_limit: false,
             kept_ticket: None,
             users: BTreeMap::new(),
             users_loaded_at: None,

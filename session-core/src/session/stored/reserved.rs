@@ -46,6 +46,8 @@ pub(crate) const GENERATION: &str = "session:generation";
 /// The beginning of the name of a lease: the right to refresh one entry.
 pub(crate) const LEASE: &str = "session:lease:";
 const LABELS: &str = "session:labels";
+/// Marks a session that is listed as a device although it was never presented.
+pub(crate) const LISTED: &str = "session:listed";
 /// A live session for which the client has only an outdated cookie. The next sign-in ends it.
 const ORPHANED: &str = "session:outlived";
 /// The name of the cookie that the session belongs to.
