@@ -113,7 +113,18 @@ impl Tokens {
         }
         let token = only(form, "refresh_token")?.ok_or_else(missing)?;
         if only(form, "client_id")?.is_some_and(|client| client != self.shared.client) {
-            return Err(FormAnswer::refused("invalid_grant"));
+            tracing::warn!(
+                expected = self.shared.client,
+                "a refresh was refused because of its `client_id`: name the client with \
+                 `TokensBuilder::client`"
+            );
+            let description = "client_id is not the client that this server issues tokens to";
+            return Err(FormAnswer {
+                status: 400,
+                body: json!({ "error": "invalid_grant", "error_description": description })
+                    .to_string(),
+                retry_after: None,
+            });
         }
         let response = self.refresh(&token).await;
         response

@@ -113,8 +113,10 @@ impl TokensBuilder {
     }
 
     /// Sets the client that the tokens are issued to. The default is `app`. No other client can use
-    /// its refresh tokens.
+    /// its refresh tokens: a refresh with another `client_id` is refused, and a new name makes all
+    /// earlier refresh tokens invalid.
     #[must_use]
+    #[doc(alias = "client_id")]
     pub fn client(mut self, name: impl Into<String>) -> Self {
         self.client = name.into();
         self

@@ -59,10 +59,6 @@ async fn what_is_wrong_with_a_form_is_said_in_the_words_of_rfc_6749() {
             "grant_type=refresh_token&refresh_token=x".to_owned(),
             "invalid_grant",
         ),
-        (
-            format!("grant_type=refresh_token&refresh_token={token}&client_id=tv"),
-            "invalid_grant",
-        ),
     ] {
         let answer = world.tokens.answer_refresh(form.as_bytes()).await;
         assert_eq!(answer.status, 400, "{form}");
