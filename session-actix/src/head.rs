@@ -9,6 +9,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use http::header::{HeaderMap, HeaderName, HeaderValue};
 use http::{Method, Response, StatusCode};
 use session_core::{SessionHandle, Sessions};
+use session_http::tokens::TokenEndpoint;
 use session_http::{Exchange, Problem, RequestHead, Transport};
 
 /// Takes note of a request without converting its headers, and returns its session.
@@ -54,6 +55,9 @@ pub(crate) fn of_response(response: &HttpResponse) -> http::response::Parts {
     if let Some(problem) = problem(response) {
         head.extensions.insert(problem);
     }
+    if response.extensions().contains::<TokenEndpoint>() {
+        head.extensions.insert(TokenEndpoint);
+    }
     head
 }
 
@@ -71,6 +75,9 @@ pub(crate) fn response(response: Response<String>) -> HttpResponse {
     append(response.headers_mut(), &head.headers);
     if let Some(problem) = head.extensions.get::<Problem>() {
         response.extensions_mut().insert(*problem);
+    }
+    if head.extensions.get::<TokenEndpoint>().is_some() {
+        response.extensions_mut().insert(TokenEndpoint);
     }
     response
 }

@@ -59,6 +59,7 @@ fn configure(app: &mut web::ServiceConfig, site: &Site) {
         .route("/in-person", web::get().to(in_person))
         .route("/within", web::get().to(within))
         .route("/grant", web::post().to(grant))
+        .route("/write-and-grant", web::post().to(write_and_grant))
         .route("/bearer", web::get().to(bearer))
         .route("/stateless", web::get().to(stateless))
         .service(web::resource("/twice").wrap(middleware.clone()).to(play))
@@ -148,6 +149,15 @@ async fn within(session: SignedIn) -> Result<String, SessionRejection> {
 
 async fn grant(site: Data<Site>, tokens: Tokens) -> Result<Grant, SessionRejection> {
     Ok(Grant(site.grant(&tokens).await?))
+}
+
+async fn write_and_grant(
+    site: Data<Site>,
+    tokens: Tokens,
+    session: Session,
+) -> Result<Grant, SessionRejection> {
+    session.insert("n", &1).await?;
+    grant(site, tokens).await
 }
 
 async fn bearer(session: Bearer<Claims>) -> String {

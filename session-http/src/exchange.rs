@@ -19,8 +19,8 @@ use crate::request::open::{Carrier, Request};
 use crate::request::origin::OriginVerdict;
 use crate::response::problem::{self, Problem};
 use crate::response::{caching, error_page};
-use crate::tokens::Credential;
-use crate::transport::Transport;
+use crate::tokens::{Credential, TokenEndpoint};
+use crate::transport::{Transport, WhenEnded};
 use crate::warning::{self, DiscardReason};
 
 const HX_REFRESH: HeaderName = HeaderName::from_static("hx-refresh");
@@ -118,6 +118,9 @@ impl<'t> Exchange<'t> {
     ) -> Option<String> {
         let mut commit = self.commit(session, head.status).await;
         commit.may_be_used_later |= body_may_use_session;
+        // Tokens must reach their client, and an error claims no success.
+        commit.is_transient &= head.extensions.get::<TokenEndpoint>().is_none()
+            && head.status < StatusCode::BAD_REQUEST;
         let document = self.problem(&commit).map(|problem| {
             let document;
             (*head, document) = problem.response().into_parts();
@@ -178,7 +181,8 @@ impl<'t> Exchange<'t> {
     /// refused edits must not look as if they had been made. See
     /// [`WhenEnded::problem`](crate::WhenEnded::problem). The same holds for a sign-in whose
     /// request gets neither a cookie nor tokens and, in debug builds, for one whose browser drops
-    /// the cookie. [`finish`](Self::finish) calls this.
+    /// the cookie; and for a write or a sign-out that did not reach the client's session.
+    /// [`finish`](Self::finish) calls this.
     #[must_use]
     pub fn problem(&self, commit: &Commit) -> Option<Problem> {
         let when_ended = self.transport.when_ended;
@@ -186,6 +190,32 @@ impl<'t> Exchange<'t> {
         problem
             .or_else(|| self.lost_sign_in(commit))
             .or_else(|| self.dropped_sign_in(commit))
+            .or_else(|| self.lost_change(commit))
+    }
+
+    /// Returns the problem of a write or a sign-out that did not reach the client's session.
+    ///
+    /// The writes of a page view are incidental, like those after a sign-out. So are those of a
+    /// form from another site, such as the return from a payment, which no retry could store.
+    fn lost_change(&self, commit: &Commit) -> Option<Problem> {
+        if !commit.is_transient {
+            return None;
+        }
+        let is_unsafe = !self.request.head.method.is_safe();
+        let is_sign_out = matches!(commit.cookie, CookieAction::Remove);
+        let is_write =
+            commit.was_written && is_unsafe && self.transport.when_ended == WhenEnded::RefuseUnsafe;
+        match (self.request.carrier, is_sign_out) {
+            // A token that passed its check has named its session, which is over now.
+            (Carrier::AccessToken, true) if !self.presents_token() => Some(Problem::TOKEN_INVALID),
+            (Carrier::AccessToken, false) if is_write => Some(Problem::TOKEN_INVALID),
+            (Carrier::Cookie, true) if is_unsafe && self.withholds_cookie() => {
+                let detail = "browsers do not send the cookie with a sign-out from another site";
+                Some(Problem::CROSS_ORIGIN.with_detail(detail))
+            }
+            (_, false) if is_write && commit.is_unproven => Some(Problem::UNPROVEN),
+            _ => None,
+        }
     }
 
     /// Returns the problem of a sign-in whose cookie the browser drops, because the developer

@@ -28,6 +28,11 @@ const SIGN_IN_AGAIN: &str = r#"Bearer error="insufficient_user_authentication""#
 /// request's extensions.
 pub type Credential = Result<AccessToken, InvalidToken>;
 
+/// An extension of the responses of [`grant`], [`refresh`], [`revoke`] and [`answer`]. They stand
+/// whatever access token their request has. An adapter passes it on to [`Exchange::finish`].
+#[derive(Clone, Copy, Debug)]
+pub struct TokenEndpoint;
+
 /// Returns the text of the token. It is empty if it is not a text, or one of several. Returns
 /// `None` if the request carries no token.
 fn text<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> Option<&'a str> {
@@ -104,13 +109,18 @@ pub fn claims<C: DeserializeOwned>(token: &AccessToken) -> Result<C, Problem> {
 
 impl Exchange<'_> {
     /// Adds the challenge of an application with access tokens to a 401: a client with a token
-    /// learns what is wrong with it, and one without learns that a token is accepted.
+    /// learns what is wrong with it, and one without learns that a token is accepted. A response
+    /// that is anonymous because of its token gets the challenge, too (RFC 9110, 11.6.1).
     /// [`finish`](Self::finish) calls this.
     pub fn challenge(&self, commit: &Commit, status: StatusCode, headers: &mut HeaderMap) {
-        if self.tokens().is_none() || status != StatusCode::UNAUTHORIZED {
+        let is_by_token = self.request.carrier == Carrier::AccessToken;
+        let is_anonymous = is_by_token
+            && commit.is_transient
+            && commit.was_used
+            && matches!(commit.cookie, CookieAction::Keep);
+        if self.tokens().is_none() || (status != StatusCode::UNAUTHORIZED && !is_anonymous) {
             return;
         }
-        let is_by_token = self.request.carrier == Carrier::AccessToken;
         if self.credential().is_none() || !is_by_token && commit.is_signed_in {
             let mut challenges = headers.get_all(WWW_AUTHENTICATE).into_iter();
             if !challenges.any(|challenge| challenge.as_bytes().starts_with(MISSING.as_bytes())) {
@@ -118,7 +128,12 @@ impl Exchange<'_> {
             }
             return;
         }
-        let challenge = if commit.is_signed_in {
+        // The problem's own challenge stands. Others were made without knowing of the token.
+        let is_invalid = headers
+            .get(WWW_AUTHENTICATE)
+            .is_some_and(|own| own == INVALID);
+        let is_still_signed_in = commit.is_signed_in && commit.lasts.is_some();
+        let challenge = if is_still_signed_in && !is_invalid {
             SIGN_IN_AGAIN
         } else {
             INVALID
@@ -175,6 +190,7 @@ pub fn key_set(tokens: &Tokens) -> Response<String> {
 pub fn answer(answer: FormAnswer) -> Response<String> {
     let has_body = !answer.body.is_empty();
     let mut response = Response::new(answer.body);
+    response.extensions_mut().insert(TokenEndpoint);
     let status = StatusCode::from_u16(answer.status);
     *response.status_mut() = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let headers = response.headers_mut();

@@ -18,7 +18,8 @@ use crate::settings::Function;
 use crate::sticky::Sticky;
 
 /// The response to a client whose session ended while its request was in progress, so that the
-/// request's writes were refused.
+/// request's writes were refused. It also applies to writes with an access token that opens no
+/// session (401), and to those that lack their bound cookie (503).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum WhenEnded {
     /// 409 in place of the handler's response, if the method is an unsafe one.

@@ -55,6 +55,7 @@ fn app(site: Site) -> Router {
         .route("/in-person", get(in_person))
         .route("/within", get(within))
         .route("/grant", post(grant))
+        .route("/write-and-grant", post(write_and_grant))
         .route("/bearer", get(bearer))
         .route("/stateless", get(stateless))
         .route("/loop", get("a form").route_layer(require_sign_in("/loop")))
@@ -137,6 +138,15 @@ async fn within(session: SignedIn) -> Result<String, SessionRejection> {
 
 async fn grant(State(site): State<Site>, tokens: Tokens) -> Result<Grant, SessionRejection> {
     Ok(Grant(site.grant(&tokens).await?))
+}
+
+async fn write_and_grant(
+    site: State<Site>,
+    tokens: Tokens,
+    session: Session,
+) -> Result<Grant, SessionRejection> {
+    session.insert("n", &1).await?;
+    grant(site, tokens).await
 }
 
 async fn bearer(session: Bearer<Claims>) -> String {

@@ -7,12 +7,14 @@ use axum::Router;
 use axum::routing::get;
 use http::header::SET_COOKIE;
 use session_tower::bridge::Bridge;
+use session_tower::tokens::{Secret, Tokens};
 use session_tower::{
     CookieOptions, LimitPolicy, ManualClock, SameSite, SessionLayer, Sessions, SignInLimit,
     Timeouts, Timestamp,
 };
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Script, Verb};
+use tower::ServiceExt;
 use tower_sessions::{Expiry, Session};
 
 use crate::app::{Backend, Browser, bridged, on};
@@ -30,6 +32,28 @@ async fn a_login_is_a_device_that_can_be_signed_out() {
     assert!(sessions.devices_of("alice").await.unwrap().is_empty());
     assert_eq!(sessions.sign_out("bob").await.unwrap(), 1);
     assert_eq!(browser.status("/protected").await, 401);
+}
+
+#[tokio::test]
+async fn a_logout_with_an_expired_access_token_is_refused() {
+    let clock = ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let sessions = Sessions::builder(store).clock(clock.clone()).build();
+    let secret = Secret::parse(&"0123456789abcdeffedcba9876543210".repeat(2)).unwrap();
+    let tokens = Tokens::builder(sessions.clone(), "https://example.com", secret);
+    let tokens = tokens.build().unwrap();
+    let phone = test_example::sign_in(&sessions, "alice").await.unwrap();
+    let bearer = format!(
+        "Bearer {}",
+        tokens.issue(&phone).await.unwrap().access_token
+    );
+    clock.advance(Duration::from_secs(600));
+    let app = bridged(Bridge::new(SessionLayer::new(sessions).with_tokens(tokens)));
+    for (path, expected) in [("/do/user", 200), ("/do/logout", 401)] {
+        let request = http::Request::get(path).header("authorization", &bearer);
+        let response = app.clone().oneshot(request.body(String::new()).unwrap());
+        assert_eq!(response.await.unwrap().status(), expected);
+    }
 }
 
 #[tokio::test]

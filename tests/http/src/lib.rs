@@ -36,6 +36,7 @@
 //! | `GET /failing` | returns `Error`; fails with an `io::Error` |
 //! | `GET /loop` | behind `require_sign_in("/loop")`; any text |
 //! | `POST /grant` | takes `Tokens`; the `Grant` of [`Site::grant`] |
+//! | `POST /write-and-grant` | sets `n` in its `Session`; then the same |
 //! | `GET /bearer` | takes `Bearer<Claims>`; subject and role: `alice is editor` |
 //! | `GET /stateless` | takes `Stateless<Claims>`; the same |
 //! | any method, `/twice` | as all others, inside a second middleware |

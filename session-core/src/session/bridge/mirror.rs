@@ -82,10 +82,14 @@ impl Mirror {
     }
 
     /// Returns `true` if the client's cookie opens no session, but a sign-out would end one: the
-    /// cookie is outdated, or lacks its proof.
+    /// cookie is outdated, or lacks its proof. Also for a refused access token, whose sign-out must
+    /// be noticed in order to be refused.
     #[must_use]
     pub fn has_orphaned(&self) -> bool {
-        self.session.state(|state| state.orphaned.is_some())
+        let presented = &self.session.opened().presented;
+        let is_refused_token =
+            presented.gets_no_cookie && presented.cookies.is_empty() && presented.is_empty();
+        is_refused_token || self.session.state(|state| state.orphaned.is_some())
     }
 
     /// Returns the time at which the session ends unless it is used again.

@@ -158,6 +158,7 @@ impl SessionHandle {
     ) -> Result<Option<T>, SessionError> {
         let name = writable(key.name())?;
         let before = self.text(name.as_str()).await?;
+        self.state(|state| state.was_written = true);
         if before.is_some() {
             self.edit(|pending| pending.remove(name)).await?;
         }

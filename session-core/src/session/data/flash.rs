@@ -74,7 +74,11 @@ impl SessionHandle {
         if self.opened().presented.prefetch {
             return Ok(Vec::new());
         }
-        let mut messages = self.remove(LEGACY_FLASHES).await?.unwrap_or_default();
+        // Finding no message is no write.
+        let mut messages = match self.text(LEGACY_FLASHES.name()).await? {
+            Some(_) => self.remove(LEGACY_FLASHES).await?.unwrap_or_default(),
+            None => Vec::new(),
+        };
         for name in self.waiting().await? {
             messages.extend(self.remove::<String>(name.as_str()).await?);
         }

@@ -82,6 +82,7 @@ impl SessionHandle {
     /// [`SessionError::Ended`]; the store's failure.
     #[doc(alias = "set_expiry")]
     pub async fn expire_in(&self, life: Duration) -> Result<(), SessionError> {
+        self.state(|state| state.was_written = true);
         self.load().await?;
         self.run_uncancellable(move |session| async move {
             session.save_now().await?;

@@ -38,6 +38,12 @@ pub struct Commit {
     /// `true` if the handler used the session, or tried to. The response then depends on the
     /// cookie.
     pub was_used: bool,
+    /// `true` if the handler has asked for a change of the session, even for one without effect,
+    /// such as removing an entry that it could not see.
+    pub was_written: bool,
+    /// `true` if the request ends without a session, and could not begin one, so its writes are
+    /// not stored: it has an access token, say, or its client may have a better cookie.
+    pub is_transient: bool,
     /// `true` if a clone of the handle outlives the commit, for example in a streamed body. The
     /// response may then depend on the cookie, although the session has not been used yet.
     pub may_be_used_later: bool,
@@ -71,6 +77,8 @@ impl Commit {
             cookie: CookieAction::Keep,
             outcome: CommitOutcome::Done,
             was_used: false,
+            was_written: false,
+            is_transient: false,
             may_be_used_later,
             has_changed: false,
             is_signed_in: false,
@@ -210,6 +218,8 @@ impl SessionHandle {
             lasts: live.map(|live| live.record.deadline().since(live.record.last_seen_at())),
             outcome,
             was_used: self.was_used(),
+            was_written: state.was_written,
+            is_transient: matches!(state.status, Status::Transient),
             may_be_used_later,
             has_changed: state.has_changed,
             is_signed_in: state.saw_subject,

@@ -38,6 +38,7 @@ impl SessionHandle {
     #[doc(alias = "regenerate")]
     #[doc(alias = "rotate", alias = "session fixation")]
     pub async fn renew(&self) -> Result<(), SessionError> {
+        self.state(|state| state.was_written = true);
         self.load().await?;
         self.run_uncancellable(|session| async move {
             if matches!(

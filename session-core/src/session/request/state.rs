@@ -73,6 +73,8 @@ pub(crate) struct State {
     pub(crate) committed: bool,
     /// `true` if entries of an existing session were changed.
     pub(crate) has_changed: bool,
+    /// `true` if the handler has asked for a change, with or without effect.
+    pub(crate) was_written: bool,
     /// `true` if somebody is signed in, or was at any time during the request.
     pub(crate) saw_subject: bool,
     /// `true` if the request has presented the session's CSRF token.
@@ -109,6 +111,7 @@ impl State {
             is_new: false,
             committed,
             has_changed: false,
+            was_written: false,
             saw_subject: false,
             showed_csrf_token: false,
             has_token: false,
@@ -219,6 +222,7 @@ impl State {
     }
 
     pub(crate) fn edit(&mut self, edit: impl FnOnce(Change) -> Change) {
+        self.was_written = true;
         self.pending = edit(std::mem::take(&mut self.pending));
     }
 

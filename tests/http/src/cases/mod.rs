@@ -24,6 +24,7 @@ mod same_site;
 mod signed_in;
 mod streams;
 mod tokens;
+mod transient;
 mod users;
 mod wire;
 
@@ -56,6 +57,7 @@ pub(crate) fn all() -> Vec<Case> {
         lifetimes::cases(),
         streams::cases(),
         tokens::cases(),
+        transient::cases(),
         wire::cases(),
     ]
     .into_iter()

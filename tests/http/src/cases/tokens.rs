@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use http::{Response, StatusCode};
 use hyper::body::Incoming;
+use serde_json::Value;
 use session_core::adapter::Presented;
 use session_core::{Clock, SessionHandle, SystemClock};
 use session_http::SameOrigin;
@@ -24,13 +25,17 @@ pub(super) fn cases() -> Vec<Case> {
         a_user_who_has_to_sign_in_again_is_not_told_to_refresh,
         a_service_without_sessions_checks_tokens_by_the_published_keys,
         the_endpoints_refresh_and_revoke,
+        a_token_without_a_claim_or_of_a_banned_user_is_invalid,
+        a_refresh_that_others_have_overtaken_gets_the_newest_token,
+        a_client_that_has_only_signed_in_is_listed,
+        a_client_with_another_name_is_told_so,
     ]
 }
 
-const INVALID: &str = r#"Bearer error="invalid_token""#;
+pub(super) const INVALID: &str = r#"Bearer error="invalid_token""#;
 
 /// An application with tokens, and with CSRF protection for all unsafe methods.
-async fn world(given: Given) -> World {
+pub(super) async fn world(given: Given) -> World {
     let guard = SameOrigin::new().with_unsafe_methods(true);
     let world = given.with(|transport, tokens| {
         transport
@@ -46,14 +51,14 @@ async fn fetch(world: &World, path: &str, authorization: &str) -> Response<Incom
         .await
 }
 
-async fn issue(world: &World) -> TokenResponse {
+pub(super) async fn issue(world: &World) -> TokenResponse {
     let session = world.sessions.open(Presented::nothing());
     session.insert("role", &"editor").await.unwrap();
     sign_in(&session, "alice").await.unwrap();
     world.tokens.issue(&session).await.unwrap()
 }
 
-fn assert_challenge(response: &Response<Incoming>, challenge: &str) {
+pub(super) fn assert_challenge(response: &Response<Incoming>, challenge: &str) {
     assert_eq!(response.status(), 401);
     let challenges = response.headers().get_all("www-authenticate");
     assert_eq!(challenges.iter().collect::<Vec<_>>(), [challenge]);
@@ -65,7 +70,7 @@ async fn a_token_opens_what_a_cookie_opens_and_gets_no_cookie(given: Given) {
     assert_eq!(response.headers()["cache-control"], "no-store");
     assert_eq!(response.headers()["pragma"], "no-cache");
     assert_eq!(set_cookies(&response), [""; 0]);
-    let issued: serde_json::Value = serde_json::from_str(&text(response).await).unwrap();
+    let issued: Value = serde_json::from_str(&text(response).await).unwrap();
     let bearer = format!("bearer {}", issued["access_token"].as_str().unwrap());
     for (path, expected) in [
         ("/bearer", "alice is editor"),
@@ -266,4 +271,59 @@ async fn the_endpoints_refresh_and_revoke(given: Given) {
     let response = send("refresh", form).await;
     assert_eq!(response.status(), 400);
     assert_eq!(text(response).await, r#"{"error":"invalid_grant"}"#);
+}
+
+async fn a_token_without_a_claim_or_of_a_banned_user_is_invalid(given: Given) {
+    let world = world(given.with_users()).await;
+    let session = world.tokens.new_session();
+    sign_in(&session, "alice").await.unwrap();
+    let without_role = world.tokens.issue(&session).await.unwrap();
+    let bearer = format!("Bearer {}", without_role.access_token);
+    assert_challenge(&fetch(&world, "/bearer", &bearer).await, INVALID);
+    world.db.change("alice", |user| user.is_banned = true);
+    assert_challenge(&fetch(&world, "/me", &bearer).await, INVALID);
+}
+
+/// Returns the response to a refresh by `client`.
+async fn refresh(world: &World, client: &str, token: &Value) -> Value {
+    let token = token.as_str().unwrap();
+    let form = format!("grant_type=refresh_token&client_id={client}&refresh_token={token}");
+    let response = world.send(post("/outside/refresh"), form).await;
+    serde_json::from_str(&text(response).await).unwrap()
+}
+
+/// SECURITY 74
+async fn a_refresh_that_others_have_overtaken_gets_the_newest_token(given: Given) {
+    let world = world(given).await;
+    let next = async |token: &Value| refresh(&world, "app", token).await["refresh_token"].take();
+    let first = Value::from(issue(&world).await.refresh_token);
+    let second = next(&first).await;
+    world.pass(29);
+    let newest = next(&next(&second).await).await;
+    assert_eq!(next(&first).await, newest);
+    // Each token has a window of its own.
+    world.pass(1);
+    assert_eq!(next(&second).await, newest);
+    assert_eq!(next(&first).await, Value::Null);
+    assert_eq!(world.how_many("alice").await, 0);
+}
+
+async fn a_client_that_has_only_signed_in_is_listed(given: Given) {
+    let world = world(given).await;
+    assert_eq!(world.request(post("/grant")).await.status(), 200);
+    world.pass(63);
+    assert_eq!(world.sessions.devices_of("alice").await.unwrap().len(), 1);
+}
+
+async fn a_client_with_another_name_is_told_so(given: Given) {
+    let world = world(given).await;
+    let token = Value::from(issue(&world).await.refresh_token);
+    let refused = refresh(&world, "my-phone", &token).await;
+    assert_eq!(refused["error"], "invalid_grant");
+    assert!(
+        refused["error_description"]
+            .to_string()
+            .contains("client_id")
+    );
+    assert!(refresh(&world, "app", &token).await["access_token"].is_string());
 }
