@@ -126,6 +126,9 @@ impl Transport {
 
     /// Sets whether a response that signs out also asks the browser to delete what it cached and
     /// stored for this origin (`Clear-Site-Data: "cache", "storage"`). Off by default.
+    ///
+    /// That also deletes the keys of all bound sessions of the origin, and so signs the user out of
+    /// any other layer that has `with_binding`.
     #[must_use]
     pub fn with_clear_site_data(self, clear_site_data: bool) -> Self {
         Self {

@@ -3,7 +3,9 @@
 //! Chromium ends a binding for good after any 4xx but a 403 with a challenge, and that signs its
 //! user out. So whatever may pass is a 503.
 
-use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, SET_COOKIE};
+use http::header::{
+    CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, SET_COOKIE, X_FRAME_OPTIONS,
+};
 use http::{Method, Response};
 use serde_json::{Value, json};
 use session_core::adapter::Proved;
@@ -56,7 +58,7 @@ impl Binding {
             (None, None) => Ok(Proved::Refused),
         };
         let id = id.and_then(Result::ok);
-        match proved {
+        let mut response = match proved {
             Ok(Proved::Cookie(id, value)) => {
                 let mut response = instructions(&self.describe(id, transport, head));
                 let cookie = transport.cookie.companion(Marker::Bound, &value, self.life);
@@ -75,7 +77,10 @@ impl Binding {
                 instructions(&json!({ "session_identifier": id, "continue": false }))
             }
             Err(_) => Problem::UNAVAILABLE.response(),
-        }
+        };
+        // The draft advises this, so that no other site can time the response in a frame.
+        (response.headers_mut()).insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+        response
     }
 
     /// Tells the browser which cookie to keep fresh, and where.

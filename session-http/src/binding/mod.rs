@@ -2,9 +2,11 @@
 //!
 //! | file | job |
 //! |---|---|
+//! | `cookie` | the bound cookie, under its current and former names |
 //! | `endpoint` | the route on which a browser registers and proves its key |
 //! | `pages` | the part of the binding in all other requests and responses |
 
+mod cookie;
 mod endpoint;
 mod pages;
 

@@ -14,7 +14,7 @@ use session_core::SessionHandle;
 use session_core::adapter::{Commit, CookieAction, Presented, WithoutProof};
 
 use super::Binding;
-use crate::cookie::{self, Marker};
+use crate::cookie::Marker;
 use crate::exchange::Exchange;
 use crate::request::head::{Head, Name};
 use crate::request::open::{Carrier, Request};
@@ -44,6 +44,18 @@ fn is_link(head: &Head) -> bool {
     is_page(head) && !is_own(head)
 }
 
+/// Returns the `session_identifier` of each proof that the browser has skipped, if it names one.
+fn skipped(head: &Head) -> impl Iterator<Item = Option<&str>> {
+    let lists = head.all(Name::SecureSessionSkipped);
+    let items = lists.flat_map(|list| str::from_utf8(list).unwrap_or_default().split(','));
+    items.map(|item| {
+        item.split_once("session_identifier=\"")?
+            .1
+            .split('"')
+            .next()
+    })
+}
+
 impl Binding {
     /// Returns `true` if a request may be our own reload, of a link that another site has made.
     pub(crate) fn is_reload(transport: &Transport, head: &Head) -> bool {
@@ -60,19 +72,20 @@ impl Binding {
     ) -> Presented {
         let head = &request.head;
         let is_listed = !self.initiators.is_empty() && request.verdict == OriginVerdict::Allowed;
+        let cookies = transport.cookie.bound_values(head);
         // A browser that still has an expired cookie, because its clock was set back, has not
         // tried.
-        let has_tried =
-            (is_own(head) || is_listed) && !transport.cookie.has_marker(Marker::Bound, head);
-        let without_proof = if is_link(head) || head.has(Name::SecureSessionSkipped) {
+        let has_tried = (is_own(head) || is_listed) && cookies.is_empty();
+        let without_proof = if is_link(head) || skipped(head).any(|id| id.is_none()) {
             WithoutProof::Retry
         } else if has_tried {
             WithoutProof::Anonymous
         } else {
             WithoutProof::Transient
         };
-        let name = transport.cookie.companion_name(Marker::Bound);
-        presented.with_bound_cookies(cookie::values(head, &name), without_proof)
+        presented
+            .with_bound_cookies(cookies.iter().map(Vec::as_slice), without_proof)
+            .with_skipped_proofs(skipped(head).filter_map(|id| id?.parse().ok()))
     }
 
     /// Keeps a request from the handler if [`finish`](Self::finish) is going to answer it.
@@ -103,10 +116,10 @@ impl Binding {
             body = Some(text);
         };
         let is_reload = Self::is_reload(transport, head);
-        let has_bound = transport.cookie.has_marker(Marker::Bound, head);
+        let has_bound = || !transport.cookie.bound_values(head).is_empty();
         // The reload is no link, and has the marker, so this cannot loop.
-        let may_heal = is_link(head) || (is_page(head) && has_bound && !is_reload);
-        let reloads = commit.is_unproven && may_heal;
+        let may_heal = || is_link(head) || (is_page(head) && has_bound() && !is_reload);
+        let reloads = commit.is_unproven && may_heal();
         if self.is_endpoint(head) {
             replace(self.respond(transport, session.sessions(), head).await);
         } else if reloads {
@@ -115,13 +128,15 @@ impl Binding {
 
         // Without its bound cookie, the browser comes for a new one, or learns that it is over.
         let is_useless = commit.is_unproven || matches!(commit.cookie, CookieAction::Remove);
-        let markers = [
-            (is_useless && has_bound).then_some((Marker::Bound, Duration::ZERO)),
-            reloads.then_some((Marker::Reloading, RELOAD)),
-        ];
-        for (marker, life) in markers.into_iter().flatten() {
-            let cookie = transport.cookie.marker(marker, life);
-            response.headers.extend(cookie.map(|it| (SET_COOKIE, it)));
+        let mut cookies = Vec::new();
+        if is_useless {
+            cookies.extend(transport.cookie.bound_removals(head));
+        }
+        if reloads {
+            cookies.extend(transport.cookie.marker(Marker::Reloading, RELOAD));
+        }
+        for cookie in cookies {
+            response.headers.append(SET_COOKIE, cookie);
             caching::forbid(&mut response.headers);
         }
         if let (Some(challenge), Carrier::Cookie) =

@@ -283,7 +283,7 @@ pub(crate) enum Marker {
 
 impl Marker {
     /// The end of the cookie's name.
-    const fn suffix(self) -> &'static str {
+    pub(crate) const fn suffix(self) -> &'static str {
         match self {
             Self::Changed => "-changed",
             Self::SentToSignIn => "-again",

@@ -12,6 +12,7 @@ use crate::session::presented::RequestOrigin;
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::csrf_token::{mark, new_token, parts};
 use crate::session::stored::entry::{decode, encode};
+use crate::session::stored::live::Live;
 use crate::session::stored::reserved::CSRF;
 
 impl SessionHandle {
@@ -57,7 +58,11 @@ impl SessionHandle {
     /// The store's failure to load.
     #[doc(alias = "verify_csrf_token")]
     pub async fn is_csrf_token(&self, token: &str) -> Result<bool, SessionError> {
-        let Some(text) = self.text(CSRF).await? else {
+        let text = match self.unproven_session().await? {
+            Some(unproven) => unproven.record.get(CSRF).map(str::to_owned),
+            None => self.text(CSRF).await?,
+        };
+        let Some(text) = text else {
             return Ok(false);
         };
         let expected: String = decode(CSRF, &text)?;
@@ -147,6 +152,21 @@ impl SessionHandle {
         Ok(self.state(|state| Some(state.live()?.subject()?.to_owned())))
     }
 
+    /// The session that the request would have with a proof of its device's key. The page has its
+    /// CSRF token, and a sign-out needs no proof.
+    async fn unproven_session(&self) -> Result<Option<Live>, SessionError> {
+        match self.load().await {
+            Ok(()) | Err(SessionError::Unproven) => Ok(self.state(|state| {
+                let (id, record) = state
+                    .orphaned
+                    .clone()
+                    .filter(|_| state.lacks_bound_cookie)?;
+                Some(Live::without_cookie(id, record))
+            })),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Refuses to sign in or out in response to a prefetch: nobody has followed the link yet, and
     /// any page can ask for one.
     pub(crate) fn refuse_prefetch(&self) -> Result<(), SessionError> {
@@ -183,7 +203,10 @@ impl SessionHandle {
         let Some((random, of_page)) = parts(csrf_token) else {
             return Ok(false);
         };
-        let subject = self.stored_subject().await?;
+        let subject = match self.unproven_session().await? {
+            Some(unproven) => unproven.subject().map(str::to_owned),
+            None => self.stored_subject().await?,
+        };
         Ok(subject.is_some_and(|subject| mark(random, &subject) != of_page))
     }
 }

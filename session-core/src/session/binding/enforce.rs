@@ -2,7 +2,7 @@
 //!
 //! | the session | the bound cookie | the request |
 //! |---|---|---|
-//! | has no key, or its bound cookie has not come back yet | – | gets the session |
+//! | has no key, or has seen neither a proof nor its bound cookie | – | gets the session |
 //! | is bound | is valid | gets the session |
 //! | is bound | is unknown, but not expired | fails with [`SessionError::Unproven`] |
 //! | is bound | is missing or expired | is treated as [`WithoutProof`] says |
@@ -63,7 +63,18 @@ impl Presented {
         self.bound = Some(Box::new(BoundCookies {
             texts,
             without_proof,
+            skipped: Vec::new(),
         }));
+        self
+    }
+
+    /// Names the bound sessions whose key the browser could not prove just now, after the bound
+    /// cookies were added. Using one of them fails with [`SessionError::Unproven`].
+    #[must_use]
+    pub fn with_skipped_proofs(mut self, ids: impl IntoIterator<Item = SessionId>) -> Self {
+        if let Some(bound) = &mut self.bound {
+            bound.skipped = ids.into_iter().take(MAX_PRESENTED).collect();
+        }
         self
     }
 }
@@ -125,7 +136,11 @@ impl Sessions {
             ));
         };
 
-        let status = match (cookies.proof_for(&record, at), cookies.without_proof) {
+        let without_proof = match cookies.skipped.contains(&holder) {
+            true => WithoutProof::Retry,
+            false => cookies.without_proof,
+        };
+        let status = match (cookies.proof_for(&record, at), without_proof) {
             (Proof::NotNeeded, _) => return Ok(resolution),
             (Proof::Valid, _) => {
                 let noted = self.require_proof_soon(holder, &record).await;

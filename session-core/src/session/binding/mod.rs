@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq as _;
 
+use crate::id::SessionId;
 use crate::random;
 use crate::time::Timestamp;
 
@@ -103,6 +104,8 @@ pub enum WithoutProof {
 pub(crate) struct BoundCookies {
     texts: Vec<String>,
     without_proof: WithoutProof,
+    /// The sessions whose proof the browser has skipped.
+    skipped: Vec<SessionId>,
 }
 
 impl fmt::Debug for BoundCookies {

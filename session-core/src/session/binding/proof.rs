@@ -6,16 +6,17 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{Binding, digest, is_same};
+use super::{Binding, TRANSIT, digest, is_same};
 use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::State;
 use crate::session::sessions::Sessions;
-use crate::session::stored::reserved::{self, ADOPTED, BOUND};
+use crate::session::stored::reserved::{self, ADOPTED, BOUND, BOUND_FROM};
 use crate::session::stored::retry::{self, back_off};
 use crate::store::{ApplyOutcome, Change, ErrorKind, LoadOutcome, Record, StoreError};
+use crate::time::Timestamp;
 use crate::token::SecretHash;
 
 /// The time after a sign-in in which its browser can register a key; and the least life of a
@@ -154,9 +155,8 @@ impl Sessions {
                 Err(reply) => return Ok(reply),
             };
             let cookie = binding.issue(self.now(), life);
-            let entry = reserved::entry(BOUND, &binding);
-            let (name, text) = entry.map_err(|error: SessionError| failed().because(error))?;
-            let change = Change::new().set(name, text).guarded_by(record.revision());
+            let change = storing(&binding, &record, self.now());
+            let change = change.map_err(|error| failed().because(error))?;
             match retry::apply(self, id, &change, &record).await? {
                 ApplyOutcome::Applied { .. } => return Ok(Proved::Cookie(id, cookie)),
                 ApplyOutcome::Absent => return Ok(Proved::Ended),
@@ -167,4 +167,16 @@ impl Sessions {
             .contention()
             .because("other requests kept changing the session"))
     }
+}
+
+/// Returns the change that stores a binding in `record`. Only a browser that got the response to
+/// its registration sends a proof, so the first proof makes the bound cookie required.
+fn storing(binding: &Binding, record: &Record, now: Timestamp) -> Result<Change, SessionError> {
+    let (name, text) = reserved::entry(BOUND, binding)?;
+    let change = Change::new().set(name, text).guarded_by(record.revision());
+    if record.get(BOUND).is_none() || record.get(BOUND_FROM).is_some() {
+        return Ok(change);
+    }
+    let (name, text) = reserved::entry(BOUND_FROM, &(now + TRANSIT))?;
+    Ok(change.set(name, text))
 }

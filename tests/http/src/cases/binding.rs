@@ -30,6 +30,12 @@ pub(super) fn cases() -> Vec<Case> {
         an_impersonation_is_bound_like_the_session_of_its_staff,
         routes_and_lists_know_which_devices_are_bound,
         settings_that_cannot_work_are_refused,
+        a_proof_alone_makes_the_bound_cookie_required,
+        a_renamed_cookie_keeps_its_bound_cookie,
+        a_csrf_token_is_checked_without_a_proof,
+        a_skipped_proof_counts_only_for_its_own_session,
+        a_write_before_the_browser_could_prove_its_key_is_refused,
+        the_endpoint_cannot_be_framed,
     ]
 }
 
@@ -74,7 +80,11 @@ struct Browser<'w> {
 impl<'w> Browser<'w> {
     async fn signed_in(world: &'w World) -> Self {
         let response = world.play(post("/"), as_alice).await;
-        let own = cookie(&response).unwrap();
+        let own = set_cookies(&response)[0]
+            .split_once(';')
+            .unwrap()
+            .0
+            .to_owned();
         Self {
             world,
             key: DeviceKey::default(),
@@ -388,4 +398,80 @@ async fn settings_that_cannot_work_are_refused(given: Given) {
             .headers()
             .contains_key("secure-session-registration")
     );
+}
+
+/// SECURITY 117
+async fn a_proof_alone_makes_the_bound_cookie_required(given: Given) {
+    let world = world(given).await;
+    let browser = Browser::signed_in(&world).await;
+    browser.register(&browser.key).await;
+    browser.refresh().await;
+    world.pass(29);
+    assert_eq!(status(&world, &browser.own).await, 200);
+    browser.refresh().await;
+    world.pass(1);
+    assert_eq!(status(&world, &browser.own).await, 401);
+}
+
+async fn a_renamed_cookie_keeps_its_bound_cookie(given: Given) {
+    let renamed = CookieOptions::new().with_name("__Host-shop");
+    let renamed = renamed.with_former("__Host-id".into()).build().unwrap();
+    let world =
+        given.with(|transport, _| transport.with_cookie(renamed).with_binding(Binding::new()));
+    let world = world.await;
+    let browser = Browser::bound(&world).await;
+    let former = browser.cookies().replace("__Host-shop", "__Host-id");
+    assert_eq!(status(&world, &former).await, 200);
+    // The browser proves nothing as long as it has the cookie, so an expired one is removed.
+    world.pass(LIFE);
+    let page = world.play(with(get("/"), &former), insert_1).await;
+    assert!(cookie(&page).unwrap().starts_with("__Host-id-bound="));
+    assert!(set_cookies(&page)[0].contains("Max-Age=0"));
+}
+
+async fn a_csrf_token_is_checked_without_a_proof(given: Given) {
+    let world = world(given).await;
+    let token_of = async |cookies: &str| {
+        let page = world.play(with(get("/"), cookies), async |session| {
+            session.csrf_token().await
+        });
+        text(page.await).await
+    };
+    let of_bob = token_of(&world.signed_in("bob").await).await;
+    let browser = Browser::bound(&world).await;
+    let own = token_of(&browser.cookies()).await;
+    for (token, expected, left) in [("guessed", 403, 1), (&of_bob, 409, 1), (&own, 200, 0)] {
+        let request = with(to(Request::post("/"), "/"), &browser.own)
+            .header("x-csrf-token", token)
+            .header("secure-session-skipped", "quota_exceeded");
+        assert_eq!(world.play(request, sign_out).await.status(), expected);
+        assert_eq!(world.how_many("alice").await, left);
+    }
+}
+
+async fn a_skipped_proof_counts_only_for_its_own_session(given: Given) {
+    let world = world(given).await;
+    let browser = Browser::bound(&world).await;
+    let other = r#"unreachable;session_identifier="123""#;
+    let both = format!(
+        r#"{other}, server_error;session_identifier="{}""#,
+        browser.id
+    );
+    for (skipped, expected) in [(other, 401), (&both, 503)] {
+        let request = with(get("/me"), &browser.own).header("secure-session-skipped", skipped);
+        assert_eq!(world.request(request).await.status(), expected);
+    }
+}
+
+async fn a_write_before_the_browser_could_prove_its_key_is_refused(given: Given) {
+    let world = world(given).await;
+    let browser = Browser::bound(&world).await;
+    world.pass(LIFE);
+    let refused = world.play(with(post("/"), &browser.cookies()), insert_1);
+    assert_problem(refused.await, 503, "unproven").await;
+}
+
+async fn the_endpoint_cannot_be_framed(given: Given) {
+    let response = world(given).await.request(endpoint()).await;
+    assert_eq!(header(&response, "x-frame-options"), "DENY");
 }
