@@ -8,13 +8,13 @@ use std::time::Duration;
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
 
-/// Sends a request until a server responds. All requests below can be retried after a lost
-/// response.
+/// Sends a request until the application accepts or refuses it. Any other response, such as a
+/// gateway's 429, is no verdict. All requests below can be retried after a lost response.
 async fn send(request: impl Fn() -> RequestBuilder) -> (StatusCode, Value) {
     loop {
         if let Ok(response) = request().send().await
             && let status = response.status()
-            && !status.is_server_error()
+            && matches!(status.as_u16(), 200 | 400 | 401)
             && let Ok(body) = response.json().await
         {
             return (status, body);
@@ -42,10 +42,11 @@ pub(crate) async fn run(server: &str, on_response: impl Fn(&Value)) -> reqwest::
         let form =
             json!({ "grant_type": "refresh_token", "refresh_token": token("refresh_token") });
         let (status, next) = send(|| http.post(&refresh).form(&form)).await;
-        if status != StatusCode::OK {
-            return Ok(());
+        match status {
+            StatusCode::OK => tokens = next,
+            StatusCode::BAD_REQUEST => return Ok(()),
+            _ => tokio::time::sleep(Duration::from_secs(1)).await,
         }
-        tokens = next;
     }
 }
 

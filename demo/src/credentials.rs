@@ -30,10 +30,7 @@ pub(crate) async fn sign_in(
     session: &SessionHandle,
     credentials: &Credentials<'_>,
 ) -> Result<(), Problem> {
-    let user = users::verify(credentials.user, credentials.password).ok_or_else(|| {
-        let detail = "the sign-in page lists the users and their passwords";
-        Problem::new(Kind::WrongCredentials, detail)
-    })?;
+    let user = verify(credentials.user, credentials.password)?;
     let sign_in = labelled(session.sign_in_as(user).factor("pwd"), session);
     let remembered = |sign_in: SignIn<_>| {
         sign_in
@@ -57,4 +54,12 @@ pub(crate) fn labelled<P>(sign_in: SignIn<P>, session: &SessionHandle) -> SignIn
         Some(address) => sign_in.label("address", address.to_string()),
         None => sign_in,
     }
+}
+
+/// Returns the user with this name and password.
+pub(crate) fn verify(name: &str, password: &str) -> Result<&'static users::User, Problem> {
+    users::verify(name, password).ok_or_else(|| {
+        let detail = "the sign-in page lists the users and their passwords";
+        Problem::new(Kind::WrongCredentials, detail)
+    })
 }

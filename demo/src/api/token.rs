@@ -14,6 +14,7 @@ use session_tower::tokens::{self, Bearer, Grant, Stateless, Tokens};
 use session_tower::{Session, SessionRejection, SignedIn};
 
 use crate::app::App;
+use crate::body;
 use crate::credentials::{self, Credentials, Device};
 use crate::problem::{Kind, Problem};
 
@@ -24,6 +25,7 @@ pub(crate) fn routes() -> Router<App> {
         .route("/api/token", post(issue))
         .route("/api/token/refresh", post(tokens::refresh))
         .route("/api/token/revoke", post(tokens::revoke))
+        .route("/api/token/sign-out-others", post(sign_out_others))
         .route("/api/token/introspect", post(introspect))
         .route("/.well-known/jwks.json", get(tokens::key_set))
 }
@@ -58,6 +60,26 @@ async fn issue(
     let phone = tokens.new_session();
     credentials::sign_in(&app, &phone, &credentials).await?;
     Ok(Grant(tokens.issue(&phone).await.map_err(problem)?))
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RenewBody {
+    password: String,
+    refresh_token: String,
+}
+
+/// Signs out the other devices and whoever has copied this phone's tokens, and returns new ones.
+/// Without the password, a thief could do that to the owner.
+async fn sign_out_others(
+    tokens: Tokens,
+    phone: Bearer,
+    body::Json(body): body::Json<RenewBody>,
+) -> Result<Grant, Problem> {
+    credentials::verify(phone.subject().as_str(), &body.password)?;
+    phone.sign_out_others().await?;
+    let renewed = tokens.renew(&phone, &body.refresh_token).await;
+    Ok(Grant(renewed.map_err(problem)?))
 }
 
 pub(crate) fn problem(error: session_token::TokenError) -> Problem {

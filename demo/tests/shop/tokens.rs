@@ -16,16 +16,16 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::support::{Client, Server, eventually, host, json_of, set_cookies};
 
-const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+pub(crate) const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
 /// Builds a form request as an API client sends it, without headers that show its origin.
-async fn form(client: &Client, path: &str, body: &str) -> Response {
+pub(crate) async fn form(client: &Client, path: &str, body: &str) -> Response {
     let request = client.request(reqwest::Method::POST, path);
     let request = request.header("content-type", "application/x-www-form-urlencoded");
     request.body(body.to_owned()).send().await.unwrap()
 }
 
-async fn refresh(client: &Client, token: &Value) -> Response {
+pub(crate) async fn refresh(client: &Client, token: &Value) -> Response {
     let body = format!(
         "grant_type=refresh_token&refresh_token={}",
         token.as_str().unwrap()
@@ -33,7 +33,7 @@ async fn refresh(client: &Client, token: &Value) -> Response {
     form(client, "/api/token/refresh", &body).await
 }
 
-async fn sign_in(client: &Client) -> Value {
+pub(crate) async fn sign_in(client: &Client) -> Value {
     let body = json!({ "user": "alice", "password": "wonderland" });
     let response = client.post("/api/token", &body).send().await.unwrap();
     assert_eq!(response.status(), StatusCode::OK);
@@ -42,7 +42,7 @@ async fn sign_in(client: &Client) -> Value {
     json_of(response).await
 }
 
-async fn me(client: &Client, tokens: &Value) -> Response {
+pub(crate) async fn me(client: &Client, tokens: &Value) -> Response {
     let request = client
         .get("/api/me")
         .bearer_auth(tokens["access_token"].as_str().unwrap());
@@ -186,6 +186,30 @@ async fn phones_and_browsers_share_one_list_and_one_limit() {
     assert_eq!(me(&browser, &phone).await.status(), StatusCode::OK);
 }
 
+#[tokio::test]
+async fn a_phone_signs_out_other_devices_and_the_copies_of_its_tokens() {
+    let server = Server::lab();
+    let phone = server.client();
+    let (tablet, copied) = (sign_in(&phone).await, sign_in(&phone).await);
+    let sign_out_others = async |password: &str| {
+        let body = json!({ "password": password, "refresh_token": copied["refresh_token"] });
+        let request = phone.post("/api/token/sign-out-others", &body);
+        let request = request.bearer_auth(copied["access_token"].as_str().unwrap());
+        request.send().await.unwrap()
+    };
+    assert_eq!(sign_out_others("guessed").await.status(), 401);
+    let renewed = json_of(sign_out_others("wonderland").await).await;
+    for (tokens, expected) in [
+        (&tablet, [401, 400]),
+        (&copied, [401, 400]),
+        (&renewed, [200, 200]),
+    ] {
+        let asked = me(&phone, tokens).await.status();
+        let refreshed = refresh(&phone, &tokens["refresh_token"]).await.status();
+        assert_eq!([asked, refreshed], expected);
+    }
+}
+
 /// Starts two servers that share a store and a token secret.
 async fn two_servers(store: &str, more: &[&str]) {
     let flags = [
@@ -224,11 +248,12 @@ async fn two_servers(store: &str, more: &[&str]) {
     for client in &clients {
         assert_eq!(me(client, &third).await.status(), StatusCode::OK, "{third}");
     }
-    // This token is two generations old.
-    let reused = refresh(&clients[0], &first["refresh_token"]).await;
+    // For this server, the window of every token is over.
+    let strict = Server::start(&[&flags[..], &["--token-window", "0s"]].concat());
+    let reused = refresh(&strict.client(), &first["refresh_token"]).await;
     assert_eq!(json_of(reused).await, json!({ "error": "invalid_grant" }));
     assert_eq!(
-        me(&clients[0], &third).await.status(),
+        me(&strict.client(), &third).await.status(),
         StatusCode::UNAUTHORIZED
     );
     if more.is_empty() {
@@ -262,8 +287,8 @@ async fn reuse_ends_the_session_on_two_servers_over_postgres() {
     two_servers(url, &["--cache", "1s"]).await;
 }
 
-/// Starts a proxy that passes on one request per connection and loses every second response to a
-/// refresh.
+/// Starts a proxy that passes on one request per connection. Of three responses to refreshes, it
+/// loses one and replaces one by a 429.
 async fn lossy(server: &str, refreshes: Arc<AtomicUsize>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -306,10 +331,12 @@ async fn pass_on(mut client: TcpStream, server: &str, refreshes: &AtomicUsize) -
     let mut response = Vec::new();
     upstream.read_to_end(&mut response).await.ok()?;
     let is_refresh = head.starts_with("post /api/token/refresh");
-    if !is_refresh || refreshes.fetch_add(1, Ordering::Relaxed) % 2 == 1 {
-        client.write_all(&response).await.ok()?;
+    let limited = b"HTTP/1.1 429 Too Many Requests\r\nconnection: close\r\n\r\n{}";
+    match is_refresh.then(|| refreshes.fetch_add(1, Ordering::Relaxed) % 3) {
+        Some(0) => None,
+        Some(1) => client.write_all(limited).await.ok(),
+        _ => client.write_all(&response).await.ok(),
     }
-    Some(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -347,9 +374,9 @@ async fn a_phone_survives_a_killed_server_and_lost_responses_and_is_signed_out_f
         .await
     });
     let hears_more = async || {
-        // One refresh whose response is lost and its repetition, and then a response.
+        // Two refreshes that fail and their repetition, and then a response.
         for (what, counter, more) in [
-            ("it refreshes", &refreshes, 2),
+            ("it refreshes", &refreshes, 3),
             ("it is answered", &heard, 1),
         ] {
             let before = counter.load(Ordering::Relaxed);
