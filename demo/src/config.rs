@@ -120,6 +120,19 @@ pub struct Config {
     #[arg(long, value_name = "FILE.pem")]
     pub token_key: Option<PathBuf>,
 
+    /// Also accepts tokens of this secret: the next --token-secret, or the previous one.
+    #[arg(long, value_name = "HEX")]
+    pub token_accept: Option<String>,
+
+    /// Also accepts access tokens of this private key, and serves its public key: the next
+    /// --token-key, or the previous one.
+    #[arg(long, value_name = "FILE.pem")]
+    pub token_publish: Option<PathBuf>,
+
+    /// The `client_id` with which OAuth libraries refresh.
+    #[arg(long, value_name = "NAME", default_value = "app")]
+    pub token_client: String,
+
     /// The lifetime of an access token. Up to a fifth of it is cut off at random.
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = humantime::parse_duration)]
     pub token_life: Duration,

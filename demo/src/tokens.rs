@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::fs;
+use std::path::Path;
 
 use session_core::store::Shard;
 use session_core::{SessionId, Sessions};
@@ -32,6 +33,7 @@ pub(crate) fn open(
     let secret = Secret::parse(&secret).map_err(|error| format!("--token-secret: {error}"))?;
     let mut tokens = Tokens::builder(sessions.clone(), ISSUER, secret)
         .claim(CLAIM)
+        .client(&config.token_client)
         .life(config.token_life);
     if let Some(window) = config.token_window {
         tokens = tokens.window(window);
@@ -40,12 +42,21 @@ pub(crate) fn open(
         tokens = tokens.forgive_lost_answers();
     }
     if let Some(path) = &config.token_key {
-        let pem =
-            fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
-        let key = SigningKey::from_pem(&pem);
-        tokens = tokens.sign_with(key.map_err(|error| format!("{}: {error}", path.display()))?);
+        tokens = tokens.sign_with(read_key(path)?);
+    }
+    if let Some(path) = &config.token_publish {
+        tokens = tokens.publish(read_key(path)?.verifying_key().clone());
+    }
+    if let Some(text) = &config.token_accept {
+        let other = Secret::parse(text).map_err(|error| format!("--token-accept: {error}"))?;
+        tokens = tokens.accept(other);
     }
     Ok(tokens.build()?)
+}
+
+fn read_key(path: &Path) -> Result<SigningKey, String> {
+    let pem = fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    SigningKey::from_pem(&pem).map_err(|error| format!("{}: {error}", path.display()))
 }
 
 /// Returns a random value for `--token-secret`.

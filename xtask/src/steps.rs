@@ -5,8 +5,9 @@ use std::sync::OnceLock;
 use crate::programs::{self, Build, Program};
 use crate::tier::Tier;
 use crate::tools::{
-    CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE, KILL, MARIADB, NGINX,
-    OPENSSL, PGBOUNCER, POSTGRES, PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, Tool, VALGRIND,
+    AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE, KILL,
+    MARIADB, NGINX, OAUTHLIB, OPENSSL, PGBOUNCER, POSTGRES, PYJWT, PYTHON_CRYPTOGRAPHY, REDIS,
+    Tool, VALGRIND,
 };
 use crate::workspace::Workspace;
 use crate::{
@@ -193,7 +194,8 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Tests,
         needs: &[
-            REDIS, POSTGRES, MARIADB, PGBOUNCER, CURL, HAPROXY, NGINX, IP, KILL,
+            REDIS, POSTGRES, MARIADB, PGBOUNCER, CURL, HAPROXY, NGINX, IP, KILL, OPENSSL, AUTHLIB,
+            OAUTHLIB,
         ],
         decisive: false,
         run: suites::system,

@@ -137,6 +137,20 @@ pub(crate) const PYJWT: Tool = Tool {
     sources: &[Source::Debian],
 };
 
+/// An OAuth client.
+pub(crate) const AUTHLIB: Tool = Tool {
+    name: "python3-authlib",
+    programs: &["authlib/__init__.py"],
+    sources: &[Source::Debian],
+};
+
+/// Another OAuth client.
+pub(crate) const OAUTHLIB: Tool = Tool {
+    name: "python3-requests-oauthlib",
+    programs: &["requests_oauthlib/__init__.py"],
+    sources: &[Source::Debian],
+};
+
 /// Keys for [`PYJWT`].
 pub(crate) const PYTHON_CRYPTOGRAPHY: Tool = Tool {
     name: "python3-cryptography",

@@ -29,4 +29,5 @@ mod process;
 mod shared_storage;
 #[path = "../support/mod.rs"]
 mod support;
+mod token_clients;
 mod tokens;
