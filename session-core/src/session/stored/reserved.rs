@@ -58,7 +58,7 @@ pub(crate) const CODE: &str = "session:code";
 pub(crate) const PROVIDER: &str = "session:provider";
 /// The exchanges of refresh tokens. Without this entry, the next number is 0.
 pub(crate) const REFRESH: &str = "session:refresh";
-/// The exchanges shortly before the last one. Released servers could not decode them in [`REFRESH`].
+/// The exchanges shortly before the last one. Released servers would refuse a longer [`REFRESH`].
 pub(crate) const REFRESHED: &str = "session:refreshed";
 const REMEMBERED: &str = "session:remembered";
 /// The form that has revoked the last cookie, in case it is sent again.
