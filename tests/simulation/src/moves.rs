@@ -31,6 +31,8 @@ pub(crate) enum Move {
     TwoUpdates(Device, u8),
     /// Two tabs refresh a provider's token at once.
     TwoRefreshes(Device, u8),
+    /// One request does so.
+    RefreshEntry(Device),
     Renew(Device),
     OpenStream(Device),
     ListDevices(Device),
@@ -48,6 +50,9 @@ pub(crate) enum Move {
     SignInAs(Device, Login, Option<Edit>),
     FirstFactor(Device, Login, Option<Edit>),
     EnterCode(usize, Code),
+
+    // Code for another library: `play/bridge.rs`.
+    Bridged(Device, PeerCall),
 
     // Moving in: `play/adoption.rs`.
     /// A browser comes with nothing but a cookie of the former system. It makes no request yet.
@@ -85,14 +90,20 @@ pub(crate) enum Move {
     SignOutDevice(Device, usize),
     ProviderLogout(Claims),
 
-    // Tokens and web views: `play/tokens.rs`.
+    // Tokens: `play/tokens.rs`.
     PhoneSignIn(Device, Login),
     Refresh(Device),
     RefreshTwice(Device, u8),
     RevokeToken(Device, Token),
     PageToken(Device),
-    /// A phone asks for a link.
+    /// A route responds with both tokens for the session of its request.
+    PageTokens(Device),
+
+    // Web views: `play/web_views.rs`.
+    /// A phone asks for a link with its refresh token.
     WebViewLink(Device),
+    /// A route responds with a link for the session of its request.
+    PageLink(Device),
     /// A browser opens the newest link.
     OpenWebView(Device),
     /// A browser and a thief open it at once.
@@ -107,6 +118,10 @@ pub(crate) enum Move {
     StealAfterExpiry(usize),
     /// Tries a cookie or an access token that works on the route of `StepUp`.
     StealForStepUp(usize),
+    /// Tries to finish a pending sign-in with each other credential of its session.
+    StealSignIn(usize),
+    /// The [`Device::Intruder`] takes a copy of a credential that works.
+    Copy(usize),
 
     // The command `sessions`: `play/operator.rs`.
     List(Via),
@@ -136,6 +151,10 @@ impl Move {
             self,
             Self::SignOut(_)
                 | Self::SignOutUnread(_)
+                | Self::Bridged(
+                    _,
+                    PeerCall::SignIn(_) | PeerCall::RemoveUser | PeerCall::Flush
+                )
                 | Self::SignOutOthers(_)
                 | Self::ChangePassword(_)
                 | Self::SignOutEverywhere(_)
@@ -157,6 +176,7 @@ impl Move {
                 self,
                 Self::LateResponse(_)
                     | Self::Return(..)
+                    | Self::Copy(_)
                     | Self::SetClock(_)
                     | Self::EditUser(..)
                     | Self::SetFeeds(..)
@@ -173,6 +193,42 @@ impl Move {
                 | Self::ChangePassword(_)
                 | Self::Confirm(..)
         )
+    }
+
+    /// Whether it is one operation, which [`Held`](crate::story::Trouble::Held) can stop.
+    pub(crate) const fn can_be_held(self) -> bool {
+        !self.is_environment()
+            && !matches!(
+                self,
+                Self::ReadEverywhere(_)
+                    | Self::TwoTabs(..)
+                    | Self::TwoWrites(..)
+                    | Self::TwoUpdates(..)
+                    | Self::TwoRefreshes(..)
+                    | Self::SignInRace(..)
+                    | Self::EnterCode(_, Code::Wrong(2..))
+                    | Self::Arrive(..)
+                    | Self::RefreshTwice(..)
+                    | Self::OpenWebViewTwice(..)
+                    | Self::StealSignIn(_)
+                    | Self::Probe
+            )
+    }
+
+    /// The device that must be able to take a new session's cookie, which it cannot with a token.
+    pub(crate) const fn cookie_taker(self) -> Option<Device> {
+        match self {
+            Self::SignInAs(Device::Phone(_), ..) => None,
+            Self::SignIn(device, _)
+            | Self::Password(device, _)
+            | Self::SignInRace(device, ..)
+            | Self::SignInAs(device, ..)
+            | Self::FirstFactor(device, ..)
+            | Self::Bridged(device, _)
+            | Self::OpenWebView(device)
+            | Self::OpenWebViewTwice(device, _) => Some(device),
+            _ => None,
+        }
     }
 
     pub(crate) const fn lets_time_pass(self) -> bool {
@@ -200,7 +256,10 @@ pub(crate) fn name(variant: &dyn fmt::Debug) -> String {
 pub(crate) enum Device {
     Browser(u8),
     Phone(u8),
+    /// Tries a credential once.
     Thief,
+    /// Keeps a copied credential, and makes any move with it.
+    Intruder,
 }
 
 impl fmt::Display for Device {
@@ -209,6 +268,7 @@ impl fmt::Display for Device {
             Self::Browser(number) => write!(f, "browser {number}"),
             Self::Phone(number) => write!(f, "phone {number}"),
             Self::Thief => f.write_str("a thief"),
+            Self::Intruder => f.write_str("an intruder"),
         }
     }
 }
@@ -245,6 +305,16 @@ impl fmt::Display for Former {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.0.map_or("", User::name), self.1)
     }
+}
+
+/// What a handler does with the `Session` of tower-sessions or actix-session.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum PeerCall {
+    Write,
+    Renew,
+    SignIn(User),
+    RemoveUser,
+    Flush,
 }
 
 /// A change to a row of the application's users.

@@ -1,6 +1,6 @@
 //! Makes a failing story as short and plain as it can be.
 
-use crate::story::Story;
+use crate::story::{Story, Trouble};
 
 /// Simplifies a story for as long as it `still_fails`.
 pub(crate) fn shrink(mut story: Story, still_fails: impl Fn(&Story) -> bool) -> Story {
@@ -18,6 +18,11 @@ pub(crate) fn shrink(mut story: Story, still_fails: impl Fn(&Story) -> bool) -> 
         for at in 0..story.steps.len() {
             attempt(&mut story, &|it| it.steps[at].trouble = None);
             attempt(&mut story, &|it| it.steps[at].server = 0);
+            attempt(&mut story, &|story| {
+                if let Some(Trouble::Held(_, steps @ 1..)) = &mut story.steps[at].trouble {
+                    *steps -= 1;
+                }
+            });
         }
         if story == before {
             return story;

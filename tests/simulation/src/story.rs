@@ -45,6 +45,19 @@ pub(crate) enum Trouble {
     NoKey,
     /// The application's database of users fails.
     DatabaseDown,
+    /// The request stops at a point, until so many further steps of the story have been played.
+    Held(Point, u8),
+}
+
+/// A place between two steps of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Point {
+    /// The extractors have run, and the handler waits for the request's body.
+    Body,
+    /// The handler waits for something of its own, after so many earlier waits.
+    Handler(u8),
+    /// The product calls the store or the database, after so many earlier calls.
+    Call(u8),
 }
 
 /// A way in which a call to the store fails.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Checked, End, Kind, Model, Seen, SessionNo, Truth, ensure};
+use super::{Checked, End, Kind, Model, Moment, Seen, SessionNo, Truth, ensure};
 use crate::moves::Former;
 use crate::setup::{CACHE_BOUND, Feature};
 
@@ -21,6 +21,9 @@ pub(crate) struct Credential {
     pub(crate) session: SessionNo,
     /// The time from which it is refused even if its session lives.
     pub(crate) end: End,
+    /// The end of its generation, which is a part of `end`.
+    pub(crate) revoked: End,
+    issued: Moment,
     /// The time from which it has a successor that has been used or issued in its place.
     replaced: End,
     /// The number of secrets that the session had before this one.
@@ -60,12 +63,16 @@ impl Model<'_> {
         if let Some(again) = known.position(|it| it.text == text && form == Form::RefreshToken) {
             return again;
         }
+        let revoked = self.revoked_meanwhile(s);
+        let overtaken = End::at(self.now, "").only_if(!self.unless_overlapping(true));
         self.credentials.push(Credential {
             form,
             text: text.to_owned(),
             former: None,
             session: s,
-            end,
+            end: end.or(revoked).or(overtaken),
+            revoked,
+            issued: self.now,
             replaced: End::NEVER,
             serial: self.sessions[s].secrets,
             is_presented: false,
@@ -74,12 +81,32 @@ impl Model<'_> {
         self.credentials.len() - 1
     }
 
+    /// The end of the generation with which a held step began, and so of all that it is granted.
+    pub(super) fn revoked_meanwhile(&self, s: SessionNo) -> End {
+        let since = self.held_since.unwrap_or(Duration::MAX);
+        let ends = self.generations.iter();
+        let ends = ends.filter(|(of, end)| {
+            *of == s && end.sure_until > since && end.sure_until != self.now.earliest
+        });
+        ends.fold(End::NEVER, |first, (_, end)| first.or(*end))
+    }
+
     /// The end of a credential, of its session or of its users, as the current server must see it.
     pub(crate) fn last_moment(&self, c: CredentialNo) -> End {
         let s = self.credentials[c].session;
         self.stored_end(c)
             .or(self.owner_end(s))
             .or(self.customer_end(s))
+    }
+
+    /// The same without its own expiry, which a request in progress outlasts, and without a cache.
+    pub(crate) fn revocation_of(&self, c: CredentialNo) -> End {
+        let Credential {
+            session, revoked, ..
+        } = self.credentials[c];
+        revoked
+            .or(self.end_of(session, None))
+            .or(self.owner_end(session))
     }
 
     /// Whether the store accepts a credential, whatever has become of its users.
@@ -113,7 +140,10 @@ impl Model<'_> {
                 works.allows(true),
                 "{form} of {session} works after {cause}"
             ),
-            false => ensure!(works.allows(false), "{form} of {session} is refused"),
+            false => ensure!(
+                self.unless_overlapping(works).allows(false),
+                "{form} of {session} is refused"
+            ),
         }
         Ok(())
     }
@@ -176,17 +206,23 @@ impl Model<'_> {
         self.revoke(s, Form::Cookie, is_old, Truth::Maybe, "four newer secrets");
     }
 
-    /// Revokes a session's cookies, except a new one, and what they began: streams and an
-    /// impersonation.
-    pub(crate) fn revoke_cookies(
+    /// Revokes a session's credentials, except a new cookie, and the impersonation that they began.
+    pub(crate) fn revoke_credentials(
         &mut self,
         s: SessionNo,
         new: Option<CredentialNo>,
         happens: Truth,
         cause: &'static str,
     ) {
-        for form in [Form::Cookie, Form::Stream] {
-            self.revoke(s, form, |c, _| Some(c) != new, happens, cause);
+        let end = End::at(self.now, cause);
+        self.generations.push((s, end.only_if(happens)));
+        for c in (0..self.credentials.len()).filter(|c| Some(*c) != new) {
+            let happens = happens.min(self.reaches(self.credentials[c].issued));
+            let credential = &mut self.credentials[c];
+            if credential.session == s {
+                credential.revoked.advance(end, happens);
+                credential.end.advance(end, happens);
+            }
         }
         for impersonation in self.select(|it| it.kind == Kind::Impersonation(s)) {
             self.end(impersonation, happens, cause);
@@ -222,7 +258,9 @@ impl Model<'_> {
         happens: Truth,
         cause: &'static str,
     ) {
-        for (c, credential) in self.credentials.iter_mut().enumerate() {
+        for c in 0..self.credentials.len() {
+            let happens = happens.min(self.reaches(self.credentials[c].issued));
+            let credential = &mut self.credentials[c];
             if credential.session == s && credential.form == form && is_meant(c, credential) {
                 credential.end.advance(End::at(self.now, cause), happens);
             }

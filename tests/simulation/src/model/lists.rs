@@ -42,7 +42,12 @@ impl Model<'_> {
         defaults: Option<Lifetime>,
         belongs: impl Fn(SessionNo) -> Truth,
     ) -> Checked {
-        let expected = |s| belongs(s).min(self.end_of(s, defaults).is_ahead(self.now));
+        let expected = |s| {
+            let is_live = self.end_of(s, defaults).is_ahead(self.now);
+            belongs(s)
+                .min(is_live)
+                .min(self.reaches(self.sessions[s].began))
+        };
         for s in self.select(|it| it.id.is_some()) {
             let kind = self.sessions[s].kind.name();
             match self.sessions[s].id.is_some_and(|id| listed.contains(&id)) {

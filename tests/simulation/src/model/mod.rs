@@ -101,6 +101,8 @@ pub(crate) struct Model<'a> {
     pub(crate) sessions: Vec<Session>,
     pub(crate) credentials: Vec<Credential>,
     revocations: Vec<Revocation>,
+    /// The ends of generations: each revoked all credentials that its session had.
+    generations: Vec<(SessionNo, End)>,
     /// Whether `end --all` has ever run.
     pub(crate) ended_all: Truth,
     accounts: [Account; 2],
@@ -120,6 +122,8 @@ pub(crate) struct Model<'a> {
     /// Set if the store or the database has failed in the current step, or its server is
     /// misconfigured.
     pub(crate) is_troubled: bool,
+    /// The time at which the current step began, if it was held while others were played.
+    pub(crate) held_since: Option<Duration>,
     /// Set if the current step only leaves a notice of what it ends, for a server to report.
     pub(crate) reports_later: bool,
     /// Set once a notice may have named a session that somebody else removes (E13).
@@ -136,6 +140,8 @@ impl<'a> Model<'a> {
             sessions: Vec::new(),
             credentials: Vec::new(),
             revocations: Vec::new(),
+            generations: Vec::new(),
+            held_since: None,
             ended_all: Truth::No,
             accounts: User::ALL.map(Account::new),
             unreported: Vec::new(),
@@ -152,6 +158,24 @@ impl<'a> Model<'a> {
             has_doubtful_notice: false,
             last_trouble: None,
         }
+    }
+
+    /// Whether the current step was held in the middle of its work, so that each of its effects
+    /// may have come before or after the steps in between.
+    pub(crate) fn overlaps(&self) -> bool {
+        self.held_since == Some(self.now.earliest)
+    }
+
+    /// A fact that the current step may have missed if it [overlaps](Self::overlaps) with others.
+    pub(crate) fn unless_overlapping(&self, fact: impl Into<Truth>) -> Truth {
+        fact.into()
+            .min(Truth::from(!self.overlaps()).max(Truth::Maybe))
+    }
+
+    /// Whether an effect of the current step reaches something that `began` at some moment.
+    fn reaches(&self, began: Moment) -> Truth {
+        self.unless_overlapping(true)
+            .max((began.latest < self.now.earliest).into())
     }
 
     /// Whether something happens that a server does as a best effort, and does not report if it

@@ -37,6 +37,8 @@ pub(crate) struct Session {
     pub(crate) copied: Option<BoundCookie>,
     pub(super) stamp: Stamp,
     pub(crate) proofs: Vec<Proof>,
+    /// The calls of `cancel_sign_in`.
+    pub(crate) cancellations: Vec<(Moment, Truth)>,
 
     pub(crate) began: Moment,
     pub(super) last_used: Moment,
@@ -113,7 +115,7 @@ impl Model<'_> {
 
     /// Adds an empty session of a visitor. Without an id, it only may exist.
     pub(crate) fn create(&mut self, id: Option<SessionId>) -> SessionNo {
-        let is_unknown = Truth::from(id.is_none()).perhaps();
+        let is_unknown = Truth::from(id.is_none() || self.overlaps()).perhaps();
         self.sessions.push(Session {
             id,
             kind: Kind::Visitor,
@@ -130,6 +132,7 @@ impl Model<'_> {
             copied: None,
             stamp: Stamp::NONE,
             proofs: Vec::new(),
+            cancellations: Vec::new(),
             began: self.now,
             last_used: self.now,
             lifetime: Lifetime::VISITOR,
@@ -160,6 +163,9 @@ impl Model<'_> {
             },
             ..self.sessions[s].clone()
         };
+        if let Kind::Impersonation(staff) = kind {
+            self.sessions[s].end = self.sessions[s].end.or(self.revoked_meanwhile(staff));
+        }
     }
 
     /// Whether a session is live, on whichever server and under whichever of its timeouts.
@@ -208,6 +214,7 @@ impl Model<'_> {
     }
 
     pub(crate) fn write(&mut self, s: SessionNo, note: Option<String>, happens: Truth) {
+        let happens = self.unless_overlapping(happens);
         let notes = &mut self.sessions[s].notes;
         for (_, end) in notes.iter_mut() {
             end.advance(End::at(self.now, "a later write"), happens);
@@ -251,6 +258,7 @@ impl Model<'_> {
 
     pub(crate) fn end_silently(&mut self, s: SessionNo, happens: Truth, cause: &'static str) {
         let end = End::at(self.now, cause);
+        let happens = happens.min(self.reaches(self.sessions[s].began));
         self.sessions[s].end.advance(end, happens);
     }
 }

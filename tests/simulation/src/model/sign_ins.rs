@@ -113,27 +113,46 @@ impl Model<'_> {
 
     /// Whether a sign-in must be refused as revoked.
     pub(crate) fn is_revoked(&self, attempt: Attempt) -> Truth {
+        // E6.
+        let spans_a_step = Truth::from(attempt.storage != self.server.storage).perhaps();
+        let is_late = !End::after(attempt.began, TICKET_LIFE, "").is_ahead(self.now);
+        let is_revoked = self
+            .is_signed_out(attempt)
+            .max(self.is_outdated(attempt).into());
+        self.unless_overlapping(is_revoked)
+            .max(spans_a_step)
+            .max(is_late)
+    }
+
+    /// The cancellation of a sign-in that waits in a session.
+    pub(crate) fn cancellation(&self, s: SessionNo, attempt: Attempt) -> End {
+        let ends = self.sessions[s].cancellations.iter().map(|(at, happened)| {
+            let is_since = !End::at(attempt.began, "").is_ahead(*at);
+            End::at(*at, "cancel_sign_in").only_if(is_since.min(*happened))
+        });
+        ends.fold(End::NEVER, End::or)
+    }
+
+    /// Whether a sign-out has overtaken a sign-in.
+    fn is_signed_out(&self, attempt: Attempt) -> Truth {
         let is_recent = |moment| End::after(moment, TICKET_LIFE, "").is_ahead(self.now);
         let refuses = |Revocation { whom, at, happened }: &Revocation| {
-            let is_since = at.latest >= attempt.began.earliest;
+            let is_since = !End::at(attempt.began, "").is_ahead(*at);
             let applies = match *whom {
-                Revoked::User { user, .. } => (is_since && user == attempt.login.user()).into(),
+                Revoked::User { user, .. } => is_since.min((user == attempt.login.user()).into()),
                 Revoked::Provider(logout) if !is_named(attempt.claims(), logout) => Truth::No,
-                Revoked::Provider(_) if is_since => Truth::Yes,
                 // The provider's own session has ended, so its ID tokens are stale.
                 Revoked::Provider(logout) => {
                     let sid = attempt.claims().and_then(Claims::sid).and(logout.sid());
-                    is_recent(*at).min(sid.is_some().into())
+                    is_recent(*at).min(sid.is_some().into()).max(is_since)
                 }
             };
             applies.min(*happened)
         };
-        // E6.
-        let spans_a_step = Truth::from(attempt.storage != self.server.storage).perhaps();
-        let otherwise = spans_a_step.max(!is_recent(attempt.began));
-        let otherwise = otherwise.max(self.is_outdated(attempt).into());
-        let refusals = self.revocations.iter().map(refuses);
-        refusals.fold(otherwise, Truth::max)
+        self.revocations
+            .iter()
+            .map(refuses)
+            .fold(Truth::No, Truth::max)
     }
 
     /// Whether the user has no room for another session, besides one that `replaces` another.
@@ -247,7 +266,15 @@ impl Model<'_> {
         if let Some(outlived) = session.outlives.take() {
             self.sign_out(outlived, Truth::Maybe, "a sign-in");
         }
-        self.stamp(s, self.server.has_users.into());
+        match attempt.password {
+            Some(verified) => self.stamp_with(s, [verified], Truth::Yes),
+            None => self.stamp(s, self.server.has_users.into()),
+        }
+        if self.overlaps() {
+            let end = End::at(self.now, "a sign-out during its sign-in");
+            let happens = self.is_signed_out(attempt);
+            self.sessions[s].end.advance(end, happens);
+        }
         if let Some(previous) = previous {
             self.take_over(s, previous);
         }
@@ -273,6 +300,11 @@ impl Model<'_> {
             return self.sign_out(previous, happens, cause);
         }
         let (mut notes, mut count) = (before.notes, before.count);
+        for (_, end) in notes.iter_mut().filter(|_| self.held_since.is_some()) {
+            if Some(end.gone_from) >= self.held_since {
+                *end = End::NEVER;
+            }
+        }
         if self.is_live(previous).min(self.unless_troubled()) != Truth::Yes {
             notes.push((None, End::NEVER));
             count = 0..=*count.end();

@@ -130,25 +130,42 @@ impl Model<'_> {
         }
     }
 
-    /// Binds a session to its owner's current password.
+    /// Binds a session to its owner's current password. A held step may have read an earlier one.
     pub(crate) fn stamp(&mut self, s: SessionNo, happens: Truth) {
-        let password = self.row(self.sessions[s].user.unwrap()).password;
+        let account = self.accounts[self.sessions[s].user.unwrap() as usize];
+        let has_changed = self
+            .held_since
+            .is_some_and(|since| since < account.password_changed.latest);
+        let password = account.row.password;
+        self.stamp_with(s, password - u32::from(has_changed)..=password, happens);
+    }
+
+    pub(super) fn stamp_with(
+        &mut self,
+        s: SessionNo,
+        passwords: impl IntoIterator<Item = u32>,
+        happens: Truth,
+    ) {
         let stamp = &mut self.sessions[s].stamp;
         stamp.absent.advance(End::at(self.now, ""), happens);
         if happens != Truth::No {
-            stamp.passwords.push(password);
+            stamp.passwords.extend(passwords);
         }
     }
 
-    /// Records the outcome of `change_password` in a session.
-    pub(crate) fn change_password(&mut self, s: SessionNo, happens: Truth) {
+    /// Records the outcome of `change_password` in a session, and the password that it has `saved`.
+    pub(crate) fn change_password(&mut self, s: SessionNo, saved: Option<u32>, happens: Truth) {
+        let happens = self.unless_overlapping(happens);
         let stamp = &mut self.sessions[s].stamp;
         match happens {
             Truth::Yes => (stamp.passwords, stamp.changing_until) = (Vec::new(), Duration::ZERO),
             Truth::Maybe => stamp.changing_until = self.now.latest + Duration::from_secs(31),
             Truth::No => {}
         }
-        self.stamp(s, happens);
+        match saved {
+            Some(_) => self.stamp_with(s, saved, happens),
+            None => self.stamp(s, happens),
+        }
     }
 
     /// E14: whether a session may be unable to tell its own new password from another one.

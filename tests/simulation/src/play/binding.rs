@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use futures_util::future::LocalBoxFuture;
 use test_servers::DeviceKey;
 
 use super::request::Outcome;
@@ -27,7 +28,9 @@ impl Player<'_> {
         };
         narrate!(self, "{browser} registers a key for session {}", s + 1);
         let key = Rc::new(DeviceKey::default());
-        let response = self.post_proof(None, Some(key.register(&offer))).await;
+        let response = self
+            .run(self.post_proof(None, Some(key.register(&offer))))
+            .await?;
         let outcome = self.outcome(&response)?;
 
         let session = &self.model.sessions[s];
@@ -97,7 +100,9 @@ impl Player<'_> {
                 forged.set_cookies.is_empty(),
                 "another key gets a bound cookie"
             );
-            response = self.post_proof(Some(s), Some(key.prove(&challenge))).await;
+            response = self
+                .run(self.post_proof(Some(s), Some(key.prove(&challenge))))
+                .await?;
         }
         let outcome = self.outcome(&response)?;
         if outcome.expect("a proof", &[])? != Truth::Yes {
@@ -136,6 +141,18 @@ impl Player<'_> {
         self.try_stolen(c).await
     }
 
+    /// The intruder gives a cookie up before its proof expires: from then on, the thief tries it.
+    pub(super) fn discard_unproven_copy(&mut self) {
+        let soon = self.model.now.latest + MINUTE;
+        self.client(Device::Intruder);
+        if self
+            .bound_cookie_of(Device::Intruder)
+            .is_some_and(|bound| bound.end().sure_until < soon)
+        {
+            self.client(Device::Intruder).credential = None;
+        }
+    }
+
     /// The bound cookie of a device's next request. For half of all cookies, the thief sends none.
     pub(super) fn bound_cookie_of(&self, device: Device) -> Option<BoundCookie> {
         let client = &self.clients[&device];
@@ -147,20 +164,26 @@ impl Player<'_> {
                 .copied
                 .clone()
                 .filter(|_| c % 2 == 0),
+            Device::Intruder if !client.bound.contains_key(&holder) => {
+                self.model.sessions[holder].copied.clone()
+            }
             _ => Some(client.bound.get(&holder)?.cookie.clone()),
         }
     }
 
-    async fn post_proof(&self, s: Option<SessionNo>, proof: Option<String>) -> Response {
+    fn post_proof(
+        &self,
+        s: Option<SessionNo>,
+        proof: Option<String>,
+    ) -> LocalBoxFuture<'static, Response> {
         let id = s.and_then(|s| self.model.sessions[s].id);
         let id = id.map(|id| ("sec-secure-session-id", id.to_string()));
         let proof = proof.map(|proof| ("secure-session-response", proof));
-        let response = self.server.app.send(Request {
+        self.transmit(Request {
             path: "/session/binding",
             headers: id.into_iter().chain(proof).collect(),
             ..Request::default()
-        });
-        response.await
+        })
     }
 
     fn bound_cookie(&self, response: &Response) -> Option<BoundCookie> {

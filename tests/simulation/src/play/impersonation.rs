@@ -13,9 +13,14 @@ impl Player<'_> {
         let handler = async move |session: SessionHandle, _| session.act_as(user).await;
         let reply = self.request(browser, Route::Post, handler).await?;
         let is_staff = |s: &SessionNo| self.model.sessions[*s].kind == Kind::SignedIn;
-        let staff = reply.opened.filter(is_staff);
+        let staff = reply
+            .opened
+            .filter(|s| is_staff(s) && !self.is_token(reply.presented));
         let [_, in_person] = self.in_person(reply.opened);
-        let unknown = ("unknown-user", self.model.is_banned(user).into());
+        let unknown = (
+            "unknown-user",
+            self.model.unless_overlapping(self.model.is_banned(user)),
+        );
         let refusals = [
             ("not-signed-in", staff.is_none().into()),
             in_person,
@@ -65,7 +70,7 @@ impl Player<'_> {
             );
         }
         model.end(s, happens, cause);
-        model.revoke_cookies(staff, cookie, happens, cause);
+        model.revoke_credentials(staff, cookie, happens, cause);
         Ok(())
     }
 
@@ -80,7 +85,7 @@ impl Player<'_> {
         ensure!(is_true, "stop_acting gives a wrong answer");
         if let Some(s) = impersonation {
             model.end(s, happens, "stop_acting");
-            model.revoke_cookies(model.device_of(s), reply.cookie, happens, "stop_acting");
+            model.revoke_credentials(model.device_of(s), reply.cookie, happens, "stop_acting");
         }
         Ok(())
     }

@@ -9,8 +9,11 @@ macro_rules! narrate {
 
 mod adoption;
 mod binding;
+mod bridge;
 mod client;
+mod cookies;
 mod deploy;
+mod hold;
 mod impersonation;
 mod operator;
 mod pages;
@@ -22,6 +25,7 @@ mod sign_out;
 mod thief;
 mod tokens;
 mod users;
+mod web_views;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -34,14 +38,15 @@ use tokio::time::sleep;
 
 use self::client::Client;
 use self::deploy::Rollout;
+use self::hold::Resumed;
 use self::pages::Stream;
-use self::request::Route;
+use self::request::{Route, Sent};
 use crate::coverage::Played;
 use crate::model::{Checked, CredentialNo, Failure, Model};
-use crate::moves::{Device, Move, name};
+use crate::moves::{Device, Move, Token, name};
 use crate::setup::{Feature, Setup};
 use crate::story::{Step, Story, Trouble};
-use crate::world::{Backend, HANG, Server, World};
+use crate::world::{Backend, HANG, Peer, Server, World};
 
 /// The pause between two steps, in which background tasks catch up.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -76,8 +81,18 @@ struct Player<'a> {
     /// The credentials that the eager thief has tried, each with the machine.
     tried: BTreeSet<(CredentialNo, usize)>,
     report: Report,
+    /// The steps that have yet to be played, the next one last.
+    script: Vec<Step>,
+    /// The credentials of the requests that are being held.
+    in_progress: Vec<Option<CredentialNo>>,
 
     // The current step.
+    action: Move,
+    sent: Option<Sent>,
+    peer: Option<Peer>,
+    /// See [`hold`].
+    is_dry_run: bool,
+    resumed: Option<Resumed>,
     machine: usize,
     server: Rc<Server>,
     trouble: Option<Trouble>,
@@ -106,6 +121,13 @@ impl<'a> Player<'a> {
                 setup: setup.clone(),
                 ..Report::default()
             },
+            script: Vec::new(),
+            in_progress: Vec::new(),
+            action: Move::Probe,
+            sent: None,
+            peer: None,
+            is_dry_run: false,
+            resumed: None,
             machine: 0,
             server: Rc::clone(&servers[0]),
             trouble: None,
@@ -119,23 +141,32 @@ impl<'a> Player<'a> {
         for server in &self.servers {
             deploy::probe(server).await?;
         }
-        let is_eager = self.world.setup.has(Feature::EagerThief);
-        for step in steps {
-            // Timeouts would hide a session that has ended too early.
-            if is_eager && step.action.lets_time_pass() {
-                self.audit(step.server).await?;
-            }
-            self.prove_keys_in_time().await?;
-            self.take(step).await?;
-            if is_eager {
-                self.try_what_has_ended().await?;
-            }
+        self.script = steps.iter().rev().copied().collect();
+        while !self.script.is_empty() {
+            self.play_next().await?;
         }
         self.final_check().await
     }
 
+    async fn play_next(&mut self) -> Checked {
+        let step = self.script.pop().unwrap();
+        let is_eager = self.world.setup.has(Feature::EagerThief);
+        // Timeouts would hide a session that has ended too early.
+        if is_eager && step.action.lets_time_pass() {
+            self.audit(step.server).await?;
+        }
+        self.prove_keys_in_time().await?;
+        self.take(&step).await?;
+        if is_eager {
+            self.try_what_has_ended().await?;
+        }
+        Ok(())
+    }
+
     async fn take(&mut self, step: &Step) -> Checked {
         self.begin_step(step.server);
+        self.action = step.action;
+        self.discard_unproven_copy();
         self.trouble = step.trouble.filter(|_| !step.action.is_environment());
         self.may_remove_cookie = step.action.ends_sessions();
         self.begin_trouble().await?;
@@ -153,7 +184,10 @@ impl<'a> Player<'a> {
     }
 
     async fn act(&mut self, action: Move) -> Checked {
-        if action.needs_users() && !self.server.settings.has_users {
+        let taker = action
+            .cookie_taker()
+            .and_then(|device| self.client(device).credential);
+        if self.is_token(taker) || action.needs_users() && !self.server.settings.has_users {
             return Ok(());
         }
         match action {
@@ -168,6 +202,7 @@ impl<'a> Player<'a> {
             Move::TwoUpdates(browser, seed) => self.two_updates(browser, seed).await,
 
             Move::TwoRefreshes(browser, seed) => self.two_refreshes(browser, seed).await,
+            Move::RefreshEntry(device) => self.refresh_entry(device).await,
             Move::Renew(browser) => self.renew(browser).await,
             Move::OpenStream(browser) => self.open_stream(browser).await,
             Move::ListDevices(device) => self.list_devices(device).await,
@@ -183,6 +218,8 @@ impl<'a> Player<'a> {
                 self.first_factor(browser, login, edit).await
             }
             Move::EnterCode(nth, code) => self.enter_code(nth, code).await,
+
+            Move::Bridged(browser, call) => self.bridged(browser, call).await,
 
             Move::Return(browser, former) => self.return_with(browser, former).await,
             Move::Arrive(browser, former, seed) => self.arrive(browser, former, seed).await,
@@ -211,7 +248,10 @@ impl<'a> Player<'a> {
             Move::Refresh(phone) => self.refresh(phone).await,
             Move::RefreshTwice(phone, seed) => self.refresh_twice(phone, seed).await,
             Move::RevokeToken(phone, token) => self.revoke_token(phone, token).await,
-            Move::PageToken(browser) => self.page_token(browser).await,
+            Move::PageToken(device) => self.page_token(device, Token::Access).await,
+            Move::PageTokens(device) => self.page_token(device, Token::Refresh).await,
+
+            Move::PageLink(device) => self.page_link(device).await,
             Move::WebViewLink(phone) => self.web_view_link(phone).await,
             Move::OpenWebView(browser) => self.open_web_view(browser).await,
             Move::OpenWebViewTwice(browser, seed) => self.open_link_twice(browser, seed).await,
@@ -220,6 +260,8 @@ impl<'a> Player<'a> {
             Move::StealBeforeExpiry(nth) => self.steal_before_expiry(nth).await,
             Move::StealAfterExpiry(nth) => self.steal_after_expiry(nth).await,
             Move::StealForStepUp(nth) => self.steal_for_step_up(nth).await,
+            Move::StealSignIn(nth) => self.steal_sign_in(nth).await,
+            Move::Copy(nth) => self.copy(nth),
 
             Move::List(via) => self.list(via).await,
             Move::Export(via, user) => self.export(via, user).await,
@@ -239,7 +281,8 @@ impl<'a> Player<'a> {
     fn begin_step(&mut self, server: usize) {
         self.machine = server % self.servers.len();
         self.server = Rc::clone(&self.servers[self.machine]);
-        self.trouble = None;
+        (self.trouble, self.sent, self.peer) = (None, None, None);
+        (self.resumed, self.model.held_since) = (None, None);
         self.may_remove_cookie = false;
         self.model.server = self.server.settings;
         self.model.is_troubled = false;
@@ -247,6 +290,7 @@ impl<'a> Player<'a> {
         self.model.now.machine = Some(self.machine);
         self.model.now.earliest = self.world.clock.elapsed();
         self.update_time();
+        self.keep_held_alive();
     }
 
     async fn begin_trouble(&mut self) -> Checked {
@@ -257,6 +301,7 @@ impl<'a> Player<'a> {
             Some(trouble @ (Trouble::WrongKey | Trouble::NoKey)) => {
                 self.misconfigure(trouble).await?;
             }
+            Some(Trouble::Held(point, _)) => self.prepare_hold(point).await?,
             _ => {}
         }
         Ok(())

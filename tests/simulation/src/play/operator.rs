@@ -104,7 +104,11 @@ impl Player<'_> {
 
         let sessions = direct.unwrap_or_else(|| self.server.sessions.clone());
         let request = request.to_string();
-        let lines = Box::pin(session_admin::carry_out(sessions, is_direct, &request)).await;
+        let command = async move { session_admin::carry_out(sessions, is_direct, &request).await };
+        let lines = match self.is_dry_run {
+            true => Ok(vec![json!({ "failed": {} }).to_string()]),
+            false => self.run(Box::pin(command)).await?,
+        };
         let parse = |line: &String| serde_json::from_str::<Value>(line).unwrap();
         let answers: Vec<_> = lines.unwrap().iter().map(parse).collect();
         self.update_time();

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
+use session_core::store::{Freshness, LoadOutcome};
 use session_core::{Clock as _, SessionError, SessionHandle};
 use session_token::Tokens;
 use tokio::task::JoinHandle;
@@ -15,6 +16,7 @@ use super::{Player, pick};
 use crate::model::{Checked, CredentialNo, End, Form, Kind, Truth, ensure};
 use crate::moves::Device;
 use crate::setup::{MINUTE, SECOND};
+use crate::story::Point;
 
 /// With four digits after it, this is a tilde and valid base64url, as encrypted values are.
 pub(super) const LOOKALIKE: &str = "~my-holiday-photos-of-summer-";
@@ -65,10 +67,16 @@ impl Player<'_> {
         Ok(())
     }
 
+    /// Returns a text that no other step writes.
+    pub(super) fn new_note(&self, prefix: &str) -> String {
+        format!("{prefix}{:04}", self.script.len())
+    }
+
     pub(super) async fn write(&mut self, device: Device, prefix: &str) -> Checked {
-        let note = format!("{prefix}{:04}", self.report.lines.len());
+        let note = self.new_note(prefix);
         narrate!(self, "{device} stores {note:?}");
-        let exchange = self.send_write(device, NOTE, &note).await;
+        let exchange = self.send_write(device, NOTE, &note);
+        let exchange = self.run(exchange).await?;
         let reply = self.receive(exchange)?;
         self.written(device, &reply, note)
     }
@@ -167,8 +175,45 @@ impl Player<'_> {
         Ok(())
     }
 
+    /// Whatever becomes of the request, the provider's new token must be kept.
+    pub(super) async fn refresh_entry(&mut self, device: Device) -> Checked {
+        let name = self.new_note("entry ");
+        narrate!(self, "{device} refreshes {name:?}");
+        let (key, hold) = (name.clone(), self.world.hold.clone());
+        let handler = async move |session: SessionHandle, _| {
+            session.insert(&*key, &0).await?;
+            let provider = async move |_| {
+                hold.pass(Point::Handler).await;
+                Ok::<_, SessionError>(1)
+            };
+            session
+                .refresh_once(&*key, |token: &u32| *token == 0, provider)
+                .await
+        };
+        let reply = self.request(device, Route::Post, handler).await?;
+        self.expect_page("a refresh", &reply)?;
+        let is_in_time = self.model.now.latest < self.model.now.earliest + 9 * SECOND;
+        let is_spent = self
+            .resumed
+            .is_some_and(|resumed| resumed.point == Point::Handler(0));
+        if let Some(seen) = reply.seen.filter(|_| is_spent && is_in_time)
+            && let Ok(LoadOutcome::Live(record)) = self
+                .server
+                .sessions
+                .store()
+                .load(seen.id, Freshness::Source)
+                .await
+        {
+            ensure!(
+                record.get(&name) == Some("1"),
+                "a provider's new token is dropped"
+            );
+        }
+        Ok(())
+    }
+
     pub(super) async fn two_writes(&mut self, browser: Device, seed: u8) -> Checked {
-        let note = format!("note {:04}", self.report.lines.len());
+        let note = self.new_note("note ");
         narrate!(
             self,
             "{browser} stores {note:?}, and another entry in a second tab"
@@ -195,7 +240,7 @@ impl Player<'_> {
         self.send(device, Route::Post, handler)
     }
 
-    fn written(&mut self, device: Device, reply: &Reply<()>, note: String) -> Checked {
+    pub(super) fn written(&mut self, device: Device, reply: &Reply<()>, note: String) -> Checked {
         let happens = self.expect_page("a write", reply)?;
         let Some(s) = reply.opened.or(reply.created) else {
             ensure!(happens != Truth::Yes, "a write is stored nowhere");
@@ -205,7 +250,8 @@ impl Player<'_> {
         // A server with a cache sets a cookie that makes other servers bypass theirs.
         let bypasses_caches =
             self.server.settings.is_cached && matches!(device, Device::Browser(_));
-        if happens == Truth::Yes && bypasses_caches && self.is_delivered() {
+        if happens == Truth::Yes && bypasses_caches && !self.model.overlaps() && self.is_delivered()
+        {
             self.client(device).written = Some((s, self.model.sessions[s].notes.len() - 1));
         }
         Ok(())
@@ -223,9 +269,15 @@ impl Player<'_> {
         narrate!(self, "{browser} has its cookie renewed");
         let handler = async |session: SessionHandle, _| session.renew().await;
         let reply = self.request(browser, Route::Post, handler).await?;
-        let happens = self.expect_page("a renewal", &reply)?;
-        if let Some(s) = reply.opened {
-            self.model.revoke_cookies(s, reply.cookie, happens, "renew");
+        self.renewed(&reply)
+    }
+
+    pub(super) fn renewed(&mut self, reply: &Reply<()>) -> Checked {
+        let happens = self.expect_page("a renewal", reply)?;
+        // E20.
+        if let Some(s) = reply.opened.filter(|_| !self.is_token(reply.presented)) {
+            self.model
+                .revoke_credentials(s, reply.cookie, happens, "renew");
         }
         Ok(())
     }
@@ -253,6 +305,9 @@ impl Player<'_> {
         model.check_list("the list of devices", &ids, defaults, belongs)?;
 
         let current = model.device_of(s);
+        if model.overlaps() {
+            return Ok(());
+        }
         for (device, s) in devices
             .iter()
             .filter_map(|it| Some((it, model.find(it.id)?)))

@@ -1,26 +1,21 @@
 //! One request of a client, with the checks that hold for all of them.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, OnceLock};
 
 use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
 use serde_json::Value;
-use session_core::{SessionError, SessionHandle, TokenFormat};
+use session_core::{SessionError, SessionHandle};
 use session_http::Rejection;
 use session_token::Tokens;
 
 use super::Player;
-use super::binding::BOUND_COOKIE;
-use super::client::{Delivery, SESSION_COOKIE};
-use crate::model::{
-    BoundCookie, Checked, CredentialNo, End, Form, Kind, Seen, SessionNo, Truth, ensure,
-};
+use super::client::Delivery;
+use crate::model::{BoundCookie, Checked, CredentialNo, End, Form, Seen, SessionNo, Truth, ensure};
 use crate::moves::{Device, User};
-use crate::setup::SECOND;
-use crate::story::Trouble;
-use crate::world::{Handler, Request, Response, former};
+use crate::story::{Point, Trouble};
+use crate::world::{Handler, Request, Response};
 
 /// The name of the entry that every request reads.
 pub(super) const NOTE: &str = "note";
@@ -34,6 +29,15 @@ pub(super) enum Route {
     Unread,
     Checkout,
     StepUp,
+    Bridge,
+}
+
+/// A request that is under way.
+#[derive(Clone)]
+pub(super) struct Sent {
+    pub(super) device: Device,
+    pub(super) route: Route,
+    seen: Arc<OnceLock<Option<Seen>>>,
 }
 
 /// A request that has been answered, before the model has checked it.
@@ -47,7 +51,7 @@ pub(super) struct Exchange<T> {
     response: Response,
     /// `None` if the handler did not get as far as loading its session.
     seen: Option<Option<Seen>>,
-    value: Option<T>,
+    pub(super) value: Option<T>,
 }
 
 /// The result of a request.
@@ -55,6 +59,9 @@ pub(super) struct Reply<T> {
     pub(super) presented: Option<CredentialNo>,
     /// The session that the handler found.
     pub(super) opened: Option<SessionNo>,
+    pub(super) seen: Option<Seen>,
+    /// The end of its credential's generation, session or user, apart from what it has done itself.
+    pub(super) revoked: End,
     /// The cookie that the response sets.
     pub(super) cookie: Option<CredentialNo>,
     /// The session of that cookie, if it is a new one. So far, the model takes it for a visitor's.
@@ -117,7 +124,8 @@ impl Player<'_> {
         E: Into<Rejection>,
         F: Future<Output = Result<T, E>> + Send,
     {
-        let exchange = self.send(device, route, handler).await;
+        let exchange = self.send(device, route, handler);
+        let exchange = self.run(exchange).await?;
         self.receive(exchange)
     }
 
@@ -133,29 +141,37 @@ impl Player<'_> {
         E: Into<Rejection>,
         F: Future<Output = Result<T, E>> + Send,
     {
-        let notes = Arc::new(Mutex::new((None, None)));
-        let noted = Arc::clone(&notes);
+        let real = self.sent.take().filter(|_| self.is_dry_run);
+        let sent = real.unwrap_or(Sent {
+            device,
+            route,
+            seen: Arc::default(),
+        });
+        let (seen, value) = (Arc::clone(&sent.seen), Arc::new(Mutex::new(None)));
+        let (returned, hold) = (Arc::clone(&value), self.world.hold.clone());
+        self.sent = Some(sent.clone());
         let handler = Handler::new(Box::new(move |session, tokens| {
             Box::pin(async move {
                 if route != Route::Unread {
-                    let seen = inspect(&session).boxed().await?;
-                    noted.lock().0 = Some(seen);
+                    sent.seen.set(inspect(&session).boxed().await?).unwrap();
                 }
+                hold.pass(|_| Point::Body).await;
                 let value = handler(session, tokens).await.map_err(E::into)?;
-                noted.lock().1 = Some(value);
+                *returned.lock() = Some(value);
                 Ok(())
             })
         }));
         let presented = self.client(device).credential;
         let is_former = self.clients[&device].former_cookie(&self.model).is_some();
-        let has_token = presented.is_some_and(|c| self.model.credentials[c].form != Form::Cookie);
+        let has_token = self.is_token(presented);
         let bound = self.bound_cookie_of(device);
         let mut headers = self.clients[&device].headers(&self.model);
         headers.extend(bound.as_ref().map(|it| ("cookie", it.text.clone())));
-        let response = self.server.app.send(Request {
+        let response = self.transmit(Request {
             path: match route {
                 Route::Checkout => "/checkout",
                 Route::StepUp => "/step-up",
+                Route::Bridge => "/bridge",
                 _ if has_token || matches!(device, Device::Phone(_)) => "/api",
                 _ => "/",
             },
@@ -163,10 +179,11 @@ impl Player<'_> {
             headers,
             body: String::new(),
             handler,
+            peer: self.peer.clone(),
         });
         Box::pin(async move {
             let response = response.await;
-            let (seen, value) = std::mem::take(&mut *notes.lock());
+            let (seen, value) = (seen.get().cloned(), value.lock().take());
             Exchange {
                 device,
                 route,
@@ -180,15 +197,38 @@ impl Player<'_> {
         })
     }
 
+    /// Hands a request to the step's server, except in a dry run.
+    pub(super) fn transmit(&self, request: Request) -> LocalBoxFuture<'static, Response> {
+        match self.is_dry_run {
+            true => Box::pin(async {
+                Response {
+                    status: 503,
+                    cache_control: Some("no-store".to_owned()),
+                    ..Response::default()
+                }
+            }),
+            false => self.server.app.send(request),
+        }
+    }
+
+    pub(super) fn is_token(&self, presented: Option<CredentialNo>) -> bool {
+        presented.is_some_and(|c| self.model.credentials[c].form != Form::Cookie)
+    }
+
     /// The second half of [`Player::request`].
     pub(super) fn receive<T>(&mut self, exchange: Exchange<T>) -> Checked<Reply<T>> {
         let Exchange {
             presented, seen, ..
         } = exchange;
         let mut outcome = self.outcome(&exchange.response)?;
+        let revoked = presented.map_or(End::NEVER, |c| self.model.revocation_of(c));
+        // A request that was held may have been let in at any time since it arrived.
+        let (now, was_held) = (self.model.now, self.resumed.is_some());
+        self.model.now.earliest = self.model.held_since.unwrap_or(now.earliest);
 
         if let Some(c) = presented.filter(|_| exchange.is_former) {
-            self.offer_for_adoption(c, seen.is_some() || outcome == Outcome::Done);
+            let is_judged = seen.is_some() || outcome == Outcome::Done;
+            self.offer_for_adoption(c, is_judged && !was_held);
         }
 
         let is_cookie = |c: &CredentialNo| self.model.credentials[*c].form == Form::Cookie;
@@ -218,7 +258,13 @@ impl Player<'_> {
         let is_unread = exchange.route == Route::Unread;
         let has_lost_customer = |c: &CredentialNo| {
             let end = self.model.customer_end(self.model.credentials[*c].session);
-            !is_unread && end.is_ahead(self.model.now) != Truth::Yes
+            let may_have = was_held
+                && seen.is_none()
+                && self
+                    .model
+                    .actor_of(self.model.credentials[*c].session)
+                    .is_some();
+            !is_unread && (may_have || end.is_ahead(self.model.now) != Truth::Yes)
         };
         let without_customer = presented.filter(has_lost_customer);
         let is_refused = outcome != Outcome::Failed && !is_unread && without_customer.is_none();
@@ -247,11 +293,13 @@ impl Player<'_> {
         // E1 does not excuse a browser's own write.
         if let (Some((s, place)), Some(seen)) = (self.client(exchange.device).written, &seen)
             && opened == Some(s)
+            && !was_held
         {
             let mut since = self.model.sessions[s].notes.iter().skip(place);
             let is_current = since.any(|(note, _)| *note == seen.note);
             ensure!(is_current, "a browser misses its own write", seen.note);
         }
+        self.model.now = now;
         let is_old = presented.map_or(Truth::No, |c| !self.model.works(c));
         let is_replaced = presented.map_or(Truth::No, |c| !self.model.is_newest(c));
         let if_stale = [
@@ -290,6 +338,8 @@ impl Player<'_> {
         Ok(Reply {
             presented,
             opened,
+            seen,
+            revoked,
             // The cookie for a former one is no new secret.
             cookie: cookie.filter(|c| Some(*c) != presented),
             created: session.filter(|s| *s >= known),
@@ -305,7 +355,7 @@ impl Player<'_> {
         path: &'static str,
         body: String,
     ) -> LocalBoxFuture<'static, Response> {
-        self.server.app.send(Request {
+        self.transmit(Request {
             path,
             body,
             ..Request::default()
@@ -326,6 +376,8 @@ impl Player<'_> {
         self.model.is_troubled |= is_unavailable && self.model.is_changing_password();
         Ok(match response.status {
             200..300 => Outcome::Done,
+            // It may have done a part of its work before it was refused.
+            400..500 if self.resumed.is_some_and(|resumed| resumed.is_disturbed) => Outcome::Failed,
             400..500 => {
                 let body: Value = serde_json::from_str(&response.body).unwrap_or_default();
                 let name = body["type"].as_str().or(body["error"].as_str());
@@ -343,7 +395,10 @@ impl Player<'_> {
     /// As [`Player::outcome`], for a direct call that has failed.
     pub(super) fn failed(&mut self, error: &dyn std::fmt::Debug) -> Checked<Outcome> {
         self.update_time();
-        ensure!(self.model.is_troubled, "a healthy site fails", error);
+        let is_excused = self.resumed.map_or(self.model.is_troubled, |resumed| {
+            resumed.is_disturbed || self.model.is_changing_password()
+        });
+        ensure!(is_excused, "a healthy site fails", error);
         Ok(Outcome::Failed)
     }
 
@@ -355,64 +410,6 @@ impl Player<'_> {
             Some(Trouble::ResponseLate) => self.client(device).late.push(delivery),
             _ => self.client(device).accept(delivery, now),
         }
-    }
-
-    fn read_cookies(&mut self, response: &Response, presented: Option<CredentialNo>) -> Delivery {
-        let mut delivery = Delivery::default();
-        for header in &response.set_cookies {
-            let mut parts = header.split("; ");
-            let pair = parts.next().unwrap();
-            let seconds = parts.find_map(|part| part.strip_prefix("Max-Age="));
-            let max_age = seconds.map(|it| Duration::from_secs(it.parse().unwrap()));
-            match pair.split_once('=').unwrap() {
-                (SESSION_COOKIE, "") => delivery.credential = Some(None),
-                (former::COOKIE, "") | (BOUND_COOKIE, _) => {}
-                (SESSION_COOKIE, text) => {
-                    let c = self.new_cookie(text, presented);
-                    delivery.credential = Some(Some(c));
-                    self.cookies.push((c, max_age));
-                    let s = self.model.credentials[c].session;
-                    delivery.offer = response.challenge.clone().map(|offer| (s, offer));
-                }
-                _ => delivery.bypass_cookie = Some((pair.to_owned(), max_age.unwrap())),
-            }
-        }
-        delivery
-    }
-
-    /// Checks that a browser keeps the step's cookies for as long as the user asked.
-    pub(super) fn check_cookies(&mut self) -> Checked {
-        let model = &self.model;
-        for (c, max_age) in self.cookies.drain(..) {
-            let s = model.credentials[c].session;
-            if model.is_remembered(s) {
-                let kept_until = model.now.latest + max_age.unwrap_or_default() + SECOND;
-                let is_kept = kept_until >= model.end_of(s, None).sure_until;
-                ensure!(is_kept, "a remembered cookie expires early", max_age);
-            } else if model.sessions[s].kind == Kind::SignedIn {
-                ensure!(max_age.is_none(), "a cookie is remembered unasked");
-            }
-        }
-        Ok(())
-    }
-
-    fn new_cookie(&mut self, text: &str, presented: Option<CredentialNo>) -> CredentialNo {
-        let model = &mut self.model;
-        let is_exchanged = |c: &CredentialNo| model.credentials[*c].former.is_some();
-        let exchanged = presented.filter(is_exchanged);
-        if let Some(c) = exchanged.filter(|c| model.credentials[*c].text == text) {
-            return c;
-        }
-        let id = TokenFormat::default().decode(text.as_bytes()).unwrap().id;
-        let s = model.find(id).unwrap_or_else(|| {
-            let s = model.create(Some(id));
-            let is_old = |c: &CredentialNo| model.is_newest(*c) != Truth::Yes;
-            let outlives = presented.filter(is_old);
-            model.sessions[s].outlives = outlives.map(|c| model.credentials[c].session);
-            s
-        });
-        model.add_secret(s, presented);
-        model.issue(Form::Cookie, text, s, End::NEVER)
     }
 
     /// The refusals of a call that only the signed-in user may make, in person.

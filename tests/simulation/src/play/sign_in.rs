@@ -5,16 +5,18 @@ use session_core::{EndCause, EventKind, SessionError, SessionHandle, SignIn, Tic
 
 use super::request::{Outcome, Reply, Route};
 use super::{Player, pick};
-use crate::model::{Attempt, Checked, Revoked, SessionNo, Truth, ensure};
+use crate::model::{Attempt, Checked, End, Revoked, SessionNo, Truth, ensure};
 use crate::moves::{Device, Login};
+use crate::story::Point;
 use crate::world::provider;
 
 /// A sign-in between its two steps.
+#[derive(Clone)]
 pub(super) struct KeptTicket {
     attempt: Attempt,
     ticket: Ticket,
     /// The session that keeps the ticket.
-    session: SessionNo,
+    pub(super) session: SessionNo,
 }
 
 impl Player<'_> {
@@ -65,7 +67,7 @@ impl Player<'_> {
                 None => happens,
             };
             self.model
-                .revoke_cookies(s, reply.cookie, is_renewed, cause);
+                .revoke_credentials(s, reply.cookie, is_renewed, cause);
         }
         let cookie = reply.cookie.filter(|_| happens == Truth::Yes)?;
         Some(self.model.credentials[cookie].session)
@@ -81,24 +83,63 @@ impl Player<'_> {
             return Ok(());
         };
         narrate!(self, "{browser} enters the second factor");
-        let kept_ticket = self.client(browser).kept_ticket.take().unwrap();
+        let kept_ticket = self.client(browser).kept_ticket.clone().unwrap();
+        let hold = self.world.hold.clone();
         let (attempt, ticket) = (kept_ticket.attempt, kept_ticket.ticket);
         let sign_in = self.options(attempt)(SignIn::new(ticket.clone()));
         let handler = async move |session: SessionHandle, _| {
             let is_kept = session.kept_ticket().await? == Some(ticket);
             if is_kept {
+                hold.pass(Point::Handler).await;
                 session.sign_in(sign_in).await?;
             }
             Ok::<_, SessionError>(is_kept)
         };
         let reply = self.request(browser, Route::Post, handler).await?;
+        if !self.is_dry_run {
+            self.client(browser).kept_ticket = None;
+        }
+        if reply.value == Some(true) {
+            self.check_second_step(&reply, kept_ticket.session, attempt)?;
+        }
         if reply.value == Some(false) {
             let is_valid = self.model.is_revoked(attempt) == Truth::No;
-            let is_lost = is_valid && reply.opened == Some(kept_ticket.session);
+            let is_kept = self.is_in_time(self.model.cancellation(kept_ticket.session, attempt));
+            let is_lost = is_kept == Truth::Yes
+                && is_valid
+                && self.resumed.is_none()
+                && reply.opened == Some(kept_ticket.session);
             ensure!(!is_lost, "a kept ticket is lost");
             return Ok(());
         }
         self.finish_in_browser(attempt, &reply)
+    }
+
+    /// Checks that nothing had called a sign-in off when its handler finished it.
+    pub(super) fn check_second_step<T>(
+        &self,
+        reply: &Reply<T>,
+        s: SessionNo,
+        attempt: Attempt,
+    ) -> Checked {
+        let model = &self.model;
+        let revoked = reply
+            .presented
+            .map_or(End::NEVER, |c| model.credentials[c].revoked);
+        // A second click may have replaced the session, which harms nobody.
+        let is_replaced = model.sessions.iter().any(|other| {
+            other.replaces == Some(s)
+                && other.id.is_some()
+                && other.began.earliest != model.now.earliest
+        });
+        let ended = model.end_of(s, None).only_if((!is_replaced).into());
+        let end = revoked.or(ended).or(model.cancellation(s, attempt));
+        let cause = end.cause;
+        ensure!(
+            self.is_in_time(end).allows(true),
+            "a second step signs in after {cause}"
+        );
+        Ok(())
     }
 
     /// Whichever comes first, the user ends up signed out.

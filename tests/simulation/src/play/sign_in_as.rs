@@ -1,6 +1,7 @@
 //! Moves that sign a row of the application's users in, in one step or with a second factor.
 
-use std::ops::RangeInclusive;
+use std::cell::Cell;
+use std::rc::Rc;
 
 use session_core::{SessionError, SessionHandle, SignIn, Verified};
 
@@ -9,6 +10,7 @@ use super::{Player, pick};
 use crate::model::{Attempt, Checked, End, SessionNo, Truth, ensure};
 use crate::moves::{Code, Device, Edit, Factor, Login};
 use crate::setup::MINUTE;
+use crate::story::Point;
 use crate::world::Row;
 
 const ATTEMPTS: u32 = 5;
@@ -17,11 +19,9 @@ const ATTEMPTS: u32 = 5;
 #[derive(Clone)]
 pub(super) struct Pending {
     attempt: Attempt,
-    session: SessionNo,
-    /// The numbers of attempts that may have been spent.
-    spent: RangeInclusive<u32>,
-    /// Its expiry or its cancellation.
-    end: End,
+    pub(super) session: SessionNo,
+    /// The least and the most attempts that may have been spent.
+    spent: Rc<Cell<(u32, u32)>>,
 }
 
 impl Player<'_> {
@@ -32,13 +32,14 @@ impl Player<'_> {
         meanwhile: Option<Edit>,
     ) -> Checked {
         narrate!(self, "{device} signs in with the row of {login}");
-        let (attempt, sign_in) = self.verify(device, login, meanwhile);
+        let (mut attempt, sign_in) = self.verify(device, login, meanwhile);
         let sign_in = async |session: SessionHandle| sign_in(&session).await;
         if let Device::Phone(_) = device {
             return self.issue_tokens(attempt, sign_in).await;
         }
         let handler = |session, _| sign_in(session);
         let reply = self.request(device, Route::Post, handler).await?;
+        attempt.began = self.model.now;
         self.finish_in_browser(attempt, &reply)
     }
 
@@ -54,15 +55,16 @@ impl Player<'_> {
         let handler =
             async |session: SessionHandle, _| sign_in(&session).require_second_factor("/").await;
         let reply = self.request(browser, Route::Post, handler).await?;
-        let is_revoked = self.model.is_outdated(attempt).into();
+        let is_revoked = self
+            .model
+            .unless_overlapping(self.model.is_outdated(attempt));
         let happens = reply.expect("a first factor", &[("revoked", is_revoked)])?;
         (attempt.began, attempt.has_code) = (self.model.now, true);
         let session = self.first_step_done(&reply, happens, "a first factor");
         self.client(browser).pending = session.map(|session| Pending {
             attempt,
             session,
-            spent: 0..=0,
-            end: End::after(attempt.began, 10 * MINUTE, ""),
+            spent: Rc::default(),
         });
         Ok(())
     }
@@ -102,30 +104,31 @@ impl Player<'_> {
             return Ok(());
         };
         narrate!(self, "{browser} is asked for its code: {code:?}");
-        let mut pending = self.client(browser).pending.take().unwrap();
+        let pending = self.client(browser).pending.clone().unwrap();
         match code {
-            Code::Right => self.try_code(&mut pending, true).await?,
+            Code::Right => self.try_code(&pending, true).await?,
             Code::Wrong(times) => {
                 for _ in 0..times {
-                    self.try_code(&mut pending, false).await?;
+                    self.try_code(&pending, false).await?;
                 }
             }
             Code::Cancel => {
-                self.client(browser).kept_ticket = None;
                 let handler = async |session: SessionHandle, _| session.cancel_sign_in().await;
                 let reply = self.request(browser, Route::Post, handler).await?;
                 let happens = self.expect_page("a cancellation", &reply)?;
-                let is_meant = Truth::from(reply.opened == Some(pending.session));
-                let cancelled = End::at(self.model.now, "");
-                pending.end.advance(cancelled, happens.min(is_meant));
+                if let Some(s) = reply.opened {
+                    self.model.sessions[s]
+                        .cancellations
+                        .push((self.model.now, happens));
+                }
             }
         }
-        self.client(browser).pending = Some(pending);
         Ok(())
     }
 
-    async fn try_code(&mut self, pending: &mut Pending, is_right: bool) -> Checked {
+    async fn try_code(&mut self, pending: &Pending, is_right: bool) -> Checked {
         let (attempt, id) = (pending.attempt, self.model.sessions[pending.session].id);
+        let (hold, (least, _)) = (self.world.hold.clone(), pending.spent.get());
         let handler = async move |session: SessionHandle, _| {
             // A late response may have brought the cookie of an earlier pending sign-in.
             if session.id().await?.is_some_and(|own| Some(own) != id) {
@@ -133,6 +136,7 @@ impl Player<'_> {
             }
             let tried = session.try_second_factor::<Row>().await?;
             let user = tried.user.user;
+            hold.pass(Point::Handler).await;
             if is_right {
                 tried.finish(Factor::Otp.name()).await?;
             }
@@ -143,10 +147,18 @@ impl Player<'_> {
         ensure!(is_theirs, "a code is verified against another user");
 
         let is_open = Truth::from(reply.opened == Some(pending.session));
-        let is_open = is_open.min(pending.end.is_ahead(self.model.now));
-        let (least, most) = pending.spent.clone().into_inner();
+        let expiry = End::after(attempt.began, 10 * MINUTE, "");
+        let end = expiry.or(self.model.cancellation(pending.session, attempt));
+        let is_open = is_open.min(end.is_ahead(self.model.now));
+        if is_right && reply.value.is_some() {
+            self.check_second_step(&reply, pending.session, attempt)?;
+        }
+        let (by_now, most) = pending.spent.get();
+        let least = if self.model.overlaps() { least } else { by_now };
         let is_spent = Truth::from(least >= ATTEMPTS).max(Truth::from(most >= ATTEMPTS).perhaps());
-        let is_outdated = Truth::from(self.model.is_outdated(attempt));
+        let is_outdated = self
+            .model
+            .unless_overlapping(self.model.is_outdated(attempt));
         // `finish_in_browser` checks the refusals of the sign-in itself.
         let by_sign_in = Truth::from(is_right).perhaps();
         let refusals = [
@@ -161,8 +173,10 @@ impl Player<'_> {
         {
             happens = by_sign_in;
         }
-        pending.spent =
-            least + u32::from(happens == Truth::Yes)..=most + u32::from(happens != Truth::No);
+        let least = by_now + u32::from(happens == Truth::Yes);
+        pending
+            .spent
+            .set((least, most + u32::from(happens != Truth::No)));
         match is_right && happens != Truth::No {
             true => self.finish_in_browser(attempt, &reply),
             false => Ok(()),

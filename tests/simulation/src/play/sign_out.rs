@@ -18,9 +18,14 @@ impl Player<'_> {
         let needs_no_user = route == Route::Unread && matches!(device, Device::Browser(_));
         let is_blocked = needs_no_user && self.is_database_down() && happens != Truth::Yes;
         ensure!(!is_blocked, "a sign-out needs the database");
+        self.signed_out(&reply, happens);
+        Ok(())
+    }
+
+    pub(super) fn signed_out(&mut self, reply: &Reply<()>, happens: Truth) {
         // An old cookie ends its session, too: a thief may have the newer one.
         let Some(s) = reply.presented.map(|c| self.model.credentials[c].session) else {
-            return Ok(());
+            return;
         };
         if let Kind::Impersonation(staff) = self.model.sessions[s].kind {
             let is_impersonating = self.model.is_live(s).max(Truth::Maybe);
@@ -28,7 +33,6 @@ impl Player<'_> {
                 .sign_out(staff, happens.min(is_impersonating), "a sign-out");
         }
         self.model.sign_out(s, happens, "a sign-out");
-        Ok(())
     }
 
     pub(super) async fn sign_out_others(&mut self, device: Device) -> Checked {
@@ -51,10 +55,12 @@ impl Player<'_> {
         let Some((s, user)) = self.user_of(reply.opened) else {
             return;
         };
+        // E20.
+        let is_renewed = happens.min((!self.is_token(reply.presented)).into());
         let (own, model) = (self.model.device_of(s), &mut self.model);
         let except = Some(own);
         model.sign_out_all(Revoked::User { user, except }, happens, cause);
-        model.revoke_cookies(s, reply.cookie, happens, cause);
+        model.revoke_credentials(s, reply.cookie, is_renewed, cause);
         model.revoke_links(own, happens, cause);
         for inner in model.select(|it| it.kind.outer() == except) {
             if inner != s {
@@ -99,7 +105,7 @@ impl Player<'_> {
         let cause = "the provider's logout";
         narrate!(self, "the provider sends a logout ({claims})");
         let form = provider::logout_form(claims, self.world.clock.now());
-        let response = self.post("/logout", form.clone()).await;
+        let response = self.run(self.post("/logout", form.clone())).await?;
         let happens = self.outcome(&response)?.expect(cause, &[])?;
         let whom = Revoked::Provider(claims);
         self.model.sign_out_all(whom, happens, cause);

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
+use session_core::{SessionError, SessionHandle};
+
 use super::client::Client;
 use super::pages::no_op;
 use super::request::Route;
 use super::{Player, pick};
-use crate::model::{Checked, Credential, CredentialNo, End, Form, Truth};
-use crate::moves::{Device, Via};
+use crate::model::{Checked, Credential, CredentialNo, End, Form, Truth, ensure};
+use crate::moves::{Device, User, Via};
 use crate::setup::{MINUTE, SECOND};
+use crate::world::Row;
 
 impl Player<'_> {
     pub(super) async fn steal(&mut self, nth: usize) -> Checked {
@@ -41,6 +44,79 @@ impl Player<'_> {
         self.prove(Device::Thief, Route::StepUp).await
     }
 
+    /// Only the cookie that a first step has set can see or finish its sign-in.
+    pub(super) async fn steal_sign_in(&mut self, nth: usize) -> Checked {
+        let waiting = self.clients.values().flat_map(|client| {
+            let kept = client.kept_ticket.as_ref().map(|kept| kept.session);
+            kept.into_iter()
+                .chain(client.pending.as_ref().map(|pending| pending.session))
+        });
+        let Some(s) = pick(&Vec::from_iter(waiting), nth) else {
+            return Ok(());
+        };
+        narrate!(
+            self,
+            "a thief tries to finish the sign-in in session {}",
+            s + 1
+        );
+        for c in self.stolen() {
+            let Credential { form, session, .. } = self.model.credentials[c];
+            let is_old = form == Form::Cookie && self.model.is_stored(c) == Truth::No;
+            if session != s || !is_old && form != Form::AccessToken {
+                continue;
+            }
+            self.clients.insert(Device::Thief, Client::default());
+            self.client(Device::Thief).credential = Some(c);
+            let handler = async |session: SessionHandle, _| {
+                if let Some(pending) = session.pending_sign_in().await? {
+                    let finish = async {
+                        session
+                            .try_second_factor::<Row>()
+                            .await?
+                            .finish("otp")
+                            .await
+                    };
+                    let verb = finish.await.map_or("sees", |_| "finishes");
+                    return Ok(Some((verb, pending.subject)));
+                }
+                let ticket = session.kept_ticket().await?;
+                Ok::<_, SessionError>(ticket.map(|ticket| ("sees", ticket.subject().clone())))
+            };
+            let exchange = self.send(Device::Thief, Route::Post, handler).await;
+            if let Some(Some((verb, user))) = &exchange.value {
+                let is_own = self.model.sessions[s].user.map(User::name) == Some(user.as_str());
+                let (form, whose) = (form.name(), if is_own { "its" } else { "another" });
+                ensure!(false, "{form} {verb} {whose} user's pending sign-in");
+            }
+            self.receive(exchange)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn copy(&mut self, nth: usize) -> Checked {
+        let (model, mut working) = (&self.model, self.stolen());
+        // Anybody can open a link.
+        working
+            .retain(|c| model.credentials[*c].form != Form::Link && model.works(*c) != Truth::No);
+        let Some(c) = pick(&working, nth) else {
+            return Ok(());
+        };
+        let Credential { form, session, .. } = model.credentials[c];
+        let mut client = Client::default();
+        client.credential = Some(c);
+        if form == Form::RefreshToken {
+            // With the access token of the same response.
+            (client.credential, client.refresh_token) = (Some(c - 1), Some(c));
+        }
+        self.clients.insert(Device::Intruder, client);
+        let (form, session) = (form.name(), session + 1);
+        narrate!(
+            self,
+            "an intruder copies {form} (no. {c}) of session {session}"
+        );
+        Ok(())
+    }
+
     async fn steal_at(&mut self, nth: usize, moment: impl Fn(End) -> Duration) -> Checked {
         let mut working = self.stolen();
         working.retain(|c| self.model.works(*c) == Truth::Yes);
@@ -59,10 +135,19 @@ impl Player<'_> {
         for machine in 0..self.servers.len() {
             for c in self.stolen() {
                 self.begin_step(machine);
-                let Credential { form, session, .. } = self.model.credentials[c];
+                let Credential {
+                    form,
+                    session,
+                    revoked,
+                    ..
+                } = self.model.credentials[c];
                 // A used refresh token would end its session.
-                let is_harmless =
-                    form != Form::RefreshToken || self.model.is_live(session) == Truth::No;
+                let is_harmless = form != Form::RefreshToken
+                    || self
+                        .model
+                        .is_live(session)
+                        .min(revoked.is_ahead(self.model.now))
+                        == Truth::No;
                 let has_ended = self.model.works(c) == Truth::No;
                 if has_ended && is_harmless && self.tried.insert((c, machine)) {
                     self.check_quietly(machine, async |it| it.try_stolen(c).await)
@@ -134,7 +219,7 @@ impl Player<'_> {
         match form {
             Form::Link => self.open_link(Device::Thief, c).await,
             Form::RefreshToken => {
-                let response = self.post_refresh(c).await;
+                let response = self.run(self.post_refresh(c)).await?;
                 self.refreshed(Device::Thief, c, &response).map(drop)
             }
             Form::Cookie | Form::AccessToken | Form::Stream => {

@@ -9,18 +9,19 @@ use session_http::Rejection;
 use session_token::Tokens;
 
 use super::Player;
-use super::client::{Client, Delivery};
-use super::request::{Exchange, Outcome, Reply, Route};
-use crate::model::{Attempt, Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
+use super::client::Delivery;
+use super::request::{Outcome, Route};
+use crate::model::{Attempt, Checked, CredentialNo, End, Form, SessionNo, Truth, ensure};
 use crate::moves::{Device, Factor, Login, Token};
-use crate::setup::{Lifetime, MINUTE, SECOND};
+use crate::setup::{Lifetime, SECOND};
+use crate::story::Point;
 use crate::world::Response;
 
 /// The shortest life of an access token: ten minutes, less a random fifth.
 const ACCESS_LIFE: Duration = Duration::from_secs(8 * 60);
 
 /// A device without credentials, from which phones send the requests that need none.
-const BLANK: Device = Device::Browser(0);
+pub(super) const BLANK: Device = Device::Browser(0);
 
 impl Player<'_> {
     pub(super) async fn phone_sign_in(&mut self, phone: Device, login: Login) -> Checked {
@@ -36,18 +37,23 @@ impl Player<'_> {
     /// Signs a phone in to a new session, and gives it the tokens.
     pub(super) async fn issue_tokens<F>(
         &mut self,
-        attempt: Attempt,
+        mut attempt: Attempt,
         sign_in: impl FnOnce(SessionHandle) -> F + Send + 'static,
     ) -> Checked
     where
         F: Future<Output = Result<(), SessionError>> + Send,
     {
-        let handler = async |_, tokens: Tokens| {
+        let hold = self.world.hold.clone();
+        let handler = async move |_, tokens: Tokens| {
             let session = tokens.new_session();
             sign_in(session.clone()).await?;
+            hold.pass(Point::Handler).await;
             Ok::<_, Rejection>((tokens.issue(&session).await?, session.id().await?))
         };
         let reply = self.request(BLANK, Route::Post, handler).await?;
+        if attempt.password.is_some() {
+            attempt.began = self.model.now;
+        }
         let created = reply.value.as_ref().map(|(_, id)| self.model.create(*id));
         self.finish(attempt, &reply.outcome, None, created)?;
         if let (Some(s), Some((grant, _))) = (created, reply.value) {
@@ -63,7 +69,7 @@ impl Player<'_> {
             return Ok(());
         };
         narrate!(self, "{phone} refreshes its tokens");
-        let response = self.post_refresh(token).await;
+        let response = self.run(self.post_refresh(token)).await?;
         self.refreshed(phone, token, &response).map(drop)
     }
 
@@ -107,7 +113,9 @@ impl Player<'_> {
         model.authenticate(s, Truth::Yes);
         // Nobody can tell the owner of a used token from a thief, so the session ends for both.
         let is_reused = !model.credentials[token].end.is_ahead(model.now);
-        let is_reused = is_reused.min(is_reached);
+        let is_reused = is_reused
+            .min(is_reached)
+            .min(model.credentials[token].revoked.is_ahead(model.now));
         model.end(s, is_reused.min(!happens), "the reuse of a refresh token");
         match outcome {
             Outcome::Refused(_) => Ok(None),
@@ -133,24 +141,34 @@ impl Player<'_> {
             Token::Access => self.client(phone).credential,
             Token::Refresh => self.client(phone).refresh_token,
         };
+        let token = token.filter(|_| self.is_token(token));
         let Some(token) = token.map(|c| self.model.credentials[c].clone()) else {
             return Ok(());
         };
         narrate!(self, "{phone} revokes {}", token.form.name());
-        let response = self.post("/revoke", format!("token={}", token.text)).await;
+        let response = self.post("/revoke", format!("token={}", token.text));
+        let response = self.run(response).await?;
         let happens = self.outcome(&response)?.expect("a revocation", &[])?;
         self.model.sign_out(token.session, happens, "a revocation");
         Ok(())
     }
 
-    pub(super) async fn page_token(&mut self, browser: Device) -> Checked {
-        narrate!(self, "{browser} asks for an access token");
+    pub(super) async fn page_token(&mut self, browser: Device, token: Token) -> Checked {
+        narrate!(self, "{browser} asks a page for a token: {token:?}");
         let presented = self.client(browser).credential;
         // The token is made before the request counts as use.
         let end = presented.map(|c| self.model.last_moment(c));
-        let handler = async |session, tokens: Tokens| tokens.access(&session).await;
+        let handler = async move |session, tokens: Tokens| match token {
+            Token::Access => tokens.access(&session).await,
+            Token::Refresh => tokens.issue(&session).await,
+        };
         let reply = self.request(browser, Route::Post, handler).await?;
-        reply.expect("a page's access token", &self.in_person(reply.opened))?;
+        let [signed_in, in_person] = self.in_person(reply.opened);
+        let is_derived =
+            self.is_token(presented) || token == Token::Refresh && self.is_nested(reply.opened);
+        let refusals = [signed_in, in_person, ("not-signed-in", is_derived.into())];
+        reply.expect("a page's token", &refusals)?;
+        self.check_grant("a page's token", &reply, reply.value.is_some())?;
         if let (Some(s), Some(end), Some(grant)) = (reply.opened, end, reply.value) {
             self.grant(s, end, &serde_json::to_value(grant).unwrap())?;
         }
@@ -187,7 +205,10 @@ impl Player<'_> {
         let claims: Value = verified.claims().unwrap();
         let user = model.sessions[token.session].user.unwrap();
         let role = model.server.has_users.then(|| model.row(user).role.into());
-        ensure!(claims["role"].as_u64() == role, "a token has a wrong role");
+        ensure!(
+            claims["role"].as_u64() == role || model.overlaps(),
+            "a token has a wrong role"
+        );
         let amr = claims["amr"].as_array().cloned().unwrap_or_default();
         for factor in [Factor::Password, Factor::Otp] {
             let is_given = model.has_proof(c, Some(factor), 2 * Lifetime::LONGEST);
@@ -196,101 +217,6 @@ impl Player<'_> {
                 "a token has a wrong amr",
                 amr
             );
-        }
-        Ok(())
-    }
-
-    pub(super) async fn web_view_link(&mut self, phone: Device) -> Checked {
-        let Some(c) = self.client(phone).refresh_token else {
-            return Ok(());
-        };
-        narrate!(self, "{phone} asks for a link to a web view");
-        let token = self.model.credentials[c].clone();
-        let handler = async move |_, tokens: Tokens| tokens.web_view_code(&token.text).await;
-        let reply = self.request(BLANK, Route::Post, handler).await?;
-        let model = &mut self.model;
-        let happens = reply.expect("a link", &[("not-signed-in", !model.is_newest(c))])?;
-        model.authenticate(token.session, Truth::Yes);
-        model.revoke_links(token.session, happens, "a newer link");
-        model.touch(token.session, happens.perhaps());
-        if let Some(code) = reply.value {
-            let expiry = End::after(model.now, MINUTE, "its minute");
-            model.issue(Form::Link, &code, token.session, expiry);
-        }
-        Ok(())
-    }
-
-    pub(super) async fn open_web_view(&mut self, browser: Device) -> Checked {
-        let Some(link) = self.newest_link() else {
-            return Ok(());
-        };
-        narrate!(self, "{browser} opens the link as a web view");
-        self.open_link(browser, link).await
-    }
-
-    pub(super) async fn open_link_twice(&mut self, browser: Device, seed: u8) -> Checked {
-        let Some(link) = self.newest_link() else {
-            return Ok(());
-        };
-        narrate!(self, "{browser} and a thief open the link at once");
-        self.clients.insert(Device::Thief, Client::default());
-        let send = |it: &mut Self, n: usize| it.send_link([browser, Device::Thief][n], link);
-        let [first, second] = self.at_once(seed, send).await;
-        let mut replies = [self.receive(first)?, self.receive(second)?];
-        let is_once = replies.iter().any(|it| it.outcome != Outcome::Done);
-        ensure!(is_once, "a link opens two web views");
-        // The one that was refused came second.
-        replies.sort_by_key(|it| matches!(it.outcome, Outcome::Refused(_)));
-        replies.iter().try_for_each(|it| self.link_opened(link, it))
-    }
-
-    pub(super) async fn open_link(&mut self, device: Device, link: CredentialNo) -> Checked {
-        let exchange = self.send_link(device, link).await;
-        let reply = self.receive(exchange)?;
-        self.link_opened(link, &reply)
-    }
-
-    fn newest_link(&self) -> Option<CredentialNo> {
-        let mut all = self.model.credentials.iter();
-        all.rposition(|it| it.form == Form::Link)
-    }
-
-    fn send_link(
-        &mut self,
-        device: Device,
-        link: CredentialNo,
-    ) -> LocalBoxFuture<'static, Exchange<()>> {
-        let code = self.model.credentials[link].text.clone();
-        let handler = async move |session: SessionHandle, _| session.open_web_view(&code).await;
-        self.send(device, Route::Post, handler)
-    }
-
-    fn link_opened(&mut self, link: CredentialNo, reply: &Reply<()>) -> Checked {
-        let happens = reply.expect("a web view", &[("invalid-code", Truth::Maybe)])?;
-        let (phone, model) = (self.model.credentials[link].session, &mut self.model);
-        if happens != Truth::Maybe {
-            model.check_verdict(link, happens == Truth::Yes)?;
-        }
-        let is_read = Truth::from(happens != Truth::Maybe).max(Truth::Maybe);
-        model.authenticate(phone, is_read.min(model.is_stored(link)));
-        if happens == Truth::No && !model.is_troubled {
-            return Ok(());
-        }
-        let spent = End::at(model.now, "its use");
-        model.credentials[link]
-            .end
-            .advance(spent, happens.max(Truth::Maybe));
-        model.touch(phone, happens);
-        let s = reply.created.unwrap_or_else(|| model.create(None));
-        model.nest(s, Kind::WebView(phone), model.sessions[phone].user);
-
-        // The browser has lost its earlier cookie.
-        if let Some(previous) = reply.opened {
-            let (happens, cause) = (happens.min(model.unless_troubled()), "a new web view");
-            if let Kind::Impersonation(staff) = model.sessions[previous].kind {
-                model.sign_out(staff, happens, cause);
-            }
-            model.sign_out(previous, happens, cause);
         }
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! Moves with the application's users: bans, passwords, confirmation and step-up.
 
+use std::sync::{Arc, OnceLock};
+
 use session_core::{BoxError, SessionError, SessionHandle};
 
 use super::Player;
@@ -8,6 +10,7 @@ use super::request::Route;
 use crate::model::{Checked, Proof, Truth, ensure};
 use crate::moves::{Device, Edit, Factor, User};
 use crate::setup::MINUTE;
+use crate::story::{Point, Trouble};
 use crate::world::Row;
 
 impl Player<'_> {
@@ -20,16 +23,32 @@ impl Player<'_> {
     pub(super) async fn change_password(&mut self, device: Device) -> Checked {
         let cause = "change_password";
         narrate!(self, "{device} changes the password");
-        let database = self.world.database.clone();
+        let (database, hold) = (self.world.database.clone(), self.world.hold.clone());
+        let saved = Arc::new(OnceLock::new());
+        let password = Arc::clone(&saved);
+        // E21. Before `save`, the product must notice a change without the application's help.
+        let is_conditional = !matches!(self.trouble, Some(Trouble::Held(Point::Body, _)));
         let handler = async move |session: SessionHandle, _| {
-            let user = current(&session).await?.user;
-            let save = async { Ok::<_, BoxError>(database.edit(user, Edit::Password)) };
+            let before = current(&session).await?;
+            let save = async {
+                hold.pass(Point::Handler).await;
+                if is_conditional && database.row(before.user).password != before.password {
+                    return Err(BoxError::from("the password has changed"));
+                }
+                let row = database.edit(before.user, Edit::Password);
+                password.set(row.password).unwrap();
+                hold.pass(Point::Handler).await;
+                Ok(row)
+            };
             session.change_password(save).await
         };
         let reply = self.request(device, Route::Post, handler).await?;
         let happens = reply.expect(cause, &self.in_person(reply.opened))?;
+        let saved = saved.get().copied();
+        self.check_grant(cause, &reply, saved.is_some())?;
         if let Some((s, _)) = self.user_of(reply.opened) {
-            self.model.change_password(self.model.device_of(s), happens);
+            self.model
+                .change_password(self.model.device_of(s), saved, happens);
         }
         self.others_signed_out(&reply, happens, cause);
         Ok(())
@@ -43,14 +62,15 @@ impl Player<'_> {
         };
         let reply = self.request(device, Route::Post, handler).await?;
         let [signed_in, in_person] = self.in_person(reply.opened);
-        let no_cookie = ("no-cookie", matches!(device, Device::Phone(_)).into());
+        let no_cookie = ("no-cookie", self.is_token(reply.presented).into());
         let happens = reply.expect("a confirmation", &[signed_in, in_person, no_cookie])?;
+        self.check_grant("confirm", &reply, happens == Truth::Yes)?;
         let Some(s) = reply.opened else {
             return Ok(());
         };
         ensure!(reply.created.is_none(), "confirm replaces the session");
         let model = &mut self.model;
-        model.revoke_cookies(s, reply.cookie, happens, "confirm");
+        model.revoke_credentials(s, reply.cookie, happens, "confirm");
         model.sessions[s].proofs.push(Proof {
             factor: Some(factor),
             at: model.now,
@@ -68,6 +88,8 @@ impl Player<'_> {
         };
         narrate!(self, "{device} requests {what}");
         let reply = self.request(device, route, no_op).await?;
+        // The extractors decide, before the request can be held.
+        self.model.now.earliest = self.model.held_since.unwrap_or(self.model.now.earliest);
         let has_proof = |c| self.model.has_proof(c, factor, 5 * MINUTE);
         let is_too_old = !reply.presented.map_or(Truth::Yes, has_proof);
         let [signed_in, in_person] = self.in_person(reply.opened);

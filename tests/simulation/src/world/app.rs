@@ -9,6 +9,7 @@
 //! | `/api` | the same, behind `Bearer` |
 //! | `/checkout` | the same; then `RecentlySignedIn<300>` decides |
 //! | `/step-up` | the same; then `require_factor` decides |
+//! | `/bridge` | the same, and a [`Peer`], behind the framework's bridge |
 //! | `/token`, `/revoke`, `/logout` | the product's own endpoints |
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use session_core::SessionHandle;
 use session_http::{Rejection, Transport};
 use session_token::Tokens;
 
+use super::peer::{Peer, USER};
 use super::provider;
 use crate::moves::Factor;
 use crate::setup::MINUTE;
@@ -31,9 +33,10 @@ pub(crate) struct Request {
     pub(crate) headers: Vec<(&'static str, String)>,
     pub(crate) body: String,
     pub(crate) handler: Handler,
+    pub(crate) peer: Option<Peer>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) set_cookies: Vec<String>,
@@ -81,6 +84,7 @@ impl App {
         use axum::body::{Body, Bytes, to_bytes};
         use axum::routing::{any, post};
         use axum::{Extension, Router};
+        use session_tower::bridge::Bridge;
         use session_tower::tokens::{Bearer, Tokens, refresh, revoke};
         use session_tower::{
             Answer, RecentlySignedIn, Session, SessionLayer, SessionRejection, SignedIn,
@@ -103,7 +107,15 @@ impl App {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
         };
+        let bridged = async |peer: Extension<Option<Peer>>, theirs, handler, session, tokens| {
+            let peer = peer.0.unwrap();
+            peer.read_tower(&theirs).await;
+            page(handler, session, tokens).await?;
+            let called = peer.call_tower(&theirs).await;
+            Done::Ok(called.or(Err(axum::http::StatusCode::INTERNAL_SERVER_ERROR)))
+        };
         let layer = SessionLayer::new(tokens.sessions().clone()).with_transport(transport);
+        let bridge = Bridge::new(layer.clone()).user_at(USER, "");
         let router = Router::new()
             .route("/", any(page))
             .route("/api", any(api))
@@ -113,12 +125,14 @@ impl App {
             .route("/revoke", post(revoke))
             .route("/logout", post(logout))
             .layer(layer)
+            .route("/bridge", post(bridged).route_layer(bridge))
             .with_state(());
 
         Self(Box::new(move |request| {
             let mut head = axum::http::Request::builder()
                 .method(if request.is_get { "GET" } else { "POST" })
                 .uri(request.path)
+                .extension(request.peer)
                 .extension(request.handler);
             for (name, value) in request.headers {
                 head = head.header(name, value);
@@ -147,7 +161,8 @@ impl App {
         use actix_web::body::to_bytes;
         use actix_web::dev::Service as _;
         use actix_web::test::{TestRequest, init_service};
-        use actix_web::web::{Bytes, ReqData, post, to};
+        use actix_web::web::{Bytes, ReqData, post, resource, scope, to};
+        use session_actix::bridge::Bridge;
         use session_actix::tokens::{Bearer, Tokens, refresh, revoke};
         use session_actix::{
             Answer, RecentlySignedIn, Session, SessionMiddleware, SessionRejection, SignedIn,
@@ -171,8 +186,14 @@ impl App {
             let sessions = tokens.sessions();
             Answer(provider::KNOWN.answer_logout(sessions, &form).await)
         };
+        let bridged = async |peer: ReqData<Option<Peer>>, theirs, handler, session, tokens| {
+            page(handler, session, tokens).await?;
+            peer.into_inner().unwrap().call_actix(&theirs);
+            Done::Ok("")
+        };
         let layer = SessionMiddleware::new(tokens.sessions().clone()).with_transport(transport);
-        let app = actix_web::App::new()
+        let bridge = Bridge::new(layer.clone()).user_at(USER, "");
+        let own = scope("")
             .route("/", to(page))
             .route("/api", to(api))
             .route("/checkout", to(checkout))
@@ -181,7 +202,8 @@ impl App {
             .route("/revoke", post().to(revoke))
             .route("/logout", post().to(logout))
             .wrap(layer);
-        let service = init_service(app).await;
+        let app = actix_web::App::new().service(resource("/bridge").to(bridged).wrap(bridge));
+        let service = init_service(app.service(own)).await;
 
         Self(Box::new(move |request| {
             let mut head = match request.is_get {
@@ -194,6 +216,7 @@ impl App {
             let sent = head.uri(request.path).set_payload(request.body);
             let sent = sent.to_request();
             sent.extensions_mut().insert(request.handler);
+            sent.extensions_mut().insert(request.peer);
             let response = service.call(sent);
             async move {
                 let response = match response.await {

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use session_core::{BoxError, Subject, Users};
 
+use super::Hold;
 use crate::moves::{Edit, User};
+use crate::story::Point;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Row {
@@ -71,11 +73,16 @@ impl Database {
     }
 }
 
-impl Users for Database {
+/// The `Users` hook of one server.
+pub(super) struct Hook(pub(super) Database, pub(super) Hold);
+
+impl Users for Hook {
     type User = Row;
 
     async fn load(&self, id: &Subject) -> Result<Option<Row>, BoxError> {
-        let mut state = self.0.lock();
+        let Self(database, hold) = self;
+        hold.pass(Point::Call).await;
+        let mut state = database.0.lock();
         if state.is_down {
             state.has_failed = true;
             return Err("the database is down".into());

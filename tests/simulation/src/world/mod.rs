@@ -6,7 +6,9 @@ mod clock;
 mod database;
 mod feed;
 pub(crate) mod former;
+mod hold;
 mod network;
+mod peer;
 pub(crate) mod provider;
 mod server;
 
@@ -20,7 +22,9 @@ pub(crate) use self::app::{Handler, Request, Response};
 pub(crate) use self::backend::Backend;
 pub(crate) use self::clock::SimulatedClock;
 pub(crate) use self::database::{Database, Row};
+pub(crate) use self::hold::Hold;
 pub(crate) use self::network::{HANG, Network};
+pub(crate) use self::peer::Peer;
 pub(crate) use self::server::{LAYERS, Server};
 use crate::moves::FeedState;
 use crate::setup::Setup;
@@ -35,6 +39,8 @@ pub(crate) struct World<'a> {
     pub(crate) machine_clocks: [SimulatedClock; 3],
     pub(crate) network: Arc<Network>,
     pub(crate) database: Database,
+    /// The hold of the current step, and of the calls of a server that is started in it.
+    pub(crate) hold: Hold,
     /// For each machine, the feeds of the backend's stores.
     pub(crate) feeds: [[watch::Sender<FeedState>; 4]; 3],
     /// The events of all servers that the model has yet to see.
@@ -52,6 +58,7 @@ impl<'a> World<'a> {
             clock,
             network: Arc::default(),
             database: Database::new(),
+            hold: Hold::default(),
             feeds: Default::default(),
             events: Arc::default(),
         }

@@ -15,9 +15,9 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use super::feed::relay;
-use super::{SimulatedClock, World};
+use super::{Hold, SimulatedClock, World};
 use crate::moves::FeedState;
-use crate::story::Fault;
+use crate::story::{Fault, Point};
 
 /// The timeout of a call that hangs.
 pub(crate) const HANG: Duration = Duration::from_secs(3);
@@ -108,6 +108,7 @@ impl World<'_> {
             number,
             feed: self.feeds[machine][number].subscribe(),
             network: Arc::clone(&self.network),
+            hold: self.hold.clone(),
             time: self.clock.clone(),
             store_clock: self.backend.clock.clone(),
             io: self.backend.io(),
@@ -122,6 +123,7 @@ struct Connection {
     number: StoreNo,
     feed: watch::Receiver<FeedState>,
     network: Arc<Network>,
+    hold: Hold,
     time: SimulatedClock,
     store_clock: ManualClock,
     io: Option<Handle>,
@@ -142,7 +144,8 @@ impl Connection {
     /// Only a store in the servers' own process has shortcuts, so stories take both paths.
     fn shortcut(&self, call: impl FnOnce() -> Option<Record>) -> Option<Record> {
         let is_local = matches!(self.facts.clock, ClockSource::Process(_));
-        if !is_local || self.network.is_slow() || self.network.0.lock().fault.is_some() {
+        let is_slow = self.network.is_slow() || !self.hold.is_open();
+        if !is_local || is_slow || self.network.0.lock().fault.is_some() {
             return None;
         }
         self.store_clock.set(self.time.now());
@@ -155,6 +158,7 @@ impl Connection {
         call: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> Result<T, StoreError> {
         let refused = || StoreError::new(self.facts.name, ErrorKind::Unavailable);
+        self.hold.pass(Point::Call).await;
         self.network.delay().await;
         let Some(fault) = self.network.next_fault(self.number, is_write) else {
             let answer = self.call(call).await;

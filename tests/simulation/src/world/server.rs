@@ -11,6 +11,7 @@ use session_token::{Secret, Tokens};
 use store_layers::{Cached, Draining, Encrypted, EncryptionKey, Sharded};
 
 use super::app::App;
+use super::database::Hook;
 use super::network::StoreNo;
 use super::{Row, World, former};
 use crate::setup::{
@@ -71,7 +72,7 @@ impl World<'_> {
             sessions = sessions.wall_clock(self.machine_clocks[machine].clone());
         }
         if settings.has_users {
-            sessions = sessions.users(self.database.clone());
+            sessions = sessions.users(Hook(self.database.clone(), self.hold.clone()));
         }
         let sessions = sessions
             .timeouts(self.timeouts(settings.lifetime))

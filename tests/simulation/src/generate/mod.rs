@@ -4,157 +4,17 @@
 //! ones meet far more often ("swarm testing", Groce and others, 2012). It has few users and
 //! devices, so that they get in each other's way.
 
+mod tables;
+
 use fastrand::Rng;
 
+use self::tables::{FEATURES, KINDS, NEEDS, OF_FEATURES, PROCEDURES, TROUBLES};
 use crate::moves::{
-    Claims, Code, Device, Edit, Factor, FeedState, Former, Login, Move, Names, Token, User, Via,
-    name,
+    Claims, Code, Device, Edit, Factor, FeedState, Former, Login, Move, Names, PeerCall, Token,
+    User, Via, name,
 };
 use crate::setup::{Feature, Procedure, Setup};
-use crate::story::{Fault, Step, Story, Trouble};
-
-/// The weight of a kind of move, and the function that makes one.
-type Kind = (usize, fn(&mut Generator) -> Move);
-
-const KINDS: &[Kind] = &[
-    (6, |g| Move::Read(g.device())),
-    (3, |g| Move::ReadEverywhere(g.device())),
-    (1, |g| Move::KeepReading(g.device())),
-    (3, |g| Move::Write(g.device())),
-    (2, |g| Move::Remove(g.device())),
-    (2, |g| Move::WriteLookalike(g.device())),
-    (2, |g| Move::TwoTabs(g.browser(), g.rng.u8(..))),
-    (2, |g| Move::TwoWrites(g.browser(), g.rng.u8(..))),
-    (2, |g| Move::TwoUpdates(g.browser(), g.rng.u8(..))),
-    (2, |g| Move::TwoRefreshes(g.browser(), g.rng.u8(..))),
-    (2, |g| Move::Renew(g.browser())),
-    (2, |g| Move::OpenStream(g.browser())),
-    (2, |g| Move::ListDevices(g.device())),
-    (2, |g| Move::LateResponse(g.any())),
-    (4, |g| Move::SignIn(g.browser(), g.login())),
-    (3, |g| Move::Password(g.browser(), g.login())),
-    (5, |g| Move::SecondFactor(g.any())),
-    (2, |g| {
-        Move::SignInRace(g.browser(), g.login(), g.rng.u8(..))
-    }),
-    (4, |g| Move::SignInAs(g.device(), g.login(), g.meanwhile())),
-    (3, |g| {
-        Move::FirstFactor(g.browser(), g.login(), g.meanwhile())
-    }),
-    (7, |g| Move::EnterCode(g.any(), g.code())),
-    (4, |g| Move::Return(g.browser(), g.former())),
-    (4, |g| Move::Arrive(g.browser(), g.former(), g.rng.u8(..))),
-    (4, |g| Move::RegisterKey(g.browser())),
-    (4, |g| Move::ProveKey(g.any())),
-    (5, |g| Move::StealBound(g.any())),
-    (5, |g| Move::EditUser(g.user(), g.edit())),
-    (3, |g| Move::ChangePassword(g.device())),
-    (3, |g| Move::Confirm(g.device(), g.factor())),
-    (2, |g| Move::Checkout(g.browser())),
-    (2, |g| Move::StepUp(g.browser())),
-    (3, |g| Move::Impersonate(g.browser(), g.user())),
-    (2, |g| Move::StopImpersonating(g.browser())),
-    (2, |g| Move::SignOut(g.device())),
-    (2, |g| Move::SignOutUnread(g.device())),
-    (3, |g| Move::SignOutOthers(g.device())),
-    (2, |g| Move::SignOutEverywhere(g.device())),
-    (2, |g| Move::SignOutDevice(g.device(), g.any())),
-    (3, |g| Move::ProviderLogout(g.claims())),
-    (3, |g| Move::PhoneSignIn(g.phone(), g.login())),
-    (4, |g| Move::Refresh(g.phone())),
-    (2, |g| Move::RefreshTwice(g.phone(), g.rng.u8(..))),
-    (2, |g| Move::RevokeToken(g.phone(), g.token())),
-    (2, |g| Move::PageToken(g.browser())),
-    (4, |g| Move::WebViewLink(g.phone())),
-    (5, |g| Move::OpenWebView(g.browser())),
-    (2, |g| Move::OpenWebViewTwice(g.browser(), g.rng.u8(..))),
-    (3, |g| Move::Steal(g.any())),
-    (2, |g| Move::StealBeforeExpiry(g.any())),
-    (2, |g| Move::StealAfterExpiry(g.any())),
-    (2, |g| Move::StealForStepUp(g.any())),
-    (2, |_| Move::Probe),
-    (2, |g| Move::List(g.via())),
-    (2, |g| Move::Export(g.via(), g.user())),
-    (2, |g| Move::EndUser(g.via(), g.user())),
-    (2, |g| Move::EndSession(g.via(), g.any())),
-    (1, |g| Move::EndAll(g.via())),
-    (5, |g| Move::Wait(g.pick(&[2, 6, 20, 40, 70, 130]))),
-    (3, |g| Move::Wait(60 * g.pick(&[6, 11, 16, 25, 50, 170]))),
-    (3, |g| Move::SetClock(g.skew())),
-    (3, |g| Move::SetFeeds(g.feed_state(), g.rng.u8(1..16))),
-    (5, |g| Move::Deploy(g.procedure())),
-    (4, |g| Move::DeployEverywhere(g.procedure())),
-];
-
-/// Moves that do nothing without an earlier one, which a story therefore gets as well.
-const NEEDS: &[(&str, &str)] = &[
-    ("SecondFactor", "Password"),
-    ("EnterCode", "FirstFactor"),
-    ("StepUp", "Confirm"),
-    ("StealForStepUp", "Confirm"),
-    ("StealForStepUp", "PageToken"),
-    ("StopImpersonating", "Impersonate"),
-    ("OpenWebView", "WebViewLink"),
-    ("OpenWebViewTwice", "WebViewLink"),
-    ("WebViewLink", "PhoneSignIn"),
-    ("Refresh", "PhoneSignIn"),
-    ("RefreshTwice", "PhoneSignIn"),
-    ("RevokeToken", "PhoneSignIn"),
-];
-
-/// Moves that do nothing without a feature. A story with the feature gets at least one of them.
-const OF_FEATURES: &[(Feature, &[&str])] = &[
-    (Feature::Adoption, &["Return", "Arrive"]),
-    (Feature::Binding, &["RegisterKey", "ProveKey", "StealBound"]),
-];
-
-const FEATURES: &[(Feature, f32)] = &[
-    (Feature::Actix, 0.25),
-    (Feature::Sharded, 0.25),
-    (Feature::Cached, 0.35),
-    (Feature::LongCacheAge, 0.8),
-    (Feature::Encrypted, 0.4),
-    (Feature::HiddenUsers, 0.5),
-    (Feature::IdleTimeout, 0.5),
-    (Feature::FrequentRenewal, 0.5),
-    (Feature::LimitRefuses, 0.4),
-    (Feature::ForgivingRefresh, 0.5),
-    (Feature::Users, 0.55),
-    (Feature::EagerThief, 0.6),
-    (Feature::Adoption, 0.4),
-    (Feature::Binding, 0.5),
-];
-
-const PROCEDURES: &[Procedure] = &[
-    Procedure::Restart,
-    Procedure::NewKey,
-    Procedure::NewKey,
-    Procedure::ToggleHiddenUsers,
-    Procedure::MoveStore,
-    Procedure::MoveStore,
-    Procedure::ToggleCache,
-    Procedure::ShortenTimeouts,
-    Procedure::AddUsers,
-    Procedure::AddUsers,
-];
-
-const TROUBLES: &[fn(u8) -> Trouble] = &[
-    |_| Trouble::ResponseLost,
-    |_| Trouble::ResponseLate,
-    |calls| Trouble::Store(Fault::Refused, calls),
-    |calls| Trouble::Store(Fault::CallLost, calls),
-    |calls| Trouble::Store(Fault::ReplyLost, calls),
-    |calls| Trouble::Store(Fault::Hang, calls),
-    |calls| Trouble::Store(Fault::Outage, calls),
-    |calls| Trouble::Store(Fault::OneStoreDown, calls),
-    |calls| Trouble::Store(Fault::ReadOnly, calls / 3),
-    Trouble::SlowStore,
-    Trouble::UserEndedMeanwhile,
-    Trouble::SessionEndedMeanwhile,
-    |_| Trouble::WrongKey,
-    |_| Trouble::NoKey,
-    |_| Trouble::DatabaseDown,
-];
+use crate::story::{Point, Step, Story, Trouble};
 
 pub(crate) fn generate(seed: u64) -> Story {
     let mut generator = Generator::new(seed);
@@ -163,6 +23,7 @@ pub(crate) fn generate(seed: u64) -> Story {
     let mut troubles = generator.some(TROUBLES);
     troubles.push(generator.pick(TROUBLES));
     let trouble_rate = generator.pick(&[0.0, 0.1, 0.3, 0.4]);
+    let hold_rate = generator.pick(&[0.0, 0.0, 0.15, 0.4]);
 
     let mut steps = Vec::new();
     let mut add = |generator: &mut Generator, action, trouble| {
@@ -176,8 +37,22 @@ pub(crate) fn generate(seed: u64) -> Story {
     for action in generator.prologue(&setup) {
         add(&mut generator, action, None);
     }
+    if generator.chance(0.3) {
+        generator.intruder_rate = 0.3;
+        let copy = Move::Copy(generator.any());
+        add(&mut generator, copy, None);
+    }
     for _ in 0..generator.rng.u8(6..30) {
         let action = generator.pick(&kinds)(&mut generator);
+        if action.can_be_held() && generator.chance(hold_rate) {
+            let held = Trouble::Held(generator.point(action), generator.rng.u8(1..=3));
+            add(&mut generator, action, Some(held));
+            if generator.chance(0.6) {
+                let rival = generator.rival(action);
+                add(&mut generator, rival, None);
+            }
+            continue;
+        }
         let good_calls = generator.pick(&[0, 0, 1, 1, 2, 2, 3, 3, 4, 5, 6, 8, 11]);
         let trouble = generator.pick(&troubles)(good_calls);
         // A failure that goes unreported does most harm to a sign-out.
@@ -230,6 +105,9 @@ struct Generator {
     browsers: u8,
     phones: u8,
     provider_rate: f32,
+    /// The share of moves that the intruder makes.
+    intruder_rate: f32,
+    last_device: Device,
     /// The share of all kinds of moves and troubles that the story has.
     variety: f32,
     procedures: [Procedure; 2],
@@ -242,6 +120,8 @@ impl Generator {
             browsers: rng.u8(1..=3),
             phones: rng.u8(1..=2),
             provider_rate: f32::from(rng.u8(0..=2)) / 2.0,
+            intruder_rate: 0.0,
+            last_device: Device::Browser(1),
             variety: *rng.choice(&[0.15, 0.3, 0.5]).unwrap(),
             procedures: [(); 2].map(|()| *rng.choice(PROCEDURES).unwrap()),
             rng,
@@ -278,6 +158,9 @@ impl Generator {
         }
         if self.chance(0.2) {
             moves.push(Move::Password(self.browser(), self.login()));
+        } else if self.chance(0.3) {
+            // Somebody else may be signed in to this browser.
+            moves.push(Move::FirstFactor(self.browser(), self.login(), None));
         }
         moves
     }
@@ -286,7 +169,7 @@ impl Generator {
     fn arrival(&mut self, setup: &Setup) -> Vec<Move> {
         use Move::{Impersonate, OpenWebView, PhoneSignIn, SignIn, WebViewLink};
         let (browser, phone, login) = (self.browser(), self.phone(), self.login());
-        let (device, mut moves) = match self.below(8) {
+        let (device, mut moves) = match self.below(9) {
             0 => (
                 browser,
                 vec![SignIn(browser, login), Impersonate(browser, self.user())],
@@ -309,6 +192,10 @@ impl Generator {
             6 if setup.has(Feature::Adoption) => {
                 (browser, vec![Move::Return(browser, self.former())])
             }
+            7 => (
+                browser,
+                vec![Move::Bridged(browser, PeerCall::SignIn(login.user()))],
+            ),
             _ => (browser, vec![SignIn(browser, login)]),
         };
         if setup.has(Feature::Binding) && device == browser {
@@ -319,6 +206,7 @@ impl Generator {
         moves.extend(self.pick(&[
             None,
             Some(Move::Write(device)),
+            Some(Move::PageTokens(device)),
             Some(Move::ReadEverywhere(device)),
         ]));
         moves
@@ -353,12 +241,65 @@ impl Generator {
         kinds.collect()
     }
 
+    fn point(&mut self, action: Move) -> Point {
+        let waits = match action {
+            Move::ChangePassword(_) => 2,
+            Move::EnterCode(..) | Move::SecondFactor(_) | Move::RefreshEntry(_) => 1,
+            Move::PhoneSignIn(..) | Move::SignInAs(Device::Phone(_), ..) => 1,
+            _ => 0,
+        };
+        match self.below(3) {
+            0 => Point::Body,
+            1 if waits > 0 => Point::Handler(self.rng.u8(..waits)),
+            _ => {
+                let calls = self.pick(&[3, 5, 8, 20]);
+                Point::Call(self.rng.u8(..calls))
+            }
+        }
+    }
+
+    /// A move that is likely to get in the way of one that is `held`.
+    fn rival(&mut self, held: Move) -> Move {
+        let device = self.last_device;
+        let rivals = [
+            held,
+            Move::Renew(device),
+            Move::SignOut(device),
+            Move::SignOutOthers(device),
+            Move::ChangePassword(device),
+            Move::EnterCode(self.any(), Code::Cancel),
+            Move::EditUser(self.user(), self.pick(&[Edit::Password, Edit::Ban])),
+            Move::EndUser(Via::Socket, self.user()),
+        ];
+        self.pick(&rivals)
+    }
+
+    fn peer_call(&mut self) -> PeerCall {
+        use PeerCall::{Flush, RemoveUser, Renew, SignIn, Write};
+        let sign_in = SignIn(self.user());
+        self.pick(&[Write, Renew, sign_in, sign_in, RemoveUser, Flush])
+    }
+
     fn browser(&mut self) -> Device {
-        Device::Browser(self.rng.u8(1..=self.browsers))
+        let browser = Device::Browser(self.rng.u8(1..=self.browsers));
+        self.or_intruder(browser)
     }
 
     fn phone(&mut self) -> Device {
+        let phone = self.own_phone();
+        self.or_intruder(phone)
+    }
+
+    fn own_phone(&mut self) -> Device {
         Device::Phone(self.rng.u8(1..=self.phones))
+    }
+
+    fn or_intruder(&mut self, device: Device) -> Device {
+        self.last_device = match self.chance(self.intruder_rate) {
+            true => Device::Intruder,
+            false => device,
+        };
+        self.last_device
     }
 
     fn device(&mut self) -> Device {
