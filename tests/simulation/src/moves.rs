@@ -51,6 +51,10 @@ pub(crate) enum Move {
     FirstFactor(Device, Login, Option<Edit>),
     EnterCode(usize, Code),
 
+    // Forms that are sent twice: `play/resubmit.rs`.
+    /// The response is lost, and the form is sent again.
+    SendTwice(Device, Submitted),
+
     // Code for another library: `play/bridge.rs`.
     Bridged(Device, PeerCall),
 
@@ -71,6 +75,8 @@ pub(crate) enum Move {
     // The application's users: `play/users.rs`.
     EditUser(User, Edit),
     ChangePassword(Device),
+    /// The same handler calls `Tokens::renew`, too.
+    ChangePasswordAndTokens(Device),
     Confirm(Device, Factor),
     /// Requests a route that needs a recent sign-in.
     Checkout(Device),
@@ -95,6 +101,8 @@ pub(crate) enum Move {
     Refresh(Device),
     RefreshTwice(Device, u8),
     RevokeToken(Device, Token),
+    /// `Tokens::renew`.
+    RenewTokens(Device),
     PageToken(Device),
     /// A route responds with both tokens for the session of its request.
     PageTokens(Device),
@@ -157,6 +165,8 @@ impl Move {
                 )
                 | Self::SignOutOthers(_)
                 | Self::ChangePassword(_)
+                | Self::ChangePasswordAndTokens(_)
+                | Self::RenewTokens(_)
                 | Self::SignOutEverywhere(_)
                 | Self::SignOutDevice(..)
                 | Self::StopImpersonating(_)
@@ -191,7 +201,9 @@ impl Move {
                 | Self::FirstFactor(..)
                 | Self::EnterCode(..)
                 | Self::ChangePassword(_)
+                | Self::ChangePasswordAndTokens(_)
                 | Self::Confirm(..)
+                | Self::SendTwice(..)
         )
     }
 
@@ -207,6 +219,7 @@ impl Move {
                     | Self::TwoRefreshes(..)
                     | Self::SignInRace(..)
                     | Self::EnterCode(_, Code::Wrong(2..))
+                    | Self::SendTwice(..)
                     | Self::Arrive(..)
                     | Self::RefreshTwice(..)
                     | Self::OpenWebViewTwice(..)
@@ -305,6 +318,14 @@ impl fmt::Display for Former {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.0.map_or("", User::name), self.1)
     }
+}
+
+/// A form whose response replaces the cookie.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Submitted {
+    Confirmation(Factor),
+    FirstFactor(User),
+    Code,
 }
 
 /// What a handler does with the `Session` of tower-sessions or actix-session.

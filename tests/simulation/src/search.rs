@@ -40,6 +40,12 @@ pub(crate) fn search(store: &str, seeds: Range<u64>, time: Duration) -> Findings
             let report = play(&generate(seed), &backend);
             let mut findings = findings.lock();
             findings.stories += 1;
+            if findings.stories.is_multiple_of(5_000) {
+                println!(
+                    "{store}: {} stories, failed: {:?}",
+                    findings.stories, findings.failures
+                );
+            }
             findings.coverage.add(&report.played);
             if let Some(failure) = report.failure {
                 let seeds = findings.failures.entry(failure.kind).or_default();

@@ -10,8 +10,8 @@ use fastrand::Rng;
 
 use self::tables::{FEATURES, KINDS, NEEDS, OF_FEATURES, PROCEDURES, TROUBLES};
 use crate::moves::{
-    Claims, Code, Device, Edit, Factor, FeedState, Former, Login, Move, Names, PeerCall, Token,
-    User, Via, name,
+    Claims, Code, Device, Edit, Factor, FeedState, Former, Login, Move, Names, PeerCall, Submitted,
+    Token, User, Via, name,
 };
 use crate::setup::{Feature, Procedure, Setup};
 use crate::story::{Point, Step, Story, Trouble};
@@ -243,7 +243,7 @@ impl Generator {
 
     fn point(&mut self, action: Move) -> Point {
         let waits = match action {
-            Move::ChangePassword(_) => 2,
+            Move::ChangePassword(_) | Move::ChangePasswordAndTokens(_) => 2,
             Move::EnterCode(..) | Move::SecondFactor(_) | Move::RefreshEntry(_) => 1,
             Move::PhoneSignIn(..) | Move::SignInAs(Device::Phone(_), ..) => 1,
             _ => 0,
@@ -263,7 +263,10 @@ impl Generator {
         let device = self.last_device;
         let rivals = [
             held,
-            Move::Renew(device),
+            match device {
+                Device::Phone(_) => Move::RenewTokens(device),
+                _ => Move::Renew(device),
+            },
             Move::SignOut(device),
             Move::SignOutOthers(device),
             Move::ChangePassword(device),
@@ -272,6 +275,15 @@ impl Generator {
             Move::EndUser(Via::Socket, self.user()),
         ];
         self.pick(&rivals)
+    }
+
+    fn submitted(&mut self) -> Submitted {
+        let forms = [
+            Submitted::Confirmation(self.factor()),
+            Submitted::FirstFactor(self.user()),
+            Submitted::Code,
+        ];
+        self.pick(&forms)
     }
 
     fn peer_call(&mut self) -> PeerCall {

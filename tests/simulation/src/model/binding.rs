@@ -48,10 +48,12 @@ impl Model<'_> {
         let is_fresh = Truth::from(!self.server.is_cached).max(Truth::Maybe);
         let happens = (happens.min(is_fresh).min(self.unless_troubled()))
             .min(cookie.end().is_ahead(self.now));
-        let (holder, end) = (
-            self.key_holder(s),
-            End::after(self.now, TRANSIT, "its binding"),
-        );
-        self.sessions[holder].unbound.advance(end, happens);
+        self.require_proof(self.key_holder(s), happens);
+    }
+
+    /// Records that a browser has shown that it has its key, if that `happens`.
+    pub(crate) fn require_proof(&mut self, s: SessionNo, happens: Truth) {
+        let end = End::after(self.now, TRANSIT, "its binding");
+        self.sessions[s].unbound.advance(end, happens);
     }
 }

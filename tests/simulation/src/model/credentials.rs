@@ -26,8 +26,12 @@ pub(crate) struct Credential {
     issued: Moment,
     /// The time from which it has a successor that has been used or issued in its place.
     replaced: End,
+    /// The end of the time in which a refresh token that is used again is not exchanged again.
+    window: End,
+    /// Set for an access token that a refresh token was exchanged for.
+    pub(crate) is_refreshed: bool,
     /// The number of secrets that the session had before this one.
-    serial: usize,
+    pub(super) serial: usize,
     /// Set once it is certain that it has come back.
     is_presented: bool,
     /// Set if it may have come back for the first time after a later one. Both then stay (E2).
@@ -74,6 +78,8 @@ impl Model<'_> {
             revoked,
             issued: self.now,
             replaced: End::NEVER,
+            window: End::at(Moment::default(), "a later refresh"),
+            is_refreshed: false,
             serial: self.sessions[s].secrets,
             is_presented: false,
             is_late: false,
@@ -215,6 +221,10 @@ impl Model<'_> {
         cause: &'static str,
     ) {
         let end = End::at(self.now, cause);
+        let is_later = self.unless_overlapping(happens);
+        for submission in &mut self.sessions[s].submissions {
+            submission.end.advance(end, is_later);
+        }
         self.generations.push((s, end.only_if(happens)));
         for c in (0..self.credentials.len()).filter(|c| Some(*c) != new) {
             let happens = happens.min(self.reaches(self.credentials[c].issued));
@@ -245,9 +255,24 @@ impl Model<'_> {
             let end = End::after(self.now, OVERLAP, "its use");
             token.end.advance(end, happens);
         }
-        let s = token.session;
-        let is_other = |other, _: &Credential| other != c && Some(other) != successor;
-        self.revoke(s, Form::RefreshToken, is_other, happens, "a later refresh");
+        let (s, is_exchanged) = (token.session, happens.min(!token.window.is_ahead(self.now)));
+        let window = End::after(self.now, OVERLAP, token.window.cause);
+        match is_exchanged {
+            Truth::Yes => token.window = window,
+            Truth::Maybe => token.window.gone_from = window.gone_from,
+            Truth::No => {}
+        }
+        for other in
+            (0..self.credentials.len()).filter(|other| *other != c && Some(*other) != successor)
+        {
+            let happens = is_exchanged.min(self.reaches(self.credentials[other].issued));
+            let other = &mut self.credentials[other];
+            if other.session == s && other.form == Form::RefreshToken {
+                other
+                    .end
+                    .advance(other.window.not_before(self.now), happens);
+            }
+        }
     }
 
     fn revoke(

@@ -55,6 +55,7 @@ mod credentials;
 mod lists;
 mod sessions;
 mod sign_ins;
+mod submissions;
 mod time;
 mod users;
 
@@ -67,6 +68,7 @@ pub(crate) use self::lists::Seen;
 pub(crate) use self::sessions::{Kind, Session, SessionNo};
 use self::sign_ins::Revocation;
 pub(crate) use self::sign_ins::{Attempt, Revoked};
+use self::submissions::Submission;
 pub(crate) use self::time::{End, Moment, Truth};
 pub(crate) use self::users::Proof;
 use self::users::{Account, Stamp};

@@ -4,7 +4,7 @@ use std::ops::{Range, RangeInclusive};
 
 use session_core::SessionId;
 
-use super::{BoundCookie, End, Model, Moment, Proof, Stamp, Truth, Unmoved};
+use super::{BoundCookie, End, Model, Moment, Proof, Stamp, Submission, Truth, Unmoved};
 use crate::moves::{Claims, User};
 use crate::setup::{CACHE_BOUND, Lifetime, MINUTE, Storage};
 
@@ -24,6 +24,8 @@ pub(crate) struct Session {
     pub(crate) outlives: Option<SessionNo>,
     /// Set once it is certain that a credential has come back.
     pub(crate) is_presented: bool,
+    /// Set once a refresh token has been issued for it.
+    pub(crate) has_tokens: bool,
     pub(crate) storage: Storage,
     /// Set once a server has dropped the key under which it began (E7).
     pub(crate) is_abandoned: bool,
@@ -37,6 +39,7 @@ pub(crate) struct Session {
     pub(crate) copied: Option<BoundCookie>,
     pub(super) stamp: Stamp,
     pub(crate) proofs: Vec<Proof>,
+    pub(super) submissions: Vec<Submission>,
     /// The calls of `cancel_sign_in`.
     pub(crate) cancellations: Vec<(Moment, Truth)>,
 
@@ -124,6 +127,7 @@ impl Model<'_> {
             replaces: None,
             outlives: None,
             is_presented: false,
+            has_tokens: false,
             storage: self.server.storage,
             is_abandoned: false,
             unmoved: None,
@@ -132,6 +136,7 @@ impl Model<'_> {
             copied: None,
             stamp: Stamp::NONE,
             proofs: Vec::new(),
+            submissions: Vec::new(),
             cancellations: Vec::new(),
             began: self.now,
             last_used: self.now,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Checked, End, Kind, Model, Moment, Proof, SessionNo, Truth, ensure};
-use crate::moves::{Claims, Device, Factor, Login, User};
+use crate::moves::{Claims, Device, Factor, Login, Names, User};
 use crate::setup::{Feature, Lifetime, Storage};
 
 const TICKET_LIFE: Duration = Duration::from_secs(10 * 60);
@@ -29,6 +29,11 @@ impl Attempt {
             (Login::Remembered(_), _) => Some(Lifetime::REMEMBERED),
             _ => None,
         }
+    }
+
+    /// Whether the provider has asked for nothing, because the user signed in there an hour ago.
+    pub(crate) const fn is_silent(self) -> bool {
+        self.password.is_none() && matches!(self.claims(), Some(Claims(_, Names::Both(2))))
     }
 
     pub(crate) const fn claims(self) -> Option<Claims> {
@@ -122,6 +127,17 @@ impl Model<'_> {
         self.unless_overlapping(is_revoked)
             .max(spans_a_step)
             .max(is_late)
+    }
+
+    /// Whether a session came of the code for a sign-in that was `pending`, and has begun no other.
+    pub(crate) fn has_finished(&self, s: SessionNo, pending: SessionNo) -> bool {
+        let session = &self.sessions[s];
+        session.replaces == Some(pending)
+            && session
+                .proofs
+                .iter()
+                .any(|proof| proof.factor == Some(Factor::Otp))
+            && self.generations.iter().all(|(of, _)| *of != s)
     }
 
     /// The cancellation of a sign-in that waits in a session.
@@ -258,7 +274,9 @@ impl Model<'_> {
             since: 0,
         };
         session.proofs = vec![proof(attempt.has_code.then_some(Factor::Otp), self.now)];
-        if attempt.password.is_some() {
+        if attempt.is_silent() {
+            session.proofs.clear();
+        } else if attempt.password.is_some() {
             session
                 .proofs
                 .push(proof(Some(Factor::Password), attempt.began));

@@ -116,6 +116,14 @@ impl End {
         }
     }
 
+    pub(super) fn not_before(self, moment: Moment) -> Self {
+        Self {
+            sure_until: self.sure_until.max(moment.earliest),
+            gone_from: self.gone_from.max(moment.latest),
+            ..self
+        }
+    }
+
     /// Brings this end forward to another one, if that `happens`.
     pub(crate) fn advance(&mut self, to: Self, happens: Truth) {
         *self = self.or(to.only_if(happens));

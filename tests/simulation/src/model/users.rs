@@ -193,11 +193,8 @@ impl Model<'_> {
             let is_meant = c >= proof.since && factor.is_none_or(|_| factor == proof.factor);
             let is_recent = End::after(proof.at, age, "").is_ahead(self.now);
             let is_known = proof.happened.min(!unknown.is_ahead(self.now));
-            // A session keeps the last confirmation of each factor, so a token loses an earlier
-            // one.
-            let replaces = |later: &&Proof| later.factor == proof.factor && later.since > c;
-            let later = proofs.iter().filter(replaces).filter(|_| proof.since > 0);
-            let is_kept = later.map(|_| Truth::Maybe).fold(Truth::Yes, Truth::min);
+            // E24.
+            let is_kept = Truth::from(!credential.is_refreshed || proof.since == 0);
             is_known.min(is_recent).min(is_kept).min(is_meant.into())
         };
         proofs.iter().map(counts).fold(Truth::No, Truth::max)

@@ -105,7 +105,10 @@ impl Player<'_> {
                 .await?;
         }
         let outcome = self.outcome(&response)?;
-        if outcome.expect("a proof", &[])? != Truth::Yes {
+        let happens = outcome.expect("a proof", &[])?;
+        self.model
+            .require_proof(s, happens.min(self.model.unless_troubled()));
+        if happens != Truth::Yes {
             return Ok(());
         }
         match self.bound_cookie(&response) {

@@ -55,6 +55,12 @@ impl Player<'_> {
             .user_of(reply.opened)
             .is_some_and(|(s, owner)| owner != user || model.actor_of(s).is_some());
         let attempt = self.attempt(browser, Login::Plain(user));
+        if let Some(s) = reply.opened.filter(|_| reply.outcome != Outcome::Done) {
+            // The handler has asked for a new id before.
+            self.model
+                .revoke_credentials(s, reply.cookie, Truth::Maybe, "renew");
+        }
+        let model = &self.model;
         if !is_of_another {
             return self.finish_in_browser(attempt, reply);
         }

@@ -19,6 +19,7 @@ mod operator;
 mod pages;
 mod races;
 mod request;
+mod resubmit;
 mod sign_in;
 mod sign_in_as;
 mod sign_out;
@@ -219,6 +220,8 @@ impl<'a> Player<'a> {
             }
             Move::EnterCode(nth, code) => self.enter_code(nth, code).await,
 
+            Move::SendTwice(browser, form) => self.send_twice(browser, form).await,
+
             Move::Bridged(browser, call) => self.bridged(browser, call).await,
 
             Move::Return(browser, former) => self.return_with(browser, former).await,
@@ -229,7 +232,11 @@ impl<'a> Player<'a> {
             Move::StealBound(nth) => self.steal_bound(nth).await,
 
             Move::EditUser(user, edit) => self.edit_user(user, edit),
-            Move::ChangePassword(device) => self.change_password(device).await,
+            Move::ChangePassword(device) => self.change_password(device, None).await,
+            Move::ChangePasswordAndTokens(phone) => {
+                let token = self.client(phone).refresh_token;
+                self.change_password(phone, token).await
+            }
             Move::Confirm(device, factor) => self.confirm(device, factor).await,
             Move::Checkout(browser) => self.prove(browser, Route::Checkout).await,
             Move::StepUp(browser) => self.prove(browser, Route::StepUp).await,
@@ -248,6 +255,7 @@ impl<'a> Player<'a> {
             Move::Refresh(phone) => self.refresh(phone).await,
             Move::RefreshTwice(phone, seed) => self.refresh_twice(phone, seed).await,
             Move::RevokeToken(phone, token) => self.revoke_token(phone, token).await,
+            Move::RenewTokens(phone) => self.renew_tokens(phone).await,
             Move::PageToken(device) => self.page_token(device, Token::Access).await,
             Move::PageTokens(device) => self.page_token(device, Token::Refresh).await,
 

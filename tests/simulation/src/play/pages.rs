@@ -294,7 +294,8 @@ impl Player<'_> {
         let own = model.sessions_of(model.sessions[s].user.unwrap());
         let belongs = |other| {
             // E8.
-            let is_certain = model.counts(other) && model.sessions[other].is_presented;
+            let session = &model.sessions[other];
+            let is_certain = model.counts(other) && (session.is_presented || session.has_tokens);
             let is_valid = model.owner_end(other).is_ahead(model.now);
             Truth::from(own.contains(&other))
                 .min(Truth::from(is_certain).max(Truth::Maybe))

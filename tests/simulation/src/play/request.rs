@@ -70,7 +70,7 @@ pub(super) struct Reply<T> {
     pub(super) value: Option<T>,
     pub(super) outcome: Outcome,
     /// The refusals that any request may get if its credential is old.
-    if_stale: [(&'static str, Truth); 3],
+    if_stale: [(&'static str, Truth); 4],
 }
 
 #[derive(Debug, PartialEq)]
@@ -172,6 +172,8 @@ impl Player<'_> {
                 Route::Checkout => "/checkout",
                 Route::StepUp => "/step-up",
                 Route::Bridge => "/bridge",
+                // Some tokens go to a route that does not insist on them.
+                _ if presented.is_some_and(|c| c % 3 == 1) => "/",
                 _ if has_token || matches!(device, Device::Phone(_)) => "/api",
                 _ => "/",
             },
@@ -304,6 +306,7 @@ impl Player<'_> {
         let is_replaced = presented.map_or(Truth::No, |c| !self.model.is_newest(c));
         let if_stale = [
             ("ended", is_old.perhaps()),
+            ("not-signed-in", is_old.perhaps()),
             ("superseded", is_old.perhaps()),
             ("conflict", is_replaced.perhaps()),
         ];

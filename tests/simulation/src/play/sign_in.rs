@@ -1,12 +1,13 @@
 //! Moves that sign somebody in.
 
 use futures_util::future::join;
-use session_core::{EndCause, EventKind, SessionError, SessionHandle, SignIn, Ticket};
+use session_core::{Clock as _, EndCause, EventKind, SessionError, SessionHandle, SignIn, Ticket};
 
 use super::request::{Outcome, Reply, Route};
 use super::{Player, pick};
 use crate::model::{Attempt, Checked, End, Revoked, SessionNo, Truth, ensure};
 use crate::moves::{Device, Login};
+use crate::setup::HOUR;
 use crate::story::Point;
 use crate::world::provider;
 
@@ -69,7 +70,7 @@ impl Player<'_> {
             self.model
                 .revoke_credentials(s, reply.cookie, is_renewed, cause);
         }
-        let cookie = reply.cookie.filter(|_| happens == Truth::Yes)?;
+        let cookie = reply.cookie.filter(|_| reply.outcome == Outcome::Done)?;
         Some(self.model.credentials[cookie].session)
     }
 
@@ -112,6 +113,18 @@ impl Player<'_> {
             ensure!(!is_lost, "a kept ticket is lost");
             return Ok(());
         }
+        if matches!(&reply.outcome, Outcome::Refused(refusal) if refusal != "revoked" && refusal != "limit-reached")
+        {
+            let end = reply
+                .revoked
+                .or(self.model.cancellation(kept_ticket.session, attempt));
+            return reply
+                .expect(
+                    "a second step",
+                    &[("sign-in-expired", !self.is_in_time(end))],
+                )
+                .map(drop);
+        }
         self.finish_in_browser(attempt, &reply)
     }
 
@@ -126,14 +139,9 @@ impl Player<'_> {
         let revoked = reply
             .presented
             .map_or(End::NEVER, |c| model.credentials[c].revoked);
-        // A second click may have replaced the session, which harms nobody.
-        let is_replaced = model.sessions.iter().any(|other| {
-            other.replaces == Some(s)
-                && other.id.is_some()
-                && other.began.earliest != model.now.earliest
-        });
-        let ended = model.end_of(s, None).only_if((!is_replaced).into());
-        let end = revoked.or(ended).or(model.cancellation(s, attempt));
+        let end = revoked
+            .or(model.end_of(s, None))
+            .or(model.cancellation(s, attempt));
         let cause = end.cause;
         ensure!(
             self.is_in_time(end).allows(true),
@@ -210,7 +218,11 @@ impl Player<'_> {
         attempt: Attempt,
     ) -> impl FnOnce(SignIn<P>) -> SignIn<P> + Send + use<P> {
         let timeouts = attempt.lifetime().map(|own| self.world.timeouts(own));
+        let auth_time = self.world.clock.now() - HOUR;
         move |sign_in| match (attempt.claims(), timeouts, attempt.device) {
+            (Some(claims), ..) if attempt.is_silent() => sign_in
+                .provider(provider::session(claims))
+                .authenticated_at(auth_time),
             (Some(claims), ..) => sign_in.provider(provider::session(claims)),
             (_, Some(own), Device::Phone(_)) => sign_in.timeouts(own),
             (_, Some(own), _) => sign_in.remember(own.absolute()),

@@ -8,7 +8,7 @@ use session_core::{SessionError, SessionHandle, SignIn, Verified};
 use super::request::{Outcome, Route};
 use super::{Player, pick};
 use crate::model::{Attempt, Checked, End, SessionNo, Truth, ensure};
-use crate::moves::{Code, Device, Edit, Factor, Login};
+use crate::moves::{Code, Device, Edit, Factor, Login, Submitted};
 use crate::setup::MINUTE;
 use crate::story::Point;
 use crate::world::Row;
@@ -60,7 +60,17 @@ impl Player<'_> {
             .unless_overlapping(self.model.is_outdated(attempt));
         let happens = reply.expect("a first factor", &[("revoked", is_revoked)])?;
         (attempt.began, attempt.has_code) = (self.model.now, true);
-        let session = self.first_step_done(&reply, happens, "a first factor");
+        let form = Submitted::FirstFactor(login.user());
+        let is_first = match happens {
+            Truth::No => happens,
+            _ => happens.min(!self.check_repetition(&reply, form)?),
+        };
+        let session = self.first_step_done(&reply, is_first, "a first factor");
+        if let Some(c) = reply.opened.and(reply.presented) {
+            let is_renewed =
+                Truth::from(reply.created.is_none()).max(!self.model.unless_troubled());
+            self.model.submit(c, form, is_first.min(is_renewed));
+        }
         self.client(browser).pending = session.map(|session| Pending {
             attempt,
             session,
@@ -131,7 +141,9 @@ impl Player<'_> {
         let (hold, (least, _)) = (self.world.hold.clone(), pending.spent.get());
         let handler = async move |session: SessionHandle, _| {
             // A late response may have brought the cookie of an earlier pending sign-in.
-            if session.id().await?.is_some_and(|own| Some(own) != id) {
+            if session.id().await?.is_some_and(|own| Some(own) != id)
+                && session.pending_sign_in().await?.is_some()
+            {
                 return Err(SessionError::SignInExpired);
             }
             let tried = session.try_second_factor::<Row>().await?;
@@ -149,7 +161,11 @@ impl Player<'_> {
         let is_open = Truth::from(reply.opened == Some(pending.session));
         let expiry = End::after(attempt.began, 10 * MINUTE, "");
         let end = expiry.or(self.model.cancellation(pending.session, attempt));
+        let is_elsewhere = (!is_open).perhaps();
         let is_open = is_open.min(end.is_ahead(self.model.now));
+        let is_finished = reply
+            .opened
+            .is_some_and(|s| self.model.has_finished(s, pending.session));
         if is_right && reply.value.is_some() {
             self.check_second_step(&reply, pending.session, attempt)?;
         }
@@ -162,8 +178,19 @@ impl Player<'_> {
         // `finish_in_browser` checks the refusals of the sign-in itself.
         let by_sign_in = Truth::from(is_right).perhaps();
         let refusals = [
-            ("sign-in-expired", !is_open),
-            ("too-many-attempts", is_spent),
+            (
+                "sign-in-expired",
+                (!is_open)
+                    .max((!reply.revoked.is_ahead(self.model.now)).perhaps())
+                    .min((!is_finished).into()),
+            ),
+            (
+                "already-signed-in",
+                Truth::from(self.user_of(reply.opened).is_some())
+                    .min(is_elsewhere)
+                    .max(is_finished.into()),
+            ),
+            ("too-many-attempts", is_spent.max(is_elsewhere)),
             ("revoked", is_outdated.max(by_sign_in)),
             ("limit-reached", by_sign_in),
         ];

@@ -79,7 +79,9 @@ impl Player<'_> {
                     let verb = finish.await.map_or("sees", |_| "finishes");
                     return Ok(Some((verb, pending.subject)));
                 }
-                let ticket = session.kept_ticket().await?;
+                // A client with tokens may keep a ticket for its own user.
+                let (ticket, own) = (session.kept_ticket().await?, session.subject().await?);
+                let ticket = ticket.filter(|ticket| Some(ticket.subject()) != own.as_ref());
                 Ok::<_, SessionError>(ticket.map(|ticket| ("sees", ticket.subject().clone())))
             };
             let exchange = self.send(Device::Thief, Route::Post, handler).await;

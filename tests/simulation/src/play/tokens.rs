@@ -3,17 +3,18 @@
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
+use serde::Serialize;
 use serde_json::Value;
 use session_core::{SessionError, SessionHandle, SignIn};
 use session_http::Rejection;
-use session_token::Tokens;
+use session_token::{TokenResponse, Tokens};
 
 use super::Player;
 use super::client::Delivery;
-use super::request::{Outcome, Route};
-use crate::model::{Attempt, Checked, CredentialNo, End, Form, SessionNo, Truth, ensure};
+use super::request::{Outcome, Reply, Route};
+use crate::model::{Attempt, Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
 use crate::moves::{Device, Factor, Login, Token};
-use crate::setup::{Lifetime, SECOND};
+use crate::setup::{Feature, Lifetime, SECOND};
 use crate::story::Point;
 use crate::world::Response;
 
@@ -58,7 +59,7 @@ impl Player<'_> {
         self.finish(attempt, &reply.outcome, None, created)?;
         if let (Some(s), Some((grant, _))) = (created, reply.value) {
             let end = self.model.end_of(s, None);
-            let delivery = self.grant(s, end, &serde_json::to_value(grant).unwrap())?;
+            let delivery = self.grant(s, end, grant, false)?;
             self.deliver(attempt.device, delivery);
         }
         Ok(())
@@ -105,6 +106,27 @@ impl Player<'_> {
             // The token stays unused.
             return Ok(None);
         }
+        self.check_exchange(token, happens)?;
+        let (s, model) = (self.model.credentials[token].session, &mut self.model);
+        match outcome {
+            Outcome::Refused(_) => Ok(None),
+            Outcome::Failed => {
+                model.rotate(token, None);
+                Ok(None)
+            }
+            Outcome::Done => {
+                let end = model.end_of(s, None);
+                let delivery = self.grant(s, end, response.body.parse::<Value>().unwrap(), true)?;
+                let successor = delivery.refresh_token;
+                self.model.rotate(token, successor);
+                self.deliver(device, delivery);
+                Ok(successor)
+            }
+        }
+    }
+
+    /// Checks that a refresh token was rightly exchanged, or refused.
+    fn check_exchange(&mut self, token: CredentialNo, happens: Truth) -> Checked {
         let (s, model) = (self.model.credentials[token].session, &mut self.model);
         if happens != Truth::Maybe {
             model.check_verdict(token, happens == Truth::Yes)?;
@@ -117,22 +139,52 @@ impl Player<'_> {
             .min(is_reached)
             .min(model.credentials[token].revoked.is_ahead(model.now));
         model.end(s, is_reused.min(!happens), "the reuse of a refresh token");
-        match outcome {
-            Outcome::Refused(_) => Ok(None),
-            Outcome::Failed => {
-                model.rotate(token, None);
-                Ok(None)
-            }
-            Outcome::Done => {
-                let end = model.end_of(s, None);
-                let delivery =
-                    self.grant(s, end, &serde_json::from_str(&response.body).unwrap())?;
-                let successor = delivery.refresh_token;
-                self.model.rotate(token, successor);
-                self.deliver(device, delivery);
-                Ok(successor)
-            }
+        Ok(())
+    }
+
+    pub(super) async fn renew_tokens(&mut self, phone: Device) -> Checked {
+        let Some(token) = self.client(phone).refresh_token else {
+            return Ok(());
+        };
+        narrate!(self, "{phone} has its tokens replaced");
+        let text = self.model.credentials[token].text.clone();
+        let handler =
+            async move |session, tokens: Tokens| tokens.renew(&session, &text).await.map(Some);
+        let reply = self.request(phone, Route::Post, handler).await?;
+        self.tokens_renewed(phone, token, &reply)
+    }
+
+    /// Checks `Tokens::renew`, after which only the tokens of its response open the session.
+    pub(super) fn tokens_renewed(
+        &mut self,
+        phone: Device,
+        token: CredentialNo,
+        reply: &Reply<Option<TokenResponse>>,
+    ) -> Checked {
+        let (s, cause) = (self.model.credentials[token].session, "Tokens::renew");
+        let is_foreign = Truth::from(reply.opened != Some(s));
+        let happens = reply.expect(cause, &[("not-signed-in", is_foreign.max(Truth::Maybe))])?;
+        if is_foreign == Truth::Yes {
+            return Ok(());
         }
+        self.check_grant(cause, reply, happens == Truth::Yes)?;
+        self.check_exchange(token, happens)?;
+        let model = &mut self.model;
+        model.revoke_credentials(s, None, happens, cause);
+        for view in model.select(|view| view.kind == Kind::WebView(s)) {
+            model.end(view, happens, cause);
+        }
+        match (happens, &reply.value) {
+            (Truth::Yes, Some(grant)) => {
+                let end = model.end_of(s, None);
+                let is_refreshed = model.credentials[reply.presented.unwrap()].is_refreshed;
+                let delivery = self.grant(s, end, grant, is_refreshed)?;
+                self.deliver(phone, delivery);
+            }
+            (Truth::Maybe, _) => model.rotate(token, None),
+            _ => {}
+        }
+        Ok(())
     }
 
     /// An access token ends its session even if it has expired.
@@ -170,13 +222,20 @@ impl Player<'_> {
         reply.expect("a page's token", &refusals)?;
         self.check_grant("a page's token", &reply, reply.value.is_some())?;
         if let (Some(s), Some(end), Some(grant)) = (reply.opened, end, reply.value) {
-            self.grant(s, end, &serde_json::to_value(grant).unwrap())?;
+            self.grant(s, end, grant, false)?;
         }
         Ok(())
     }
 
     /// Tells the model of the tokens in a response, for a session that has this `end` so far.
-    fn grant(&mut self, s: SessionNo, end: End, grant: &Value) -> Checked<Delivery> {
+    fn grant(
+        &mut self,
+        s: SessionNo,
+        end: End,
+        grant: impl Serialize,
+        is_refreshed: bool,
+    ) -> Checked<Delivery> {
+        let grant = serde_json::to_value(grant).unwrap();
         let (now, model) = (self.model.now, &mut self.model);
         let life = Duration::from_secs(grant["expires_in"].as_u64().unwrap());
         let session_left = end.sure_until.saturating_sub(now.latest);
@@ -187,6 +246,14 @@ impl Player<'_> {
         let expiry = End::after(now, life, "its expiry");
         let access_token = issue(Form::AccessToken, "access_token", expiry);
         let refresh_token = issue(Form::RefreshToken, "refresh_token", End::NEVER);
+        model.credentials[access_token.unwrap()].is_refreshed = is_refreshed;
+        if refresh_token.is_some() {
+            let session = &mut model.sessions[s];
+            session.has_tokens = true;
+            // E8.
+            session.is_presented |=
+                session.replaces.is_none() && !self.world.setup.has(Feature::LimitRefuses);
+        }
         self.check_claims(access_token.unwrap())?;
         Ok(Delivery {
             credential: Some(access_token),

@@ -3,12 +3,14 @@
 use std::sync::{Arc, OnceLock};
 
 use session_core::{BoxError, SessionError, SessionHandle};
+use session_http::Rejection;
+use session_token::Tokens;
 
 use super::Player;
 use super::pages::no_op;
-use super::request::Route;
-use crate::model::{Checked, Proof, Truth, ensure};
-use crate::moves::{Device, Edit, Factor, User};
+use super::request::{Outcome, Route};
+use crate::model::{Checked, CredentialNo, Proof, Truth, ensure};
+use crate::moves::{Device, Edit, Factor, Submitted, User};
 use crate::setup::MINUTE;
 use crate::story::{Point, Trouble};
 use crate::world::Row;
@@ -20,7 +22,12 @@ impl Player<'_> {
         Ok(())
     }
 
-    pub(super) async fn change_password(&mut self, device: Device) -> Checked {
+    /// With a refresh `token`, the handler goes on to `Tokens::renew`.
+    pub(super) async fn change_password(
+        &mut self,
+        device: Device,
+        token: Option<CredentialNo>,
+    ) -> Checked {
         let cause = "change_password";
         narrate!(self, "{device} changes the password");
         let (database, hold) = (self.world.database.clone(), self.world.hold.clone());
@@ -28,7 +35,8 @@ impl Player<'_> {
         let password = Arc::clone(&saved);
         // E21. Before `save`, the product must notice a change without the application's help.
         let is_conditional = !matches!(self.trouble, Some(Trouble::Held(Point::Body, _)));
-        let handler = async move |session: SessionHandle, _| {
+        let text = token.map(|c| self.model.credentials[c].text.clone());
+        let handler = async move |session: SessionHandle, tokens: Tokens| {
             let before = current(&session).await?;
             let save = async {
                 hold.pass(Point::Handler).await;
@@ -40,37 +48,53 @@ impl Player<'_> {
                 hold.pass(Point::Handler).await;
                 Ok(row)
             };
-            session.change_password(save).await
+            session.change_password(save).await?;
+            Ok::<_, Rejection>(match text {
+                Some(text) => Some(tokens.renew(&session, &text).await?),
+                None => None,
+            })
         };
         let reply = self.request(device, Route::Post, handler).await?;
-        let happens = reply.expect(cause, &self.in_person(reply.opened))?;
         let saved = saved.get().copied();
+        let happens = match (&reply.outcome, saved.and(token)) {
+            // The refusal may be that of the token.
+            (Outcome::Refused(_), Some(_)) => Truth::Maybe,
+            _ => reply.expect(cause, &self.in_person(reply.opened))?,
+        };
         self.check_grant(cause, &reply, saved.is_some())?;
         if let Some((s, _)) = self.user_of(reply.opened) {
             self.model
                 .change_password(self.model.device_of(s), saved, happens);
         }
         self.others_signed_out(&reply, happens, cause);
-        Ok(())
+        match token.filter(|_| happens != Truth::No) {
+            Some(token) => self.tokens_renewed(device, token, &reply),
+            None => Ok(()),
+        }
     }
 
     pub(super) async fn confirm(&mut self, device: Device, factor: Factor) -> Checked {
         narrate!(self, "{device} confirms with {factor:?}");
         let handler = async move |session: SessionHandle, _| {
-            let row = current(&session).await?;
+            let row: Row = session.user_to_confirm().await?;
             session.confirm(&row, factor.name()).await
         };
         let reply = self.request(device, Route::Post, handler).await?;
-        let [signed_in, in_person] = self.in_person(reply.opened);
+        let form = Submitted::Confirmation(factor);
+        let is_first = !self.check_repetition(&reply, form)?;
+        let [mut signed_in, in_person] = self.in_person(reply.opened);
+        signed_in.1 = signed_in.1.min(is_first.max(Truth::Maybe));
         let no_cookie = ("no-cookie", self.is_token(reply.presented).into());
         let happens = reply.expect("a confirmation", &[signed_in, in_person, no_cookie])?;
+        let happens = happens.min(is_first).min(!no_cookie.1);
         self.check_grant("confirm", &reply, happens == Truth::Yes)?;
-        let Some(s) = reply.opened else {
+        let Some((s, c)) = reply.opened.zip(reply.presented) else {
             return Ok(());
         };
         ensure!(reply.created.is_none(), "confirm replaces the session");
         let model = &mut self.model;
         model.revoke_credentials(s, reply.cookie, happens, "confirm");
+        model.submit(c, form, happens);
         model.sessions[s].proofs.push(Proof {
             factor: Some(factor),
             at: model.now,
