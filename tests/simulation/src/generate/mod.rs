@@ -37,12 +37,17 @@ pub(crate) fn generate(seed: u64) -> Story {
     for action in generator.prologue(&setup) {
         add(&mut generator, action, None);
     }
+    if hold_rate > 0.0 {
+        for (action, trouble) in generator.interruption(&setup) {
+            add(&mut generator, action, trouble);
+        }
+    }
     if generator.chance(0.3) {
         generator.intruder_rate = 0.3;
         let copy = Move::Copy(generator.any());
         add(&mut generator, copy, None);
     }
-    for _ in 0..generator.rng.u8(6..30) {
+    for _ in 0..generator.rng.u8(6..26) {
         let action = generator.pick(&kinds)(&mut generator);
         if action.can_be_held() && generator.chance(hold_rate) {
             let held = Trouble::Held(generator.point(action), generator.rng.u8(1..=3));
@@ -198,6 +203,7 @@ impl Generator {
             ),
             _ => (browser, vec![SignIn(browser, login)]),
         };
+        self.last_device = device;
         if setup.has(Feature::Binding) && device == browser {
             let after_sign_in =
                 moves.len() - usize::from(matches!(moves[..], [_, Impersonate(..)]));
@@ -239,6 +245,24 @@ impl Generator {
             std::iter::repeat_n(*make, weight * self.pick(&[1, 1, 1, 4]))
         });
         kinds.collect()
+    }
+
+    /// Somebody arrives and asks for something, and a rival gets in the way. Later in a story, most
+    /// requests that are held have no session to lose.
+    fn interruption(&mut self, setup: &Setup) -> Vec<(Move, Option<Trouble>)> {
+        let mut moves = self.arrival(setup);
+        let device = self.last_device;
+        let grants = match device {
+            Device::Phone(_) => vec![Move::Refresh(device), Move::WebViewLink(device), Move::ChangePassword(device), Move::ChangePasswordAndTokens(device)],
+            _ => vec![Move::PageTokens(device), Move::PageLink(device), Move::ChangePassword(device), Move::Confirm(device, self.factor()), Move::Impersonate(device, self.user()), Move::EnterCode(0, Code::Right)],
+        };
+        let action = self.pick(&grants);
+        if let Move::EnterCode(..) = action {
+            moves.push(Move::FirstFactor(device, self.login(), None));
+        }
+        let held = (action, Some(Trouble::Held(self.point(action), 1)));
+        let before = moves.into_iter().map(|action| (action, None));
+        before.chain([held, (self.rival(action), None)]).collect()
     }
 
     fn point(&mut self, action: Move) -> Point {

@@ -13,41 +13,7 @@
 //!
 //! # The exceptions
 //!
-//! Each is stated on a page for users, and the code names it by its number.
-//!
-//! - **E1** A cache may miss another server's end for its bound, and its write for the age of a
-//!   copy, but not a browser's own write (`Cached`).
-//! - **E2** A replaced cookie, and a used refresh token, work for another 30 s. A cookie whose
-//!   response was overtaken stays if it arrives in that time
-//!   (`docs/contract.md`, clause 9; `docs/tokens.md`).
-//! - **E3** A session keeps four secrets, and drops older ones (clause 9).
-//! - **E4** Idle time is exact to the touch interval (`SessionsBuilder::touch_interval`).
-//! - **E5** During a migration or a key rotation, the limit holds for each store or name
-//!   (`Draining`, `docs/encryption.md`).
-//! - **E6** A sign-in that spans a step of such a procedure may be refused (the same).
-//! - **E7** Visitors from before a key rotation start empty, and a server without their key
-//!   misses them in `end --all` (`docs/encryption.md`).
-//! - **E8** A session whose cookie has not come back is evicted first (clause 11), and is not
-//!   listed (`SessionHandle::devices`).
-//! - **E9** The command on the store itself knows neither keys nor timeouts
-//!   (`docs/sessions-command.md`).
-//! - **E10** `end --all` on the store itself clears the list of keys, so for a moment a wrong key
-//!   passes (the same).
-//! - **E11** A session that shortened timeouts have ended counts towards a limit that evicts, until
-//!   a request loads it (`docs/configuration.md`). One that refuses is misled only by a failure or
-//!   a race.
-//! - **E12** A sign-out that fails can end its session and miss the one that this replaced, which a
-//!   retry then does not find (`docs/security.md`).
-//! - **E13** If the store fails during the command, or another sign-out races with it, the end of a
-//!   web view or an impersonation may be reported twice (the same).
-//! - **E14** For 30 s after a `change_password` that failed, its session may get 503 if the
-//!   password has changed (the same).
-//! - **E17** If a former session's first request fails, it may exist, and is adopted anew if it
-//!   ends before any request was served (`docs/moving-in.md`).
-//! - **E18** A bound cookie works for 30 s beyond its life, and is required from 30 s after it has
-//!   first come back (`docs/bound-cookies.md`).
-//! - **E19** If the store cannot take the result of `refresh_once` before its lease expires, the
-//!   old value is refreshed again (`docs/provider-tokens.md`).
+//! They are listed in `docs/security.md`, and the code names each by its number, such as E1.
 
 mod adoption;
 mod binding;

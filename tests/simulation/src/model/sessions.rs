@@ -250,7 +250,7 @@ impl Model<'_> {
         self.end(s, happens, cause);
     }
 
-    /// Ends a session. Its end, and that of the sessions within it, must be reported.
+    /// Ends a session. Its end, and that of the sessions within it, must be reported (E27).
     pub(crate) fn end(&mut self, s: SessionNo, happens: Truth, cause: &'static str) {
         if happens.min(self.unless_troubled()) == Truth::Yes && !self.reports_later {
             let ending = self.all().filter(|it| *it == s || self.device_of(*it) == s);

@@ -39,6 +39,8 @@ impl Model<'_> {
             .or(self.customer_end(s));
         // E3.
         let is_kept = Truth::from(self.credentials[c].serial + 3 > self.sessions[s].secrets);
+        // E26.
+        let is_kept = is_kept.min(self.credentials[c].former.is_none().into());
         let is_open = end.is_ahead(self.now).min(is_kept.max(Truth::Maybe));
         in_time.fold(Truth::No, Truth::max).min(is_open)
     }

@@ -112,7 +112,7 @@ impl Model<'_> {
     }
 
     /// Records that the current server has loaded a session's owner, if that `happens`. The session
-    /// ends, or takes the stamp if it has none.
+    /// ends, or takes the stamp if it has none (E23).
     pub(crate) fn authenticate(&mut self, s: SessionNo, happens: Truth) {
         let owner = self.device_of(s);
         let Some(user) = self.sessions[owner].user.filter(|_| self.server.has_users) else {

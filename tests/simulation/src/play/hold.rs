@@ -109,6 +109,7 @@ impl Player<'_> {
 
     async fn dry_run(&mut self, point: Point) -> Checked {
         let lines = self.report.lines.clone();
+        self.server = Rc::clone(&self.servers[self.machine]);
         (self.is_dry_run, self.model.is_troubled) = (true, true);
         match self.sent.clone().filter(|_| point == Point::Body) {
             // So far, it has only read its session.
@@ -142,7 +143,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// Whether something had yet to `end` when the handler made its last call.
+    /// Whether something had yet to `end` when the handler made its last call (E22).
     pub(super) fn is_in_time(&self, end: End) -> Truth {
         let mut call = self.model.now;
         if let Some(Resumed {

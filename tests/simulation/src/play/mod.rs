@@ -35,7 +35,7 @@ use std::time::Duration;
 
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use self::client::Client;
 use self::deploy::Rollout;
@@ -43,9 +43,9 @@ use self::hold::Resumed;
 use self::pages::Stream;
 use self::request::{Route, Sent};
 use crate::coverage::Played;
-use crate::model::{Checked, CredentialNo, Failure, Model};
+use crate::model::{Checked, CredentialNo, Failure, Model, ensure};
 use crate::moves::{Device, Move, Token, name};
-use crate::setup::{Feature, Setup};
+use crate::setup::{Feature, HOUR, Setup};
 use crate::story::{Step, Story, Trouble};
 use crate::world::{Backend, HANG, Peer, Server, World};
 
@@ -157,7 +157,11 @@ impl<'a> Player<'a> {
             self.audit(step.server).await?;
         }
         self.prove_keys_in_time().await?;
-        self.take(&step).await?;
+        // Time advances whenever everything waits, so a deadlock would never end.
+        let patience = if step.action.lets_time_pass() { 1_000 * HOUR } else { 3 * HOUR };
+        let taken = timeout(patience, Box::pin(self.take(&step))).await;
+        ensure!(taken.is_ok(), "a step never ends");
+        taken.unwrap()?;
         if is_eager {
             self.try_what_has_ended().await?;
         }
