@@ -86,10 +86,18 @@ pub(crate) fn generate(seed: u64) -> Story {
         }
     }
 
-    // The last moves are of any kind, so that rare pairs of moves occur as well.
-    for _ in 0..3 {
+    // The last moves are of any kind, and then of one that seldom applies, so that rare pairs of
+    // moves occur as well.
+    let any = [(); 3].map(|()| generator.pick(KINDS).1(&mut generator));
+    let phone = generator.phone();
+    let rare = [
+        Move::ProveKey(0),
+        Move::RefreshTwice(phone, 1),
+        Move::RevokeToken(phone, generator.token()),
+    ];
+    for action in any.into_iter().chain([generator.pick(&rare)]) {
         steps.push(Step {
-            action: generator.pick(KINDS).1(&mut generator),
+            action,
             server: 0,
             trouble: None,
         });
@@ -253,8 +261,20 @@ impl Generator {
         let mut moves = self.arrival(setup);
         let device = self.last_device;
         let grants = match device {
-            Device::Phone(_) => vec![Move::Refresh(device), Move::WebViewLink(device), Move::ChangePassword(device), Move::ChangePasswordAndTokens(device)],
-            _ => vec![Move::PageTokens(device), Move::PageLink(device), Move::ChangePassword(device), Move::Confirm(device, self.factor()), Move::Impersonate(device, self.user()), Move::EnterCode(0, Code::Right)],
+            Device::Phone(_) => vec![
+                Move::Refresh(device),
+                Move::WebViewLink(device),
+                Move::ChangePassword(device),
+                Move::ChangePasswordAndTokens(device),
+            ],
+            _ => vec![
+                Move::PageTokens(device),
+                Move::PageLink(device),
+                Move::ChangePassword(device),
+                Move::Confirm(device, self.factor()),
+                Move::Impersonate(device, self.user()),
+                Move::EnterCode(0, Code::Right),
+            ],
         };
         let action = self.pick(&grants);
         if let Move::EnterCode(..) = action {

@@ -158,7 +158,11 @@ impl<'a> Player<'a> {
         }
         self.prove_keys_in_time().await?;
         // Time advances whenever everything waits, so a deadlock would never end.
-        let patience = if step.action.lets_time_pass() { 1_000 * HOUR } else { 3 * HOUR };
+        let patience = if step.action.lets_time_pass() {
+            1_000 * HOUR
+        } else {
+            3 * HOUR
+        };
         let taken = timeout(patience, Box::pin(self.take(&step))).await;
         ensure!(taken.is_ok(), "a step never ends");
         taken.unwrap()?;

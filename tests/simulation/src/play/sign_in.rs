@@ -113,7 +113,8 @@ impl Player<'_> {
             ensure!(!is_lost, "a kept ticket is lost");
             return Ok(());
         }
-        if matches!(&reply.outcome, Outcome::Refused(refusal) if refusal != "revoked" && refusal != "limit-reached")
+        if let Outcome::Refused(refusal) = &reply.outcome
+            && !matches!(refusal.as_str(), "revoked" | "limit-reached")
         {
             let end = reply
                 .revoked

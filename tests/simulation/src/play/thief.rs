@@ -81,7 +81,8 @@ impl Player<'_> {
                 }
                 // A client with tokens may keep a ticket for its own user.
                 let (ticket, own) = (session.kept_ticket().await?, session.subject().await?);
-                let ticket = ticket.filter(|ticket| Some(ticket.subject().as_str()) != own.as_deref());
+                let ticket =
+                    ticket.filter(|ticket| Some(ticket.subject().as_str()) != own.as_deref());
                 Ok::<_, SessionError>(ticket.map(|ticket| ("sees", ticket.subject().clone())))
             };
             let exchange = self.send(Device::Thief, Route::Post, handler).await;
