@@ -5,6 +5,7 @@ use std::process::Command;
 
 use session_core::Sessions;
 use store_mysql::MySqlStore;
+use store_postgres::PostgresStore;
 use tempfile::{TempDir, tempdir};
 use test_servers::{MySqlServer, PostgresServer, RedisServer};
 use test_soak::prepare;
@@ -14,6 +15,7 @@ use crate::{GENEROUS, opened};
 
 tests![
     a_restored_postgres_signs_nobody_in_again,
+    a_postgres_dump_has_no_sessions_of_any_schema,
     a_restored_mysql_signs_nobody_in_again,
     a_restored_redis_signs_nobody_in_again,
 ];
@@ -102,7 +104,8 @@ async fn restores_a_database(store: &str, dump: &str, url: &str, shell: &Shell) 
     assert!(!gets_in(&alice, url).await);
 }
 
-async fn a_restored_postgres_signs_nobody_in_again() {
+/// Starts a server with the database `app`, and returns it with that URL and a shell.
+fn postgres() -> (PostgresServer, String, Shell) {
     let postgres = PostgresServer::start(&["fsync=off"]);
     let port = postgres.port();
     let shell = Shell::with(format!(
@@ -112,7 +115,25 @@ async fn a_restored_postgres_signs_nobody_in_again() {
     ));
     shell.run("createdb app");
     let url = format!("postgres://postgres@127.0.0.1:{port}/app");
+    (postgres, url, shell)
+}
+
+async fn a_restored_postgres_signs_nobody_in_again() {
+    let (_server, url, shell) = postgres();
     restores_a_database("PostgreSQL", "pg_dump", &url, &shell).await;
+}
+
+async fn a_postgres_dump_has_no_sessions_of_any_schema() {
+    let (_server, url, shell) = postgres();
+    let builder = PostgresStore::builder(url)
+        .schema("sessions")
+        .time_limit(GENEROUS);
+    builder.migrate().await.unwrap();
+    let start = async || Sessions::new(builder.clone().connect().await.unwrap());
+    let alice = User::sign_in(&start().await, "alice").await.unwrap();
+    shell.run(&recipe("PostgreSQL", "pg_dump"));
+    shell.run("lose_all; sql <backup.sql");
+    assert!(!alice.is_signed_in(&start().await).await.unwrap());
 }
 
 async fn a_restored_mysql_signs_nobody_in_again() {
