@@ -66,6 +66,23 @@ impl RedisSentinel {
         Self { servers, sentinels }
     }
 
+    /// Starts a single sentinel for `master`, which fails over only when it is told to.
+    ///
+    /// # Panics
+    ///
+    /// If it cannot be started.
+    #[must_use]
+    pub fn single(master: &RedisServer) -> RedisServer {
+        let sentinel = sentinel(&master.port().to_string());
+        for setting in ["down-after-milliseconds", "failover-timeout"] {
+            assert_eq!(
+                sentinel.ask(&["SENTINEL", "SET", NAME, setting, "60000"]),
+                "OK"
+            );
+        }
+        sentinel
+    }
+
     /// Makes the first of these running servers the master, the others its replicas, has the
     /// sentinels watch over them, and returns their URL.
     ///

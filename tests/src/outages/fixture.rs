@@ -110,14 +110,32 @@ impl Fixture {
         }
     }
 
+    /// Ends a fault that lasts.
+    pub(super) async fn end(&mut self, event: Event) {
+        self.environment.end(event).await;
+        self.repair_network();
+    }
+
+    /// Prepares a second scenario on the same store, with new users who will sign out.
+    pub(super) async fn start_over(&mut self) {
+        self.repair_network();
+        for everywhere in [false, true] {
+            let leaver = LeavingUser::sign_in(&self.sessions, everywhere).await;
+            self.leavers.push(leaver);
+        }
+    }
+
+    fn repair_network(&self) {
+        if let Some(proxy) = &self.proxy {
+            proxy.set(Traffic::Passes);
+        }
+    }
+
     /// Sends requests while a fault lasts, and again once it is over.
     pub(super) async fn during(&mut self, event: Event) -> Result<Seen, Unsupported> {
         self.inject(event).await?;
         let meanwhile = self.send_requests(LEAVERS).await;
-        self.environment.end(event).await;
-        if let Some(proxy) = &self.proxy {
-            proxy.set(Traffic::Passes);
-        }
+        self.end(event).await;
         let seen = self.afterwards().await;
         Ok(Seen {
             meanwhile: Some(meanwhile),

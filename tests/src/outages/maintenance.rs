@@ -12,7 +12,7 @@ use super::proxy::{Proxy, Traffic};
 use super::responses::Seen;
 use super::scenarios::{STEPS, ScenarioResult, pause};
 use crate::browser::application;
-use crate::context::fresh_subject;
+use crate::context::{fresh_id, fresh_subject};
 use crate::sample::new_record;
 
 /// The time within which a store must have followed its server's address.
@@ -44,6 +44,26 @@ pub(super) async fn a_switchover_in_steps(fixture: &mut Fixture) -> ScenarioResu
         meanwhile: Some(meanwhile),
         ..seen
     })
+}
+
+/// A store may give a connection up, and take it back when the reply comes after all. That needs a
+/// quiet moment: another call would replace the connection.
+pub(super) async fn one_late_reply(fixture: &mut Fixture) -> ScenarioResult {
+    let event = match fixture.inject(Event::HungChanges).await {
+        Ok(()) => Event::HungChanges,
+        Err(_) => fixture
+            .inject(Event::Freeze)
+            .await
+            .map(|()| Event::Freeze)?,
+    };
+    let (store, record) = (fixture.store().clone(), new_record());
+    let recovering = async {
+        sleep(fixture.environment.time_limit() * 7 / 8).await;
+        fixture.end(event).await;
+    };
+    // The store may have given up by then.
+    let _ = tokio::join!(store.create(fresh_id(), &record), recovering);
+    Ok(fixture.afterwards().await)
 }
 
 /// A store that opens a connection for each call that it gave up locks everybody out of the server.

@@ -14,7 +14,7 @@ use session_core::{SystemClock, Timeouts};
 use super::fixture::{Fixture, Unsupported};
 use super::linked;
 use super::maintenance::{
-    a_client_that_vanishes, a_switchover_in_steps, commits_that_hang_for_long,
+    a_client_that_vanishes, a_switchover_in_steps, commits_that_hang_for_long, one_late_reply,
 };
 use super::proxy::Traffic;
 use super::responses::Seen;
@@ -40,6 +40,7 @@ pub struct Situation {
     name: &'static str,
     title: &'static str,
     run: for<'a> fn(&'a mut Fixture) -> BoxFuture<'a, ScenarioResult>,
+    ends_with_failover: bool,
 }
 
 macro_rules! scenarios {
@@ -48,6 +49,7 @@ macro_rules! scenarios {
             name: concat!("surroundings_", stringify!($name)),
             title: $title,
             run: |fixture| $name(fixture).boxed(),
+            ends_with_failover: false,
         }),*]
     };
 }
@@ -75,6 +77,9 @@ const ALL: &[Situation] = scenarios![
     changes_held_past_the_expiry: "a change is under way for so long that its session expires",
     an_unreadable_session: "somebody else's session is damaged",
 ];
+
+/// Disturbances that do no harm unless a fail-over follows.
+const LATENT: &[Situation] = scenarios![one_late_reply: "one reply comes just before the timeout"];
 
 /// Load balancers, firewalls and NAT drop connections that are idle for some minutes.
 async fn connections_forgotten_while_idle(fixture: &mut Fixture) -> ScenarioResult {
@@ -348,6 +353,18 @@ impl Situation {
         ALL
     }
 
+    /// The scenarios again, each followed by a planned fail-over: a store that has recovered from
+    /// one fault must still follow its server. [`Suite`](crate::Suite) does not run these.
+    pub fn all_before_a_failover() -> impl Iterator<Item = Self> {
+        let scenarios = LATENT.iter().chain(ALL);
+        // Behind a pooler, it is the pooler that has to follow.
+        let direct = scenarios.filter(|scenario| scenario.name != "surroundings_a_pooler");
+        direct.map(|scenario| Self {
+            ends_with_failover: true,
+            ..*scenario
+        })
+    }
+
     /// The name, which begins with `surroundings_`.
     #[must_use]
     pub const fn name(&self) -> &'static str {
@@ -381,7 +398,13 @@ impl Situation {
             .expect("a scenario needs a runtime");
         let running = async {
             let mut fixture = Fixture::open(Box::new(start().await)).await;
-            (self.run)(&mut fixture).await
+            let mut seen = (self.run)(&mut fixture).await?;
+            if self.ends_with_failover {
+                fixture.start_over().await;
+                let failover = a_planned_failover(&mut fixture).await?;
+                seen.afterwards = seen.afterwards.worse(failover.afterwards);
+            }
+            Ok(seen)
         };
         let result = runtime.block_on(AssertUnwindSafe(running).catch_unwind());
         // What still runs on other threads is not waited for.

@@ -43,6 +43,8 @@ mod sharded;
 mod support;
 mod switchovers;
 mod table;
+#[path = "../stores/tier.rs"]
+mod tier;
 mod user;
 
 use std::process::ExitCode;

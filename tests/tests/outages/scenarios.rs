@@ -2,6 +2,8 @@
 //!
 //! `<store>::<scenario>` compares the outcomes. `timing::<store>::<scenario>` compares the waits
 //! too, and needs an idle machine. With `SESSION_TEST_WRITE=1`, it writes the cell instead.
+//!
+//! `then_a_failover::<store>::<scenario>` adds a fail-over. Most of these wait for a release.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +13,7 @@ use session_conformance::{Outcome, Seen, Situation, Surroundings};
 use third_party_store::postgres::connections;
 
 use crate::environments::{cluster, mysql, postgres, redis, sqlite};
+use crate::tier::Tier;
 use crate::{GENEROUS, MIXED, table};
 
 type Store = fn(Run) -> Result<Seen, Outcome>;
@@ -31,8 +34,13 @@ const STORES: [(&str, Store); 6] = [
     }),
 ];
 
+const SENTINEL: (&str, Store) = ("sentinel", |run| run.on(redis::Environment::with_sentinel));
+
+const LATE_REPLY: &str = "surroundings_one_late_reply";
+
 /// The scenarios that wait for the timeout.
-const HANGING: [&str; 4] = [
+const HANGING: [&str; 5] = [
+    LATE_REPLY,
     "surroundings_a_frozen_server",
     "surroundings_hung_changes",
     "surroundings_commits_that_hang_for_long",
@@ -41,7 +49,7 @@ const HANGING: [&str; 4] = [
 
 pub(crate) fn trials() -> Vec<Trial> {
     let mut trials = Vec::new();
-    for scenario in Situation::all() {
+    for &scenario in Situation::all() {
         for (column, (name, store)) in STORES.into_iter().enumerate() {
             let name = format!("{name}::{}", scenario.name());
             let check = |timed| move || Run { scenario, timed }.check(store, column);
@@ -52,12 +60,38 @@ pub(crate) fn trials() -> Vec<Trial> {
             trials.push(Trial::test(name, check(false)));
         }
     }
+    trials.extend(before_a_failover());
+    trials
+}
+
+fn before_a_failover() -> Vec<Trial> {
+    const NAME: &str = "then_a_failover";
+    // A file has no fail-over.
+    let stores = (1..table::COLUMNS).map(|column| (column, STORES[column]));
+    let mut trials = Vec::new();
+    for (column, (name, store)) in stores.chain([(1, SENTINEL)]) {
+        for scenario in Situation::all_before_a_failover() {
+            let is_due = scenario.name() == LATE_REPLY || Tier::Release.runs(NAME);
+            let cannot_happen = table::compare(scenario.title(), column, "–", false).is_ok();
+            if is_due && !cannot_happen {
+                let name = format!("{NAME}::{name}::{}", scenario.name());
+                trials.push(Trial::test(name, move || {
+                    let seen = store(Run {
+                        scenario,
+                        timed: false,
+                    });
+                    seen.map(drop)
+                        .map_err(|outcome| format!("{outcome:?}").into())
+                }));
+            }
+        }
+    }
     trials
 }
 
 #[derive(Clone, Copy)]
 struct Run {
-    scenario: &'static Situation,
+    scenario: Situation,
     /// The waits are judged, too.
     timed: bool,
 }

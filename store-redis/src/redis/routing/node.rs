@@ -35,8 +35,8 @@ struct Current(Mutex<Option<Arc<Connection>>>);
 #[derive(Debug)]
 pub(crate) enum Locator {
     Address(Address),
-    /// The sentinels know its address. They are asked for each new connection, and while it is
-    /// open.
+    /// The sentinels know its address. They are asked for each new connection, and while it
+    /// exists.
     Sentinels(Sentinels),
 }
 
@@ -102,11 +102,13 @@ impl Node {
 
 /// After `SENTINEL FAILOVER`, the old master accepts writes for ten more seconds, and loses them.
 /// So not even the calls that are in flight may succeed.
+///
+/// It watches for as long as the connection exists: a late reply opens one again that was given up.
 async fn close_when_replaced(connection: Weak<Connection>, locator: Arc<Locator>) {
     loop {
         sleep(SENTINEL_INTERVAL).await;
         let master = locator.address().await;
-        let Some(connection) = connection.upgrade().filter(|it| it.is_open()) else {
+        let Some(connection) = connection.upgrade() else {
             return;
         };
         if master.is_ok_and(|master| master != *connection.address()) {

@@ -22,6 +22,7 @@ pub(crate) struct Environment {
 /// A node on a thread of its own, as on another machine.
 struct Node {
     port: u16,
+    store: ClusterStore,
     runtime: tokio::runtime::Handle,
     end: Option<tokio::sync::oneshot::Sender<()>>,
     thread: Option<std::thread::JoinHandle<()>>,
@@ -46,13 +47,16 @@ impl Node {
             runtime.block_on(async {
                 let node = builder.start().await.unwrap();
                 node.ready().await;
-                give.send(tokio::runtime::Handle::current()).unwrap();
+                give.send((node, tokio::runtime::Handle::current()))
+                    .unwrap();
                 let _ = ended.await;
             });
         });
+        let (store, runtime) = given.recv().unwrap();
         Self {
             port,
-            runtime: given.recv().unwrap(),
+            store,
+            runtime,
             end: Some(end),
             thread: Some(thread),
         }
@@ -118,6 +122,15 @@ impl session_conformance::Surroundings for Environment {
                 let starting =
                     tokio::task::spawn_blocking(move || Node::start(&name, "one", port, &[seed]));
                 self.others[0] = starting.await.ok();
+            }
+            Event::FailOver => {
+                let (name, seed) = (self.name.clone(), second.port);
+                let port = test_servers::free_port();
+                let start = move || Node::start(&name, &format!("at-{port}"), port, &[seed]);
+                let next = tokio::task::spawn_blocking(start).await.unwrap();
+                // It reports the nodes that the scenario has dropped without a goodbye.
+                let _ = first.store.clone().leave().await;
+                self.others[0] = Some(next);
             }
             _ => return false,
         }

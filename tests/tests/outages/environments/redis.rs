@@ -1,4 +1,4 @@
-//! One Redis, with a user of its own for the store.
+//! One Redis, with a user of its own for the store, and perhaps a sentinel.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,10 +8,12 @@ use parking_lot::Mutex;
 use session_conformance::Event;
 use session_core::store::{SessionId, SharedStore, StoreError};
 use store_redis::RedisStore;
-use test_servers::{RedisServer, until};
+use test_servers::{RedisSentinel, RedisServer, until};
 
 pub(crate) struct Environment {
     server: RedisServer,
+    /// If there is one, faults of the network hit the connections to it.
+    sentinel: Option<RedisServer>,
     /// Servers that were the master, and copies.
     others: Vec<RedisServer>,
     password: Arc<Mutex<String>>,
@@ -19,7 +21,14 @@ pub(crate) struct Environment {
 }
 
 fn start() -> RedisServer {
-    RedisServer::start(&["--appendonly", "yes", "--appendfsync", "always"])
+    RedisServer::start(&[
+        "--appendonly",
+        "yes",
+        "--appendfsync",
+        "always",
+        "--repl-diskless-sync-delay",
+        "0",
+    ])
 }
 
 fn command(server: &RedisServer, words: &[&str]) {
@@ -52,9 +61,36 @@ impl Environment {
         make_user(&server, "first");
         Self {
             server,
+            sentinel: None,
             others: Vec::new(),
             password: Arc::new(Mutex::new("first".to_owned())),
             limit,
+        }
+    }
+
+    pub(crate) async fn with_sentinel(limit: Duration) -> Self {
+        let mut this = Self::start(limit).await;
+        this.sentinel = Some(RedisSentinel::single(&this.server));
+        this
+    }
+
+    /// The old master takes writes for ten more seconds.
+    async fn fail_over_by_sentinel(&mut self) {
+        let sentinel = self.sentinel.as_ref().unwrap();
+        // An earlier master must not be chosen.
+        self.others.clear();
+        let next = follower(self.server.port(), &self.password.lock());
+        // Or it would find the replica only after ten seconds.
+        assert_eq!(sentinel.ask(&["SENTINEL", "RESET", "main"]), "1");
+        assert!(until(
+            || sentinel.ask(&["SENTINEL", "FAILOVER", "main"]) == "OK"
+        ));
+        let master = || sentinel.ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "main"]);
+        assert!(until(|| master().ends_with(&format!("\n{}", next.port()))));
+        self.others.push(std::mem::replace(&mut self.server, next));
+        // The second that docs/outages.md grants, in many turns of the runtime.
+        for _ in 0..100 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 
@@ -74,12 +110,16 @@ impl Environment {
 #[async_trait]
 impl session_conformance::Surroundings for Environment {
     fn port(&self) -> u16 {
-        self.server.port()
+        self.sentinel.as_ref().unwrap_or(&self.server).port()
     }
 
     async fn open(&self, port: u16) -> Result<SharedStore, StoreError> {
         let password = Arc::clone(&self.password);
-        let builder = RedisStore::builder(&format!("redis://app@127.0.0.1:{port}/"));
+        let is_backup = self.others.iter().any(|other| other.port() == port);
+        let builder = RedisStore::builder(&match self.sentinel {
+            Some(_) if !is_backup => format!("redis-sentinel://app@127.0.0.1:{port}/main"),
+            _ => format!("redis://app@127.0.0.1:{port}/"),
+        });
         let builder = builder.password_from(move || {
             let password = password.lock().clone();
             async { Ok(password) }
@@ -104,6 +144,7 @@ impl session_conformance::Surroundings for Environment {
                 self.server.restart();
                 make_user(&self.server, &self.password.lock());
             }
+            Event::FailOver if self.sentinel.is_some() => self.fail_over_by_sentinel().await,
             Event::FailOver => self.fail_over(),
             Event::NewPassword => {
                 "second".clone_into(&mut self.password.lock());
