@@ -40,11 +40,13 @@ impl FeedListener {
     pub(crate) async fn start(
         server: PostgresServer,
         channel: String,
+        may_change_settings: bool,
         timeout: Duration,
     ) -> Result<Self, StoreError> {
         let channel = Channel {
             server,
             name: channel,
+            may_change_settings,
             timeout,
         };
         let listener = channel.listen().await?;
@@ -73,6 +75,7 @@ impl Drop for FeedListener {
 struct Channel {
     server: PostgresServer,
     name: String,
+    may_change_settings: bool,
     timeout: Duration,
 }
 
@@ -91,8 +94,9 @@ impl Channel {
             let mut listener = PgListener::connect_with(&pool).await?;
             listener.eager_reconnect(false);
             // The feed may be silent for longer than the server keeps an idle connection.
-            let keep = sqlx::query("SET idle_session_timeout = 0");
-            keep.execute(&mut listener).await?;
+            if self.may_change_settings {
+                listener.execute("SET idle_session_timeout = 0").await?;
+            }
             listener.listen(&self.name).await?;
             Ok(listener)
         };

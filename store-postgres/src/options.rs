@@ -18,7 +18,7 @@ use crate::sql::call::Connections;
 use crate::sql::driver::{PostgresDriver, STANDBY};
 use crate::sql::migrate;
 use crate::sql::names::Names;
-use crate::sql::pooler;
+use crate::sql::pooler::{self, Pooling};
 use crate::sql::server::PostgresServer;
 use crate::sql::statements::Statements;
 use crate::store::{PostgresStore, Shared};
@@ -271,27 +271,24 @@ impl PostgresStoreBuilder {
     /// UTF-8; if the server is a standby; or if there is a transaction pooler and
     /// [`through_transaction_pooler`](Self::through_transaction_pooler) was not called.
     /// `Unavailable`.
-    pub async fn connect(self) -> Result<PostgresStore, StoreError> {
+    pub async fn connect(mut self) -> Result<PostgresStore, StoreError> {
         let names = self.names()?;
-        if self.has_feed && self.listen_server.is_none() && !self.prepares_sessions {
-            return Err(refused(
-                "a transaction pooler does not pass notifications on: call `listen_on` or `without_feed`, \
-                    or give store-url `listen=URL` or `feed=off`",
-            ));
-        }
+        self.check_feed()?;
+        let timeout = self.facts.time_limit;
         // What would fail on the first visitor fails here, with a sentence that says what to do.
         let check = async {
             let options = self.server.options().map_err(unapplied)?;
-            pooler::check(&options, self.prepares_sessions).await?;
+            self.prepares_sessions =
+                pooler::check(&options, self.prepares_sessions, timeout).await?;
             let mut connection = self.direct().await?;
             let sharding = &self.facts.sharding;
             migrate::check(&mut connection, &names, sharding, migrate::ADDITIONS).await?;
             check_server(&mut connection, &names, self.prepares_sessions).await
         };
-        tokio::time::timeout(self.facts.time_limit, check)
+        tokio::time::timeout(timeout, check)
             .await
             .unwrap_or_else(|_| Err(Failure::timed_out(Applied::No)))?;
-        let timeout = self.facts.time_limit;
+        self.check_feed()?;
         let driver = PostgresDriver {
             server: self.server.clone(),
             timeout,
@@ -304,7 +301,9 @@ impl PostgresStoreBuilder {
         let (feed, channel) = if self.has_feed {
             let server = self.listen_server.as_ref().unwrap_or(&self.server);
             let channel = names.channel();
-            let feed = FeedListener::start(server.clone(), channel.clone(), timeout).await?;
+            let is_own = self.feed_keeps_its_connection().await;
+            let feed =
+                FeedListener::start(server.clone(), channel.clone(), is_own, timeout).await?;
             (feed, Some(channel))
         } else {
             (FeedListener::off(), None)
@@ -325,6 +324,30 @@ impl PostgresStoreBuilder {
             lists: Semaphore::new((self.connections / 2).clamp(1, Semaphore::MAX_PERMITS)),
             channel,
         })))
+    }
+
+    fn check_feed(&self) -> Result<(), StoreError> {
+        if self.has_feed && self.listen_server.is_none() && !self.prepares_sessions {
+            return Err(refused(
+                "a transaction pooler does not pass notifications on: call `listen_on` or `without_feed`, \
+                    or give store-url `listen=URL` or `feed=off`",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Errors are left to the feed, which needs one connection fewer than this check.
+    async fn feed_keeps_its_connection(&self) -> bool {
+        let Some(server) = &self.listen_server else {
+            return self.prepares_sessions;
+        };
+        let timeout = self.facts.time_limit;
+        let detecting = async { pooler::detect(&server.options()?, timeout).await };
+        let pooling = tokio::time::timeout(timeout, detecting).await;
+        if matches!(pooling, Ok(Ok(Pooling::Transaction | Pooling::Unknown))) {
+            tracing::warn!("the feed loses notifications: `listen_on` needs a direct connection");
+        }
+        matches!(pooling, Ok(Ok(Pooling::Session)))
     }
 
     async fn direct(&self) -> Result<PgConnection, StoreError> {

@@ -1,33 +1,53 @@
 //! Detection of poolers that use another connection for each transaction.
+//!
+//! Settings stay on such a pooler's connections, where they would cancel other clients' queries. So
+//! the store sets nothing without proof that its connections are its own.
 
-use session_core::store::StoreError;
-use sqlx::postgres::PgConnectOptions;
-use sqlx::{ConnectOptions as _, Executor as _, PgConnection};
+use std::time::Duration;
+
+use session_core::store::{SessionId, Shard, StoreError};
+use sqlx::postgres::{PgConnectOptions, PgListener, PgPoolOptions};
+use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _, PgConnection, PgExecutor, Row as _};
 
 use crate::error::{POOLER_ADVICE, refused, unapplied};
 
-const SETTING: &str = "SET session_store.is_kept = 'yes'";
-const IS_KEPT: &str = "SELECT current_setting('session_store.is_kept', true) = 'yes'";
+const ADVICE: &str = "call `through_transaction_pooler`, or give store-url `pooler=transaction`";
 
 /// The codes of errors about prepared statements that are missing, or that another client created.
 const MIXED_UP: [&str; 2] = ["26000", "42P05"];
 
-/// Refuses a pooler that loses prepared statements between transactions. If the store changes
-/// settings of its connections, also refuses one that loses settings, because they would reach
-/// other clients' connections.
+/// Whether a client keeps its connection to the server between transactions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pooling {
+    /// It does: there is no pooler, or one in session mode.
+    Session,
+    /// It does not.
+    Transaction,
+    /// There is proof of neither.
+    Unknown,
+}
+
+/// Returns whether the store may change the settings of its connections. Refuses a transaction
+/// pooler that it was not told about, or that loses prepared statements.
 pub(crate) async fn check(
     options: &PgConnectOptions,
-    prepares_sessions: bool,
-) -> Result<(), StoreError> {
-    let error = match keeps_settings(options, prepares_sessions).await {
-        Ok(is_kept) if is_kept || !prepares_sessions => return Ok(()),
-        Ok(_) => {
-            return Err(refused(
-                "a pooler uses another connection for each transaction: call \
-                 `through_transaction_pooler`, or give store-url `pooler=transaction`",
-            ));
+    wants_settings: bool,
+    timeout: Duration,
+) -> Result<bool, StoreError> {
+    if wants_settings {
+        match detect(options, timeout).await.map_err(unapplied)? {
+            Pooling::Session => return Ok(true),
+            Pooling::Transaction => {
+                let why = "a pooler uses another connection for each transaction";
+                return Err(refused(format!("{why}: {ADVICE}")));
+            }
+            Pooling::Unknown => tracing::warn!(
+                "the store sets no timeouts on its connections, because a pooler may share them: {ADVICE}"
+            ),
         }
-        Err(error) => error,
+    }
+    let Err(error) = reuse_statement(options).await else {
+        return Ok(false);
     };
     let code = error.as_database_error().and_then(|error| error.code());
     if code.is_some_and(|code| MIXED_UP.contains(&&*code)) {
@@ -37,27 +57,68 @@ pub(crate) async fn check(
     }
 }
 
-/// Returns whether a connection keeps its settings between transactions.
-///
-/// A pooler hands out the server connection that was used last. So a transaction on a second
-/// connection takes it away from the first one, if there is a pooler, and the settings are gone.
-async fn keeps_settings(
+/// Tries two connections, and changes no setting of either.
+pub(crate) async fn detect(
     options: &PgConnectOptions,
-    prepares_sessions: bool,
-) -> Result<bool, sqlx::Error> {
-    let mut first = options.connect().await?;
-    let mut second = options.connect().await?;
-    if prepares_sessions {
-        first.execute(SETTING).await?;
-    }
-    is_kept(&mut first).await?;
-    second.execute("BEGIN").await?;
-    let kept = is_kept(&mut first).await;
-    second.execute("ROLLBACK").await?;
-    kept
+    timeout: Duration,
+) -> Result<Pooling, sqlx::Error> {
+    let mut sender = options.connect().await?;
+    // sqlx only listens on connections of a pool.
+    let pool = PgPoolOptions::new().connect_lazy_with(options.clone());
+    let listener = PgListener::connect_with(&pool).await?;
+    let pooling = probe(&mut sender, listener, timeout).await;
+    // The server may grant few connections.
+    pool.close().await;
+    pooling
 }
 
-async fn is_kept(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
-    let kept: Option<bool> = sqlx::query_scalar(IS_KEPT).fetch_one(connection).await?;
-    Ok(kept.unwrap_or(false))
+async fn probe(
+    sender: &mut PgConnection,
+    mut listener: PgListener,
+    timeout: Duration,
+) -> Result<Pooling, sqlx::Error> {
+    // This order exposes both last-in-first-out and round robin. But other clients, or several
+    // poolers behind one address, can make the server's processes look right.
+    let (first, second) = (process(&mut *sender).await?, process(&mut listener).await?);
+    if first == second
+        || process(&mut listener).await? != second
+        || process(&mut *sender).await? != first
+    {
+        return Ok(Pooling::Transaction);
+    }
+    // The proof: a notification reaches an idle client only if it still has its connection.
+    let channel = format!("probe_{}", SessionId::generate(Shard::random()));
+    match listener.listen(&channel).await {
+        // Standbys and some proxies refuse it.
+        Err(sqlx::Error::Database(_)) => return Ok(Pooling::Unknown),
+        listening => listening?,
+    }
+    sender
+        .execute(AssertSqlSafe(format!("NOTIFY {channel}")))
+        .await?;
+    Ok(
+        match tokio::time::timeout(timeout / 4, listener.recv()).await {
+            Ok(Ok(notification)) if notification.channel() == channel => Pooling::Session,
+            _ => Pooling::Unknown,
+        },
+    )
+}
+
+async fn process(connection: impl PgExecutor<'_>) -> Result<i32, sqlx::Error> {
+    connection
+        .fetch_one("SELECT pg_backend_pid()")
+        .await?
+        .try_get(0)
+}
+
+/// Executes a prepared statement again, while a second client holds the server connection that a
+/// pooler has probably prepared it on.
+async fn reuse_statement(options: &PgConnectOptions) -> Result<(), sqlx::Error> {
+    let mut first = options.connect().await?;
+    let mut second = options.connect().await?;
+    sqlx::query("SELECT 1").execute(&mut first).await?;
+    second.execute("BEGIN").await?;
+    let reused = sqlx::query("SELECT 1").execute(&mut first).await;
+    second.execute("ROLLBACK").await?;
+    reused.map(drop)
 }

@@ -15,6 +15,7 @@ mod feed;
 mod locks;
 mod migration;
 mod outages;
+mod poolers;
 mod privileges;
 mod scale;
 mod support;

@@ -53,7 +53,8 @@ impl Pooler {
         );
         directory.write("pgbouncer.ini", &file)?;
         let command = [&*program.to_string_lossy(), "pgbouncer.ini"].map(str::to_owned);
-        let process = Process::start(directory, "TERM", &command)?;
+        // After `TERM`, newer versions wait for their clients.
+        let process = Process::start(directory, "KILL", &command)?;
         if until(|| TcpStream::connect(("127.0.0.1", port)).is_ok()) {
             Ok(Self {
                 _process: process,
@@ -62,6 +63,12 @@ impl Pooler {
         } else {
             Err(format!("PgBouncer does not listen: {}", process.log()))
         }
+    }
+
+    /// The port that it listens on.
+    #[must_use]
+    pub const fn port(&self) -> u16 {
+        self.port
     }
 
     /// The URL to connect to, as the superuser.
