@@ -35,7 +35,8 @@ enum Command {
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    match run(CommandLine::parse_from(arguments())).await {
+    let parsed = CommandLine::try_parse_from(arguments());
+    match run(parsed.unwrap_or_else(|error| redacted(error).exit())).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             // Nothing more can be done if standard error is closed.
@@ -52,6 +53,25 @@ fn arguments() -> impl Iterator<Item = OsString> {
     arguments
         .filter(move |it| !is_separator(it))
         .map(|(_, argument)| argument)
+}
+
+/// clap quotes an argument that it does not expect, which may be a key, or a URL with a password.
+fn redacted(mut error: clap::Error) -> clap::Error {
+    use clap::error::{ContextKind, ContextValue};
+
+    for kind in [
+        ContextKind::InvalidArg,
+        ContextKind::InvalidSubcommand,
+        ContextKind::InvalidValue,
+    ] {
+        if let Some(ContextValue::String(text)) = error.get(kind)
+            && (text.len() >= 60 || text.contains(['@', '=']))
+        {
+            error.insert(kind, ContextValue::String("…".to_owned()));
+            error.insert(ContextKind::Suggested, ContextValue::None);
+        }
+    }
+    error
 }
 
 async fn run(command_line: CommandLine) -> Result<(), Box<dyn Error + Send + Sync>> {

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fs;
 use std::path::Path;
 
-use session_core::store::Shard;
+use session_core::store::{Shard, redact_pem};
 use session_core::{SessionId, Sessions};
 use session_token::{Secret, SigningKey, Tokens};
 
@@ -55,8 +55,10 @@ pub(crate) fn open(
 }
 
 fn read_key(path: &Path) -> Result<SigningKey, String> {
-    let pem = fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    SigningKey::from_pem(&pem).map_err(|error| format!("{}: {error}", path.display()))
+    let pem = fs::read_to_string(path)
+        .map_err(|error| format!("{}: {error}", redact_pem(&path.to_string_lossy())))?;
+    SigningKey::from_pem(&pem)
+        .map_err(|error| format!("{}: {error}", redact_pem(&path.to_string_lossy())))
 }
 
 /// Returns a random value for `--token-secret`.

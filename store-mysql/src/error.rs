@@ -4,7 +4,7 @@ use std::io;
 
 use session_core::store::database::{Failure, Overtaken};
 use session_core::store::pool::ConnectError;
-use session_core::store::{ErrorKind, StoreError};
+use session_core::store::{ErrorKind, StoreError, redact_pem};
 use sqlx::mysql::MySqlDatabaseError;
 
 /// The store's name in errors, logs and metrics.
@@ -52,7 +52,16 @@ pub(crate) fn of_connecting(error: sqlx::Error) -> ConnectError {
     };
     ConnectError {
         is_too_many: matches!(number(&error), Some(1040 | 1203 | 1226)),
-        error: StoreError::new(NAME, kind).because(error),
+        error: StoreError::new(NAME, kind).because(redacted(error)),
+    }
+}
+
+/// sqlx quotes the keys and certificates that it cannot read.
+fn redacted(error: sqlx::Error) -> sqlx::Error {
+    let text = error.to_string();
+    match redact_pem(&text) {
+        shown if shown == text => error,
+        placeholder => sqlx::Error::Tls(placeholder.into()),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-use session_core::store::{Applied, ErrorKind, StoreError};
+use session_core::store::{Applied, ErrorKind, StoreError, redact_pem};
 use sqlx::error::DatabaseError;
 
 /// The store's name in errors, logs and metrics.
@@ -35,7 +35,7 @@ impl Failure {
                 "42P05" => POOLER_ADVICE.into(),
                 code => format!("{} (SQLSTATE {code})", reported.message()).into(),
             },
-            None => match error {
+            None => match redacted(error) {
                 // The driver would repeat what the kind already says.
                 sqlx::Error::Configuration(why) => why,
                 error => error.into(),
@@ -108,6 +108,15 @@ pub(crate) fn refused(why: impl Into<Box<dyn Error + Send + Sync>>) -> StoreErro
 /// The error for a reply that no statement of this store can have.
 pub(crate) fn unexpected_reply() -> StoreError {
     StoreError::new(NAME, ErrorKind::Corrupt).because("unexpected reply from the server")
+}
+
+/// sqlx quotes the keys and certificates that it cannot read.
+fn redacted(error: sqlx::Error) -> sqlx::Error {
+    let text = error.to_string();
+    match redact_pem(&text) {
+        shown if shown == text => error,
+        placeholder => sqlx::Error::Tls(placeholder.into()),
+    }
 }
 
 fn with(error: StoreError, applied: Applied) -> StoreError {

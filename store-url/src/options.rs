@@ -31,10 +31,20 @@ pub(crate) fn take(url: &str, names: &[&str]) -> (String, Vec<(String, String)>)
     (rest, taken)
 }
 
+/// Describes a wrong value. After a damaged `&` it includes the next option, perhaps a password.
+pub(crate) fn invalid(name: &str, text: &str, expected: &str) -> String {
+    let shown = if text.contains(['=', '@']) {
+        "…"
+    } else {
+        text
+    };
+    format!("{name}={shown}: expected {expected}")
+}
+
 /// Reads a number above 0.
 pub(crate) fn number(name: &str, text: &str) -> Result<usize, String> {
     let number = text.parse().ok().filter(|number| *number > 0);
-    number.ok_or_else(|| format!("{name}={text}: expected a number above 0"))
+    number.ok_or_else(|| invalid(name, text, "a number above 0"))
 }
 
 /// Reads a duration above 0.
@@ -47,7 +57,7 @@ pub(crate) fn number(name: &str, text: &str) -> Result<usize, String> {
 pub(crate) fn duration(name: &str, text: &str) -> Result<std::time::Duration, String> {
     match humantime::parse_duration(text) {
         Ok(time) if !time.is_zero() => Ok(time),
-        _ => Err(format!("{name}={text}: expected a time such as 500ms")),
+        _ => Err(invalid(name, text, "a time such as 500ms")),
     }
 }
 
@@ -56,7 +66,7 @@ pub(crate) fn duration(name: &str, text: &str) -> Result<std::time::Duration, St
 pub(crate) fn either(name: &str, text: &str, [yes, no]: [&str; 2]) -> Result<bool, String> {
     match text == yes || text == no {
         true => Ok(text == yes),
-        false => Err(format!("{name}={text}: expected {yes} or {no}")),
+        false => Err(invalid(name, text, &format!("{yes} or {no}"))),
     }
 }
 

@@ -6,7 +6,7 @@ use std::fs;
 use session_core::StoreError;
 use store_redis::{RedisStore, RedisStoreBuilder};
 
-use crate::options::{duration, either, take};
+use crate::options::{duration, either, invalid, take};
 use crate::target::refused;
 
 const OPTIONS: &[&str] = &[
@@ -81,7 +81,7 @@ fn apply_option(
         "limit" => builder.time_limit(duration(name, value)?),
         "feed" if either(name, value, ["off", "on"])? => builder.without_feed(),
         "replicas_ack" => {
-            let wrong = |_| format!("{name}={value}: expected a number");
+            let wrong = |_| invalid(name, value, "a number");
             builder.replicas_ack(value.parse().map_err(wrong)?)
         }
         "allow_eviction" => builder.allow_eviction(value),

@@ -51,8 +51,10 @@ impl Target {
             "cluster" => (Kind::Cluster, name),
             "redis" | "rediss" | "redis-cluster" | "rediss-cluster" | "redis-sentinel"
             | "rediss-sentinel" | "valkey" | "valkeys" | "unix" => (Kind::Redis, &*scheme),
-            // This may be a host, or a user name with a password after the colon.
-            _ if !rest.is_empty() && !rest.starts_with("//") => {
+            // This may be a host, other settings, or a user with a password after the colon.
+            _ if !rest.is_empty() && !rest.starts_with("//")
+                || scheme.contains(['=', '@', ' ']) =>
+            {
                 return Err(refused(format!(
                     "the URL does not begin with a scheme: the accepted forms are {EXPECTED}"
                 )));

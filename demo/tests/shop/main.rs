@@ -26,6 +26,7 @@ mod monitoring;
 mod pages;
 mod people;
 mod process;
+mod secrets;
 mod shared_storage;
 #[path = "../support/mod.rs"]
 mod support;

@@ -35,7 +35,7 @@ mod exit {
 /// Runs the command.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::try_parse().unwrap_or_else(|error| redacted(error).exit());
     // Prints warnings, such as one about a session that cannot be read and is left out. Those of
     // the stores are only about connections, and errors report these.
     tracing_subscriber::fmt()
@@ -65,6 +65,25 @@ pub fn main() -> ExitCode {
     };
     print::error(&why);
     ExitCode::from(code)
+}
+
+/// clap quotes an argument that it does not expect, which may be a URL with a password.
+fn redacted(mut error: clap::Error) -> clap::Error {
+    use clap::error::{ContextKind, ContextValue};
+
+    for kind in [
+        ContextKind::InvalidArg,
+        ContextKind::InvalidSubcommand,
+        ContextKind::InvalidValue,
+    ] {
+        if let Some(ContextValue::String(text)) = error.get(kind)
+            && text.contains(['@', '='])
+        {
+            error.insert(kind, ContextValue::String("…".to_owned()));
+            error.insert(ContextKind::Suggested, ContextValue::None);
+        }
+    }
+    error
 }
 
 async fn run(arguments: Arguments) -> Result<(), Failure> {

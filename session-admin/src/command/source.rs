@@ -86,12 +86,7 @@ impl Source {
             Self::Application(path) => {
                 let stream = tokio::net::UnixStream::connect(path)
                     .await
-                    .map_err(|error| {
-                        Failure::Store(format!(
-                            "no application listens at {}: {error}",
-                            path.display()
-                        ))
-                    })?;
+                    .map_err(|error| not_listening(path, &error))?;
                 tokio::spawn(async move {
                     let failed = relay(stream, &request, &to).await.err();
                     let why = failed.map_or("it stopped".to_owned(), |error| error.to_string());
@@ -112,6 +107,18 @@ impl Replies {
         let next = next.map_err(|_| Failure::Store("timed out waiting for a reply".to_owned()))?;
         next.ok_or_else(|| Failure::Store("there is no reply".to_owned()))
     }
+}
+
+/// `app:password@host` is no path, but the login of a user named `app`, so it is not repeated.
+#[cfg(unix)]
+fn not_listening(path: &std::path::Path, error: &std::io::Error) -> Failure {
+    let path = path.to_string_lossy();
+    Failure::Store(match path.contains('@') {
+        true => format!(
+            "no application listens at this path: {error}. The URL of a store needs a scheme: {ACCEPTED}"
+        ),
+        false => format!("no application listens at {path}: {error}"),
+    })
 }
 
 /// Sends the request to an application, and passes its replies on.

@@ -40,6 +40,24 @@ fn usage_errors_say_how_to_correct_them() {
 }
 
 #[test]
+fn a_password_in_the_wrong_place_is_not_printed() {
+    let url = "mysql://app:hunter2@127.0.0.1/shop";
+    for (store, arguments) in [
+        // Go's form, for a user named `app`.
+        ("app:hunter2@tcp(127.0.0.1:3306)/shop", &["count"][..]),
+        ("app:hunter2@127.0.0.1/shop", &["count"]),
+        ("sqlite:a.db", &[url, "count"]),
+        ("sqlite:a.db", &["count", url]),
+        ("sqlite:a.db", &["show", url]),
+        ("host=127.0.0.1", &["password=hunter2", "count"]),
+    ] {
+        let refused = run(store, arguments);
+        assert!(!refused.stderr.contains("hunter2"), "{}", refused.stderr);
+        assert_ne!(refused.code, 0);
+    }
+}
+
+#[test]
 fn a_file_of_another_program_is_left_as_it_is() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("other.db");

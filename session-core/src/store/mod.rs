@@ -48,6 +48,7 @@ mod outcome;
 #[doc(hidden)]
 pub mod pool;
 pub mod record;
+mod redact;
 #[doc(hidden)]
 pub mod rules;
 #[doc(hidden)]
@@ -69,6 +70,7 @@ pub use outcome::{
     ApplyOutcome, CreateOutcome, Ended, Freshness, LoadOutcome, Remember, SignInOutcome,
 };
 pub use record::{NewRecord, REMEMBERED, Record, Refusal};
+pub use redact::redact_pem;
 pub use sign_in_limit::admit;
 pub use state_machine::StateMachine;
 pub use status::{Figure, Status, StoreStatus};

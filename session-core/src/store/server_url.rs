@@ -19,7 +19,11 @@ pub fn fault(url: &str, scheme: &str) -> Option<String> {
     // The part before the first colon is then taken for the host, and the rest for the port.
     let port = host.rsplit(':').next().unwrap_or_default();
     let is_port = port.parse::<u16>().is_ok() || !host.contains(':') || host.ends_with([']', ':']);
-    if is_port {
+    if is_port && has_stray_password(path) {
+        problem(
+            "the URL has a password inside another part: write ? before the first option, and & between options",
+        )
+    } else if is_port {
         None
     } else if path.contains('@') {
         problem(
@@ -28,6 +32,18 @@ pub fn fault(url: &str, scheme: &str) -> Option<String> {
     } else {
         problem("the port in the URL is not a number up to 65535")
     }
+}
+
+/// Returns whether a password has become part of a name, which the server would quote in its error.
+fn has_stray_password(after_host: &str) -> bool {
+    let (database, query) = after_host.split_once('?').unwrap_or((after_host, ""));
+    let options = query.split('&').filter_map(|option| option.split_once('='));
+    let names = options
+        .filter(|(option, _)| plain(option) != "password")
+        .map(|(_, value)| value);
+    names
+        .chain([database])
+        .any(|name| plain(name).contains("password=") || name.contains("://") && name.contains('@'))
 }
 
 /// Passes each of the decoded `options` of `url` to `apply`, which refuses it or returns the mode

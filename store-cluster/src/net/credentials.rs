@@ -1,7 +1,7 @@
 //! Certificates, by which the nodes of a cluster authenticate each other.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use session_core::Timestamp;
+use session_core::store::redact_pem;
 
 /// The interval at which certificate files are checked for changes.
 pub(crate) const RELOAD: Duration = Duration::from_secs(5);
@@ -87,7 +88,7 @@ impl Credentials {
     }
 }
 
-async fn read_file(path: &std::path::Path) -> Result<Arc<[u8]>, Unusable> {
+async fn read_file(path: &Path) -> Result<Arc<[u8]>, Unusable> {
     let read = async {
         if tokio::fs::metadata(path).await?.len() > MAX_PEM {
             return Err(std::io::ErrorKind::FileTooLarge.into());
@@ -95,9 +96,13 @@ async fn read_file(path: &std::path::Path) -> Result<Arc<[u8]>, Unusable> {
         tokio::fs::read(path).await
     };
     read.await.map(Into::into).map_err(|source| Unusable::File {
-        path: path.into(),
+        path: redacted(path),
         source,
     })
+}
+
+fn redacted(path: &Path) -> PathBuf {
+    redact_pem(&path.to_string_lossy()).into()
 }
 
 /// Shows the paths, never a key.
@@ -106,9 +111,9 @@ impl fmt::Debug for Credentials {
         let mut shown = f.debug_struct("Credentials");
         if let Source::Files(paths) = &self.0 {
             shown
-                .field("authority", &paths.authority)
-                .field("chain", &paths.chain)
-                .field("key", &paths.key);
+                .field("authority", &redacted(&paths.authority))
+                .field("chain", &redacted(&paths.chain))
+                .field("key", &redacted(&paths.key));
         }
         shown.finish_non_exhaustive()
     }
@@ -124,8 +129,9 @@ pub(crate) enum Unusable {
     },
     #[error("the {0} contains no certificate")]
     Empty(&'static str),
-    #[error("the {0} is not valid PEM")]
-    Pem(&'static str, #[source] rustls::pki_types::pem::Error),
+    /// Without the parser's error, which quotes the file.
+    #[error("the {0} is not valid PEM: check its line breaks and its encoding")]
+    Pem(&'static str),
     #[error("the certificates cannot be used")]
     Tls(#[from] rustls::Error),
     #[error("the authority's certificate cannot be used")]
@@ -164,8 +170,8 @@ impl Tls {
         for certificate in chain.iter().take(1) {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
-        let key = PrivateKeyDer::from_pem_slice(&bundle.key)
-            .map_err(|error| Unusable::Pem("node's key", error))?;
+        let key =
+            PrivateKeyDer::from_pem_slice(&bundle.key).map_err(|_| Unusable::Pem("node's key"))?;
         // Use the provider of the process if the application has installed one.
         let provider = CryptoProvider::get_default()
             .cloned()
@@ -215,7 +221,7 @@ impl Tls {
 
 fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Unusable> {
     let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let read = read.map_err(|error| Unusable::Pem(what, error))?;
+    let read = read.map_err(|_| Unusable::Pem(what))?;
     if read.is_empty() {
         return Err(Unusable::Empty(what));
     }

@@ -1,8 +1,12 @@
 //! The URL of a server. sqlx drops the options that it does not know, even those that demand TLS.
 
+use std::{env, fs};
+
 use session_core::store::server_url::{self, plain};
 use sqlx::ConnectOptions as _;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
+use tracing::Dispatch;
+use tracing::subscriber::{NoSubscriber, with_default};
 use url::Url;
 
 /// Options that concern only the application's own client. [`crate::PostgresServer`] lists them.
@@ -35,10 +39,37 @@ pub(crate) fn parse(text: &str) -> Result<PgConnectOptions, String> {
         }
         Ok(mode)
     })?;
-    let options = PgConnectOptions::from_url(&url).map_err(|_| UNREADABLE)?;
+    let options = read_options(&url).map_err(|_| UNREADABLE)?;
     // Only `sslmode` overrules a stricter `PGSSLMODE`.
     let mode = mode.filter(|mode| has_mode || rank(*mode) > rank(options.get_ssl_mode()));
     Ok(mode.into_iter().fold(options, PgConnectOptions::ssl_mode))
+}
+
+/// sqlx logs a malformed line of the password file, with the password. It is silenced in that case.
+fn read_options(url: &Url) -> Result<PgConnectOptions, sqlx::Error> {
+    let files = [
+        env::var_os("PGPASSFILE").map(Into::into),
+        env::home_dir().map(|home| home.join(".pgpass")),
+    ];
+    let is_malformed = |line: &str| {
+        let fields = line.replace(r"\:", "").split(':').count();
+        fields < 5 && !line.trim().is_empty() && !line.starts_with('#')
+    };
+    // A pipe can be read only once.
+    let mut contents = files
+        .into_iter()
+        .flatten()
+        .filter(|file| file.is_file())
+        .flat_map(fs::read);
+    // A first subscriber would stop `tracing` from forwarding to the crate `log`, for good.
+    if tracing::dispatcher::get_default(Dispatch::is::<NoSubscriber>)
+        || url.password().is_some()
+        || !contents.any(|bytes| String::from_utf8_lossy(&bytes).lines().any(is_malformed))
+    {
+        return PgConnectOptions::from_url(url);
+    }
+    tracing::warn!("a line of the password file is not host:port:database:user:password");
+    with_default(NoSubscriber::default(), || PgConnectOptions::from_url(url))
 }
 
 /// The name under which sqlx gets an option, and the mode of TLS that it asks for.

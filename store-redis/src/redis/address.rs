@@ -48,6 +48,10 @@ impl Location {
             "redis-cluster" => ("cluster", false),
             "rediss-cluster" => ("cluster", true),
             "unix" | "redis+unix" | "valkey+unix" => ("unix", false),
+            // Other settings, or a login.
+            _ if scheme.contains(['=', '@', ':', ' ']) => {
+                return Err("it does not begin like redis://host".to_owned());
+            }
             _ => return Err(format!("its scheme {scheme} is unknown")),
         };
         // Such a character would end the part with the password, and the rest of it would show up

@@ -129,7 +129,17 @@ pub(crate) fn of_connecting(error: RedisError) -> StoreError {
         DriverKind::AuthenticationFailed | DriverKind::InvalidClientConfig => ErrorKind::Config,
         _ => refusal(&error).map_or(ErrorKind::Unavailable, |(_, kind)| kind),
     };
-    StoreError::new(NAME, kind).because(error)
+    StoreError::new(NAME, kind).because(without_password(error))
+}
+
+/// A server quotes the arguments of a command that it does not know.
+fn without_password(error: RedisError) -> RedisError {
+    match error.detail() {
+        Some(detail) if detail.contains("unknown command") && detail.contains("AUTH") => {
+            (error.kind(), "the server has no command AUTH").into()
+        }
+        _ => error,
+    }
 }
 
 /// Classifies an error while logging in and choosing the database. A server that has too many
@@ -140,7 +150,7 @@ pub(crate) fn of_login(error: RedisError) -> StoreError {
     let is_transient = is_lost || detail.contains("max number of clients");
     match is_transient {
         true => unavailable().because(error),
-        false => config().because(error),
+        false => config().because(without_password(error)),
     }
 }
 

@@ -92,7 +92,7 @@ impl Tls {
         let client = match &certificates.identity {
             Some((pem, key)) => {
                 let key = PrivateKeyDer::from_pem_slice(key);
-                let key = key.map_err(|error| config().because(error))?;
+                let key = key.map_err(|_| invalid_pem("the key"))?;
                 builder
                     .with_client_auth_cert(chain(pem)?, key)
                     .map_err(|error| config().because(error))?
@@ -164,6 +164,13 @@ fn chain(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, StoreError> {
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
         Ok(_) => Err(config().because("there is no certificate in the PEM text")),
-        Err(error) => Err(config().because(error)),
+        Err(_) => Err(invalid_pem("a certificate")),
     }
+}
+
+/// Leaves out the parser's error, which quotes the text.
+fn invalid_pem(what: &str) -> StoreError {
+    config().because(format!(
+        "{what} is not valid PEM: check its line breaks and its encoding"
+    ))
 }
