@@ -8,7 +8,7 @@ use session_core::store::commit::ServerClock;
 use session_core::store::pool::Pool;
 use session_core::store::wait::Turns;
 use session_core::store::{Applied, ClockSource, StoreError, StoreFacts};
-use sqlx::{PgConnection, SqlStr};
+use sqlx::{Executor as _, PgConnection, SqlStr};
 use tokio::sync::Semaphore;
 
 use crate::error::{Failure, NAME, refused, unapplied};
@@ -281,9 +281,13 @@ impl PostgresStoreBuilder {
             self.prepares_sessions =
                 pooler::check(&options, self.prepares_sessions, timeout).await?;
             let mut connection = self.direct().await?;
+            // A busy pooler may have passed by chance. Outside a transaction, it could execute
+            // another client's prepared statement, whose rows make sqlx panic.
+            connection.execute("BEGIN").await.map_err(unapplied)?;
             let sharding = &self.facts.sharding;
             migrate::check(&mut connection, &names, sharding, migrate::ADDITIONS).await?;
-            check_server(&mut connection, &names, self.prepares_sessions).await
+            check_server(&mut connection, &names, self.prepares_sessions).await?;
+            connection.execute("ROLLBACK").await.map_err(unapplied)
         };
         tokio::time::timeout(timeout, check)
             .await
