@@ -72,7 +72,7 @@ macro_rules! version {
             use futures_util::FutureExt;
             use http::Extensions;
             use parking_lot::Mutex;
-            use session_core::adapter::bridge::{Ending, Expiry, Mirror, OldSession};
+            use session_core::adapter::bridge::{Ending, Entries, Expiry, Mirror, OldSession};
             use session_core::{BoxError, SessionError, Timestamp};
             use $peer::session::{Id, Record};
             use $peer::session_store::{Error, Result as StoreResult};
@@ -282,7 +282,11 @@ macro_rules! version {
                         return self.mirror.sign_out().await;
                     }
                     if session.is_empty().await {
-                        return Ok(());
+                        // `cycle_id` makes a session without entries look like none.
+                        return match self.mirror.noted() {
+                            Some(Ending::Renew) => self.mirror.write(Entries::new(), None).await,
+                            Some(Ending::SignOut) | None => Ok(()),
+                        };
                     }
                     self.is_finishing.store(true, Relaxed);
                     // It fails only if this store does, which keeps the original error.
