@@ -115,6 +115,12 @@ impl Model<'_> {
             .or(self.owner_end(session))
     }
 
+    /// Whether the current server takes a credential for one of the current generation.
+    pub(crate) fn is_unrevoked(&self, c: CredentialNo) -> Truth {
+        self.as_seen(self.credentials[c].revoked, CACHE_BOUND)
+            .is_ahead(self.now)
+    }
+
     /// Whether the store accepts a credential, whatever has become of its users.
     pub(crate) fn is_stored(&self, c: CredentialNo) -> Truth {
         self.stored_end(c).is_ahead(self.now)

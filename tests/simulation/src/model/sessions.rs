@@ -247,7 +247,9 @@ impl Model<'_> {
             let is_found = self.is_live(s).max(Truth::Maybe);
             self.sign_out(replaced, happens.min(is_found), cause);
         }
-        self.end(s, happens, cause);
+        // E7.
+        let is_found = Truth::from(!self.sessions[s].is_abandoned).max(Truth::Maybe);
+        self.end(s, happens.min(is_found), cause);
     }
 
     /// Ends a session. Its end, and that of the sessions within it, must be reported (E27).

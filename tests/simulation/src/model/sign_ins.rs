@@ -19,6 +19,8 @@ pub(crate) struct Attempt {
     pub(crate) password: Option<u32>,
     /// Set if a one-time code completes it.
     pub(crate) has_code: bool,
+    /// Set if an earlier request with its ticket may have lost a reply of the store (E29).
+    pub(crate) was_retried: bool,
 }
 
 impl Attempt {
@@ -127,6 +129,7 @@ impl Model<'_> {
         self.unless_overlapping(is_revoked)
             .max(spans_a_step)
             .max(is_late)
+            .max(Truth::from(attempt.was_retried).perhaps())
     }
 
     /// Whether a session came of the code for a sign-in that was `pending`, and has begun no other.

@@ -17,9 +17,11 @@ impl Player<'_> {
             .opened
             .filter(|s| is_staff(s) && !self.is_token(reply.presented));
         let [_, in_person] = self.in_person(reply.opened);
+        // E22. An impersonation of somebody who was banned meanwhile ends with its first request.
+        let is_fresh = Truth::from(self.resumed.is_none()).max(Truth::Maybe);
         let unknown = (
             "unknown-user",
-            self.model.unless_overlapping(self.model.is_banned(user)),
+            is_fresh.min(self.model.is_banned(user).into()),
         );
         let refusals = [
             ("not-signed-in", staff.is_none().into()),

@@ -296,7 +296,9 @@ impl Player<'_> {
             // E8.
             let session = &model.sessions[other];
             let is_certain = model.counts(other) && (session.is_presented || session.has_tokens);
-            let is_valid = model.owner_end(other).is_ahead(model.now);
+            // E22.
+            let is_stale = Truth::from(self.resumed.is_some()).perhaps();
+            let is_valid = model.owner_end(other).is_ahead(model.now).max(is_stale);
             Truth::from(own.contains(&other))
                 .min(Truth::from(is_certain).max(Truth::Maybe))
                 .min(is_valid)

@@ -247,7 +247,7 @@ impl Player<'_> {
         );
         // Without its proof, a cookie counts for nothing. But the request may have failed after it.
         let presented = presented.filter(|_| match is_proven {
-            Truth::Maybe => has_session || outcome == Outcome::Failed,
+            Truth::Maybe => has_session || seen.is_none() && outcome == Outcome::Failed,
             is_proven => is_proven == Truth::Yes,
         });
         if let (Some(s), Some(bound)) = (of_cookie, &exchange.bound) {
@@ -286,6 +286,9 @@ impl Player<'_> {
             true => self.model.check_opened(presented, seen.as_ref())?,
             false => None,
         };
+        if let Some(s) = opened.filter(|_| !was_held) {
+            self.model.sessions[s].unmoved = None;
+        }
         if let Some(c) = presented {
             let asks = Truth::from(!is_unread).max(Truth::Maybe);
             let s = self.model.credentials[c].session;

@@ -210,6 +210,7 @@ impl Player<'_> {
             storage: self.server.settings.storage,
             password: None,
             has_code: false,
+            was_retried: false,
         }
     }
 

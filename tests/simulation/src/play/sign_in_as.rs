@@ -155,6 +155,10 @@ impl Player<'_> {
             Ok(user)
         };
         let reply = self.request(attempt.device, Route::Post, handler).await?;
+        let has_failed = self.world.network.has_failed();
+        if let Some(pending) = &mut self.client(attempt.device).pending {
+            pending.attempt.was_retried |= is_right && has_failed;
+        }
         let is_theirs = reply.value.is_none_or(|it| it == attempt.login.user());
         ensure!(is_theirs, "a code is verified against another user");
 

@@ -56,7 +56,14 @@ impl Player<'_> {
             attempt.began = self.model.now;
         }
         let created = reply.value.as_ref().map(|(_, id)| self.model.create(*id));
-        self.finish(attempt, &reply.outcome, None, created)?;
+        let outcome = match reply.outcome {
+            // A sign-out has come between the sign-in and its tokens.
+            Outcome::Refused(refusal) if matches!(refusal.as_str(), "ended" | "not-signed-in") => {
+                Outcome::Refused("revoked".to_owned())
+            }
+            outcome => outcome,
+        };
+        self.finish(attempt, &outcome, None, created)?;
         if let (Some(s), Some((grant, _))) = (created, reply.value) {
             let end = self.model.end_of(s, None);
             let delivery = self.grant(s, end, grant, false)?;
@@ -132,7 +139,7 @@ impl Player<'_> {
             model.check_verdict(token, happens == Truth::Yes)?;
         }
         let is_reached = model.owner_end(s).is_ahead(model.now).max(Truth::Maybe);
-        model.authenticate(s, Truth::Yes);
+        model.authenticate(s, model.is_unrevoked(token));
         // Nobody can tell the owner of a used token from a thief, so the session ends for both.
         let is_reused = !model.credentials[token].end.is_ahead(model.now);
         let is_reused = is_reused

@@ -23,7 +23,7 @@ impl Player<'_> {
         let reply = self.request(BLANK, Route::Post, handler).await?;
         let model = &mut self.model;
         let happens = reply.expect("a link", &[("not-signed-in", !model.is_newest(c))])?;
-        model.authenticate(token.session, Truth::Yes);
+        model.authenticate(token.session, model.is_unrevoked(c));
         model.touch(token.session, happens.perhaps());
         self.link_issued(token.session, reply.value, happens);
         Ok(())
@@ -104,7 +104,9 @@ impl Player<'_> {
     fn link_opened(&mut self, link: CredentialNo, reply: &Reply<()>) -> Checked {
         let happens = reply.expect("a web view", &[("invalid-code", Truth::Maybe)])?;
         let (phone, model) = (self.model.credentials[link].session, &mut self.model);
-        if happens != Truth::Maybe {
+        // The request may itself have ended the link's session, which its own has replaced.
+        let was_valid = model.last_moment(link).sure_until >= model.now.earliest;
+        if happens == Truth::No || happens == Truth::Yes && !was_valid {
             model.check_verdict(link, happens == Truth::Yes)?;
         }
         let is_read = Truth::from(happens != Truth::Maybe).max(Truth::Maybe);
