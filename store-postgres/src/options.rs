@@ -292,7 +292,6 @@ impl PostgresStoreBuilder {
         tokio::time::timeout(timeout, check)
             .await
             .unwrap_or_else(|_| Err(Failure::timed_out(Applied::No)))?;
-        self.check_feed()?;
         let driver = PostgresDriver {
             server: self.server.clone(),
             timeout,

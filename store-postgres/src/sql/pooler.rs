@@ -16,7 +16,10 @@ const ADVICE: &str = "call `through_transaction_pooler`, or give store-url `pool
 /// The codes of errors about prepared statements that are missing, or that another client created.
 const MIXED_UP: [&str; 2] = ["26000", "42P05"];
 
-/// Whether a client keeps its connection to the server between transactions.
+/// The number of further looks at both connections if no notification arrives.
+const TRIALS: usize = 8;
+
+/// The result of testing whether a client keeps its server connection between transactions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pooling {
     /// It does: there is no pooler, or one in session mode.
@@ -96,12 +99,17 @@ async fn probe(
     sender
         .execute(AssertSqlSafe(format!("NOTIFY {channel}")))
         .await?;
-    Ok(
-        match tokio::time::timeout(timeout / 4, listener.recv()).await {
-            Ok(Ok(notification)) if notification.channel() == channel => Pooling::Session,
-            _ => Pooling::Unknown,
-        },
-    )
+    let received = tokio::time::timeout(timeout / 4, listener.recv()).await;
+    if matches!(received, Ok(Ok(notification)) if notification.channel() == channel) {
+        return Ok(Pooling::Session);
+    }
+    // A busy pooler does not look right by chance for long.
+    for _ in 0..TRIALS {
+        if process(&mut listener).await? != second || process(&mut *sender).await? != first {
+            return Ok(Pooling::Transaction);
+        }
+    }
+    Ok(Pooling::Unknown)
 }
 
 async fn process(connection: impl PgExecutor<'_>) -> Result<i32, sqlx::Error> {

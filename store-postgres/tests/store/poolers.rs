@@ -95,15 +95,11 @@ async fn transaction_poolers_behind_a_load_balancer_get_no_settings() {
         }
     });
     let builder = schema.builder_at(url).time_limit(Duration::from_secs(20));
-    let store = builder.clone().without_feed().connect().await.unwrap();
+    let store = builder.connect().await.unwrap();
     visitor(&store).await.unwrap();
     for pooler in &poolers {
         assert_has_no_settings(pooler).await;
     }
-    assert_eq!(
-        builder.connect().await.unwrap_err().kind(),
-        ErrorKind::Config
-    );
 }
 
 #[tokio::test]
