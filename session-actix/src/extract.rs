@@ -21,12 +21,21 @@ use crate::{SessionRejection, head};
 pub(crate) struct Opened {
     pub(crate) transport: Arc<Transport>,
     /// Shared with the middleware: a clone of the handle would outlive every commit.
-    pub(crate) session: Rc<SessionHandle>,
+    pub(crate) session: Rc<SharedSession>,
     pub(crate) credential: Option<Credential>,
     /// Sends the response before any handler is called. actix-web turns each error of an extractor
     /// into `None` if a handler takes an `Option`, and an unreachable store must not look
     /// like a user who is signed out.
     pub(crate) interrupt: Cell<Option<oneshot::Sender<ServiceResponse>>>,
+}
+
+/// A request's session, as the middleware and the extractors share it.
+#[derive(Deref)]
+pub(crate) struct SharedSession {
+    #[deref]
+    pub(crate) handle: SessionHandle,
+    /// Set once the caching headers are decided, unless they cover a later use of the session.
+    pub(crate) is_closed: Cell<bool>,
 }
 
 pub(crate) fn opened(request: &HttpRequest) -> Option<Ref<'_, Opened>> {
@@ -39,8 +48,7 @@ pub(crate) fn transport_of(request: &HttpRequest) -> Arc<Transport> {
 }
 
 /// The session of the request, with all methods of a [`SessionHandle`]. Extracting it loads
-/// nothing. It is rejected, with 500, only if the route has no
-/// [`SessionMiddleware`](crate::SessionMiddleware).
+/// nothing. It is rejected, with 500, only outside a [`SessionMiddleware`](crate::SessionMiddleware).
 #[derive(Clone, Debug, Deref)]
 pub struct Session(pub SessionHandle);
 
@@ -50,8 +58,10 @@ impl FromRequest for Session {
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         ready(match opened(request) {
-            Some(opened) => Ok(Self(SessionHandle::clone(&opened.session))),
-            None => Err(head::without_middleware().into()),
+            Some(opened) if !opened.session.is_closed.get() => {
+                Ok(Self(opened.session.handle.clone()))
+            }
+            _ => Err(head::without_middleware().into()),
         })
     }
 }

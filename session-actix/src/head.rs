@@ -12,6 +12,9 @@ use session_core::{SessionHandle, Sessions};
 use session_http::tokens::TokenEndpoint;
 use session_http::{Exchange, Problem, RequestHead, Transport};
 
+/// No browser sends as many different headers. A `HeaderMap` panics if it gets too large.
+const MAX_NAMES: usize = 4096;
+
 /// Takes note of a request without converting its headers, and returns its session.
 pub(crate) fn open<'t>(
     transport: &'t Arc<Transport>,
@@ -84,8 +87,9 @@ pub(crate) fn response(response: Response<String>) -> HttpResponse {
 
 /// Returns the problem of a route without a session, and logs it.
 pub(crate) fn without_middleware() -> Problem {
-    const REASON: &str = "there is no `SessionMiddleware` around this route. Add `.wrap(SessionMiddleware::new(sessions))` to \
-                          the `App`, or to a scope that the route is in";
+    const REASON: &str = "there is no `SessionMiddleware` around the code that asks for it. Add \
+        `.wrap(SessionMiddleware::new(sessions))` to the `App` or the scope, after the `.wrap` of \
+        every middleware and error handler that uses the session: the last one is the outermost";
     tracing::error!("a request needs its session, but {REASON}");
     Problem::INTERNAL.with_detail(REASON)
 }
@@ -100,12 +104,13 @@ pub(crate) fn headers<B>(response: &HttpResponse<B>) -> HeaderMap {
 }
 
 fn new_headers(headers: &old::HeaderMap) -> HeaderMap {
-    let mut copy = HeaderMap::try_with_capacity(headers.len_keys()).unwrap_or_default();
+    let mut copy = HeaderMap::with_capacity(headers.len_keys().min(MAX_NAMES));
     for (name, value) in headers {
         let name = HeaderName::from_bytes(name.as_str().as_bytes());
-        if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(value.as_bytes())) {
-            // Fails beyond 24,576 names, which no browser sends.
-            let _ = copy.try_append(name, value);
+        if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(value.as_bytes()))
+            && copy.keys_len() < MAX_NAMES
+        {
+            copy.append(name, value);
         }
     }
     copy
@@ -135,5 +140,15 @@ mod tests {
         }
         let count = |head: RequestHead<'_>| head.headers.get_all("x").into_iter().count();
         assert!(read(&request.to_http_request(), count) > 0);
+    }
+
+    #[test]
+    fn thousands_of_different_headers_cause_no_panic() {
+        let add = |request: TestRequest, n| request.append_header((format!("x-{n}"), "y"));
+        let request = (0..40_000).fold(TestRequest::default(), add);
+        assert_eq!(
+            read(&request.to_http_request(), |head| head.headers.len()),
+            MAX_NAMES
+        );
     }
 }

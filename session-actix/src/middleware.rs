@@ -3,20 +3,22 @@
 use std::cell::Cell;
 use std::future::{Ready, ready};
 use std::panic::AssertUnwindSafe;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use actix_web::body::{BodySize, BoxBody, MessageBody};
+use actix_web::body::{BodySize, BodyStream, BoxBody, MessageBody};
 use actix_web::dev::{Service, ServiceRequest, ServiceResponse, Transform, forward_ready};
-use actix_web::http::header::{ETAG, LAST_MODIFIED};
+use actix_web::http::header::{CACHE_CONTROL, ETAG, LAST_MODIFIED};
 use actix_web::{Error, HttpMessage, HttpResponse};
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
+use futures_util::stream::poll_fn;
 use session_core::{Client, SessionHandle, Sessions};
 use session_http::{Exchange, Inside, Problem, Transport};
 use tokio::sync::oneshot;
 
-use crate::extract::Opened;
+use crate::extract::{Opened, SharedSession};
 use crate::{AnsweredError, SessionRejection, head};
 
 /// Gives each request its session, and commits it before the head of the response.
@@ -52,7 +54,7 @@ impl SessionMiddleware {
     }
 
     /// The role of this middleware if there is another one around it, and the session of that one.
-    fn inside(&self, request: &ServiceRequest) -> Option<(Inside, Rc<SessionHandle>)> {
+    fn inside(&self, request: &ServiceRequest) -> Option<(Inside, Rc<SharedSession>)> {
         let extensions = request.extensions();
         let outer = extensions.get::<Opened>()?;
         let part = self
@@ -117,7 +119,10 @@ where
                     Err(problem) => Ok(request.into_response(head::response(problem.response()))),
                 };
             }
-            let session = Rc::new(session);
+            let session = Rc::new(SharedSession {
+                handle: session,
+                is_closed: Cell::new(false),
+            });
             let result = handle(&*inner, request, &of.transport, &exchange, &session).await;
             commit(result, &exchange, &session).await
         })
@@ -130,7 +135,7 @@ async fn handle<S, B>(
     request: ServiceRequest,
     transport: &Arc<Transport>,
     exchange: &Exchange<'_>,
-    session: &Rc<SessionHandle>,
+    session: &Rc<SharedSession>,
 ) -> Result<ServiceResponse, Error>
 where
     S: Service<ServiceRequest, Response = ServiceResponse<B>, Error = Error>,
@@ -172,13 +177,13 @@ where
 async fn commit(
     result: Result<ServiceResponse, Error>,
     exchange: &Exchange<'_>,
-    session: &SessionHandle,
+    session: &Rc<SharedSession>,
 ) -> Result<ServiceResponse, Error> {
     let error = match result {
         Ok(response) => {
             let (request, response) = response.into_parts();
             let response = complete(response, exchange, session).await;
-            return Ok(ServiceResponse::new(request, response));
+            return Ok(ServiceResponse::new(request, close(response, session)));
         }
         Err(error) => error,
     };
@@ -187,6 +192,7 @@ async fn commit(
     let parts = |it: &HttpResponse| (it.status(), it.body().size(), head::headers(it));
     let own = parts(&response);
     let response = complete(response, exchange, session).await;
+    let response = close(response, session);
     // Middleware further out may look for its type. But some errors give their response away when
     // first asked for it.
     if parts(&response) == own && parts(&error.error_response()) == own {
@@ -216,6 +222,31 @@ async fn complete(
             }
         }
     }
+}
+
+/// Takes the session from whoever still holds the request, unless the response may depend on it.
+///
+/// That is never assumed of an error: an outer error page may replace it, with all its headers.
+fn close(response: HttpResponse, session: &Rc<SharedSession>) -> HttpResponse {
+    let is_error = response.status().as_u16() >= 400;
+    let is_streamed = is_still_to_be_made(&response);
+    let is_private = (response.headers().get_all(CACHE_CONTROL))
+        .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
+        .any(|directive| matches!(directive.trim_ascii(), b"private" | b"no-store"));
+    session
+        .is_closed
+        .set(is_error || !(is_streamed || is_private));
+    if !(is_error && is_streamed) {
+        return response;
+    }
+    // A body that is being sent has not been replaced.
+    let session = Rc::clone(session);
+    response.map_body(|_, mut body| {
+        BoxBody::new(BodyStream::new(poll_fn(move |context| {
+            session.is_closed.set(false);
+            Pin::new(&mut body).poll_next(context)
+        })))
+    })
 }
 
 /// Returns `true` if the head knows neither the length nor the version of the body. Such a body may

@@ -1,0 +1,82 @@
+//! The session middleware beside actix-web's own, in both orders.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::convert::Infallible;
+
+use actix_web::body::MessageBody;
+use actix_web::dev::{ServiceRequest, ServiceResponse};
+use actix_web::middleware::{Next, from_fn};
+use actix_web::test::{TestRequest, call_and_read_body, call_service, init_service};
+use actix_web::web::{self, Bytes};
+use actix_web::{App, Error, FromRequest, HttpRequest, HttpResponse};
+use session_actix::{Session, SessionMiddleware, Sessions};
+use store_memory::MemoryStore;
+
+fn middleware() -> SessionMiddleware {
+    SessionMiddleware::new(Sessions::new(MemoryStore::new()))
+}
+
+/// Reads the session on the way out, as an error page with a navigation bar does.
+async fn read_late(
+    request: ServiceRequest,
+    next: Next<impl MessageBody + 'static>,
+) -> Result<ServiceResponse, Error> {
+    let response = next.call(request).await?;
+    Ok(match Session::extract(response.request()).await {
+        Ok(session) => {
+            session.subject().await.unwrap();
+            response.map_into_boxed_body()
+        }
+        Err(rejection) => response.error_response(rejection),
+    })
+}
+
+fn routes(app: &mut web::ServiceConfig) {
+    let personal = async |session: Session, status: web::Path<u16>| {
+        session.subject().await.unwrap();
+        HttpResponse::new(status.into_inner().try_into().unwrap())
+    };
+    let streamed = async |request: HttpRequest| {
+        HttpResponse::NotFound().streaming(futures_util::stream::once(async move {
+            let has_session = Session::extract(&request).await.is_ok();
+            Ok::<_, Infallible>(Bytes::from(has_session.to_string()))
+        }))
+    };
+    app.route("/plain", web::get().to(HttpResponse::Ok))
+        .route("/personal/{status}", web::get().to(personal))
+        .route("/streamed", web::get().to(streamed));
+}
+
+/// SECURITY 106
+#[actix_web::test]
+async fn a_middleware_that_reads_the_session_late_has_a_private_response_or_is_refused() {
+    let app = || App::new().configure(routes);
+    let inside = init_service(app().wrap(from_fn(read_late)).wrap(middleware())).await;
+    let outside = init_service(app().wrap(middleware()).wrap(from_fn(read_late))).await;
+    for (path, if_inside, if_outside) in [
+        ("/no/such.png", 404, 500),
+        ("/plain", 200, 500),
+        ("/personal/200", 200, 200),
+        ("/personal/404", 404, 500),
+        ("/streamed", 404, 500),
+    ] {
+        let request = || TestRequest::with_uri(path).to_request();
+        for (response, status) in [
+            (call_service(&inside, request()).await, if_inside),
+            (call_service(&outside, request()).await, if_outside),
+        ] {
+            assert_eq!(response.status(), status, "{path}");
+            if status != 500 {
+                assert_eq!(response.headers().get("cache-control").unwrap(), "private");
+            }
+        }
+    }
+}
+
+#[actix_web::test]
+async fn the_streamed_body_of_an_error_still_finds_the_session() {
+    let app = init_service(App::new().configure(routes).wrap(middleware())).await;
+    let request = TestRequest::with_uri("/streamed").to_request();
+    assert_eq!(call_and_read_body(&app, request).await, "true");
+}
