@@ -60,7 +60,7 @@ pub struct RedisStoreBuilder {
     passwords: Option<Passwords>,
     database: Option<u32>,
     sentinel_login: Option<(Option<Box<str>>, Box<str>)>,
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     certificates: crate::redis::connection::tls::Certificates,
     replicas: u32,
     evictions: Vec<Box<str>>,
@@ -106,7 +106,7 @@ impl RedisStoreBuilder {
             passwords: None,
             database: None,
             sentinel_login: None,
-            #[cfg(feature = "tls")]
+            #[cfg(feature = "tls-no-provider")]
             certificates: crate::redis::connection::tls::Certificates::default(),
             replicas: 0,
             evictions: Vec::new(),
@@ -185,14 +185,14 @@ impl RedisStoreBuilder {
     }
 
     /// Trusts these certificate authorities (PEM), instead of those of the operating system.
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     pub fn tls_roots(mut self, pem: &[u8]) -> Self {
         self.certificates.roots = Some(pem.into());
         self
     }
 
     /// Sets the client certificate, as a chain, and its key (both PEM).
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     pub fn tls_identity(mut self, chain: &[u8], key: &[u8]) -> Self {
         self.certificates.identity = Some((chain.into(), key.into()));
         self
@@ -201,7 +201,7 @@ impl RedisStoreBuilder {
     /// Expects this name in the certificates of all servers, whatever their addresses are. The
     /// nodes of a cluster name each other by IP address unless `cluster-preferred-endpoint-type`
     /// says otherwise, and certificates seldom have these addresses.
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     pub fn tls_server_name(mut self, name: &str) -> Self {
         self.certificates.server_name = Some(name.into());
         self
@@ -210,7 +210,7 @@ impl RedisStoreBuilder {
     /// Accepts every certificate, such as the self-signed ones of Heroku. Nobody who only listens
     /// can read the traffic, but whoever controls the network can pretend to be the server, and
     /// then has the password and all sessions. Use [`tls_roots`](Self::tls_roots) if you can.
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     pub fn tls_unverified(mut self) -> Self {
         self.certificates.is_unverified = true;
         self
@@ -303,7 +303,7 @@ impl RedisStoreBuilder {
         let connector = Connector {
             login: Connector::login(username, password, database),
             passwords: self.passwords.clone(),
-            #[cfg(feature = "tls")]
+            #[cfg(feature = "tls-no-provider")]
             tls: match location.tls {
                 true => Some(crate::redis::connection::tls::Tls::new(&self.certificates)?),
                 false if self.certificates.demand_tls() => {
@@ -319,7 +319,7 @@ impl RedisStoreBuilder {
             timeout: self.facts.time_limit / 2,
             acknowledged: self.acknowledged(),
         };
-        if location.tls && cfg!(not(feature = "tls")) {
+        if location.tls && cfg!(not(feature = "tls-no-provider")) {
             return Err(config().because("TLS needs the feature `tls` of store-redis"));
         }
         // Nothing is opened here: each server is connected to when it is first needed.

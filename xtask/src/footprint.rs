@@ -1,7 +1,6 @@
 //! The number of crates that sessions add to an application.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::time::Duration;
 
 use crate::process;
@@ -48,18 +47,7 @@ fn added(workspace: &Workspace) -> Result<Vec<String>, String> {
 
 /// The crates that an application with these dependencies is built of on this machine.
 fn crates(workspace: &Workspace, dependencies: &str) -> Result<BTreeSet<String>, String> {
-    let folder = workspace.target.join("footprint");
-    let sources = folder.join("src");
-    let manifest = folder.join("Cargo.toml");
-    let text = format!(
-        "[package]\nname = \"application\"\nedition = \"2024\"\n[workspace]\n[dependencies]{dependencies}"
-    );
-    fs::create_dir_all(&sources)
-        .and_then(|()| fs::write(sources.join("lib.rs"), ""))
-        .and_then(|()| fs::write(&manifest, text))
-        // The same versions as in this workspace.
-        .and_then(|()| fs::copy(workspace.root.join("Cargo.lock"), folder.join("Cargo.lock")))
-        .map_err(|error| format!("{}: {error}", folder.display()))?;
+    let manifest = workspace.application("footprint", dependencies)?;
     let mut command = workspace.cargo(&["tree", "--edges", "normal,build", "--prefix", "none"]);
     command.args(["--format", "{p}", "--quiet", "--manifest-path"]);
     command.arg(&manifest);

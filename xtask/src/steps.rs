@@ -11,8 +11,8 @@ use crate::tools::{
 };
 use crate::workspace::Workspace;
 use crate::{
-    checks, dependencies, footprint, fuzz, instructions, links, releases, rust_version, statements,
-    suites,
+    checks, dependencies, floors, footprint, fuzz, instructions, links, releases, rust_version,
+    statements, suites,
 };
 
 /// One step of `cargo xtask test`.
@@ -324,6 +324,15 @@ pub(crate) const STEPS: &[Step] = &[
         needs: &[],
         decisive: false,
         run: footprint::check,
+    },
+    Step {
+        name: "floors",
+        why: "the public crates compile with the oldest version of each dependency that they ask for",
+        tier: Tier::Ci,
+        stage: Stage::Background,
+        needs: &[],
+        decisive: false,
+        run: floors::check,
     },
     Step {
         name: "dependencies",

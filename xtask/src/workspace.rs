@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::env;
 use std::ffi::OsString;
+use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -71,6 +72,27 @@ impl Workspace {
     /// The folder of the tools that are installed for this checkout alone.
     pub(crate) fn tools(&self) -> PathBuf {
         self.target.join("tools")
+    }
+
+    /// Writes an empty application with these dependencies to `target/<name>`, and returns its
+    /// manifest. Cargo prefers the versions of this workspace for it.
+    ///
+    /// # Errors
+    ///
+    /// When the files cannot be written.
+    pub(crate) fn application(&self, name: &str, dependencies: &str) -> Result<PathBuf, String> {
+        let folder = self.target.join(name);
+        let manifest = folder.join("Cargo.toml");
+        let text = format!(
+            "[package]\nname = \"application\"\nedition = \"2024\"\n[workspace]\n\
+             [profile.dev]\ndebug = false\n[dependencies]\n{dependencies}"
+        );
+        fs::create_dir_all(folder.join("src"))
+            .and_then(|()| fs::write(folder.join("src/lib.rs"), ""))
+            .and_then(|()| fs::write(&manifest, text))
+            .and_then(|()| fs::copy(self.root.join("Cargo.lock"), folder.join("Cargo.lock")))
+            .map_err(|error| format!("{}: {error}", folder.display()))?;
+        Ok(manifest)
     }
 
     /// A call to cargo, from the root, with our tools at hand.

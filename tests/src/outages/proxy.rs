@@ -238,7 +238,11 @@ async fn forward(mut client: TcpStream, shared: Arc<Shared>) {
         Disconnect::Closed => {}
         Disconnect::Reset => {
             // Closing a socket with a linger of zero sends a reset instead of an orderly shutdown.
-            let _ = (client.set_zero_linger(), server.set_zero_linger());
+            #[allow(deprecated, reason = "a linger of zero does not block")]
+            let _ = (
+                client.set_linger(Some(Duration::ZERO)),
+                server.set_linger(Some(Duration::ZERO)),
+            );
         }
         // Both sockets stay open until the proxy ends.
         Disconnect::Dropped => std::future::pending().await,

@@ -172,7 +172,8 @@ impl LeavingUser {
             Ok(())
         };
         let changing = self.device.change(sessions, limit);
-        let (_, (seen, failure)) = tokio::join!(biased; changing, answer(limit, signing_out));
+        let (_, (seen, failure)) =
+            futures_util::future::join(changing, answer(limit, signing_out)).await;
         self.has_left = failure.is_none();
         seen
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
-use tokio::task::coop::unconstrained;
+use tokio::task::unconstrained;
 
 use super::entries::{Entries, difference};
 use super::settings::{Expiry, Settings};

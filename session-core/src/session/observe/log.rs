@@ -17,7 +17,7 @@ const MAX_CHARS: usize = 100;
 /// should look at.
 pub(crate) fn write(event: &Event) {
     let is_signed_in = event.subject.is_some();
-    macro_rules! line {
+    macro_rules! log {
         ($level:ident) => {{
             let name = |subject: &Subject| one_line(subject.as_str(), MAX_CHARS).into_owned();
             let (user, actor) = (event.subject.as_ref().map(name), event.actor.as_ref().map(name));
@@ -38,19 +38,19 @@ pub(crate) fn write(event: &Event) {
         EventKind::ReuseSuspected
         | EventKind::Unproven
         | EventKind::Unreadable
-        | EventKind::Destroyed(EndCause::ReuseSuspected) => line!(warn),
+        | EventKind::Destroyed(EndCause::ReuseSuspected) => log!(warn),
         EventKind::SignedIn
         | EventKind::Confirmed
         | EventKind::ActingBegan
         | EventKind::SignInRefused
-        | EventKind::WriteRefused => line!(info),
-        EventKind::Destroyed(EndCause::Replaced) if event.actor.is_none() => line!(debug),
+        | EventKind::WriteRefused => log!(info),
+        EventKind::Destroyed(EndCause::Replaced) if event.actor.is_none() => log!(debug),
         EventKind::Destroyed(_) | EventKind::Expired | EventKind::Adopted if is_signed_in => {
-            line!(info);
+            log!(info);
         }
         // A more detailed line is written where these happen.
         EventKind::CrossOriginRefused | EventKind::UnreadableEntry => {}
-        _ => line!(debug),
+        _ => log!(debug),
     }
 }
 

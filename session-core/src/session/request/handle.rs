@@ -234,7 +234,7 @@ impl SessionHandle {
             return Ok(());
         }
         // Otherwise a task that opens one session after another in memory would never yield.
-        tokio::task::coop::consume_budget().await;
+        tokio::task::consume_budget().await;
         let (opened, arrival) = (self.opened(), self.inner.arrival);
         if let Some(resolution) = opened.sessions.accept_now(&opened.presented, arrival) {
             return self.take_resolution(resolution);

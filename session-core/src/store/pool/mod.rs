@@ -16,10 +16,11 @@ mod unanswered;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::runtime::{self, Handle};
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::sleep;
@@ -144,7 +145,7 @@ struct Connection<D: Driver> {
     primaries: u64,
     check_at: Deadline,
     /// The runtime that opened it.
-    runtime: Option<runtime::Id>,
+    runtime: Option<ThreadId>,
     /// Closed when that runtime ends, and the connection with it.
     runtime_end: oneshot::Receiver<()>,
     _open: Arc<()>,
@@ -345,8 +346,11 @@ fn set_aside(slot: Slot) {
     });
 }
 
-fn runtime_id() -> Option<runtime::Id> {
-    Handle::try_current().ok().map(|runtime| runtime.id())
+/// Identifies a single-threaded runtime, whose connections stall while its thread is busy. tokio's
+/// own ids would need its version 1.49.
+fn runtime_id() -> Option<ThreadId> {
+    let flavor = Handle::try_current().ok()?.runtime_flavor();
+    (flavor == RuntimeFlavor::CurrentThread).then(|| thread::current().id())
 }
 
 impl<D: Driver> Clone for Pool<D> {

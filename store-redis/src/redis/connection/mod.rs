@@ -3,7 +3,7 @@
 pub(crate) mod in_use;
 mod pipeline;
 mod socket;
-#[cfg(feature = "tls")]
+#[cfg(feature = "tls-no-provider")]
 pub(crate) mod tls;
 
 use std::fmt;
@@ -42,7 +42,7 @@ pub(crate) struct Connector {
     pub(crate) login: RedisConnectionInfo,
     /// Set if the password of the login expires.
     pub(crate) passwords: Option<Passwords>,
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     pub(crate) tls: Option<tls::Tls>,
     pub(crate) is_cluster: bool,
     pub(crate) in_use: Arc<InUse>,
@@ -186,7 +186,7 @@ impl Connector {
         stream
             .set_nodelay(true)
             .map_err(|error| unavailable().because(error))?;
-        #[cfg(feature = "tls")]
+        #[cfg(feature = "tls-no-provider")]
         if let Some(tls) = &self.tls {
             return Ok(Box::new(tls.secure(&address.host, stream).await?));
         }
@@ -408,7 +408,7 @@ mod tests {
         let connector = Connector {
             login: Connector::login(None, None, 0),
             passwords: None,
-            #[cfg(feature = "tls")]
+            #[cfg(feature = "tls-no-provider")]
             tls: None,
             is_cluster: false,
             in_use: Arc::default(),

@@ -74,15 +74,23 @@ impl Tls {
             }
         }
         // The provider of the process, if the application has installed one.
-        let provider = CryptoProvider::get_default()
-            .cloned()
-            .unwrap_or_else(|| Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
-        let builder = ClientConfig::builder_with_provider(provider)
+        let provider = CryptoProvider::get_default().cloned();
+        #[cfg(feature = "tls")]
+        let provider =
+            provider.or_else(|| Some(rustls::crypto::aws_lc_rs::default_provider().into()));
+        let provider = provider.ok_or_else(|| {
+            config().because(
+                "TLS needs a crypto provider: call `install_default` on yours first, as in \
+                 `rustls::crypto::ring::default_provider().install_default()`, or turn on the \
+                 feature `tls` of store-redis",
+            )
+        })?;
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| config().because(error))?;
         // Some hosted servers have certificates that they signed themselves.
         let builder = if certificates.is_unverified {
-            let verifier = AnyCertificate(Arc::clone(builder.crypto_provider()));
+            let verifier = AnyCertificate(provider);
             builder
                 .dangerous()
                 .with_custom_certificate_verifier(Arc::new(verifier))
