@@ -18,6 +18,7 @@ macro_rules! pages {
         #[doc = files! {
             "backup-and-restore": "docs/on-call.md#backup-and-restore",
             "contract": "docs/contract.md",
+            "dependencies": "docs/dependencies.md",
             "lost-nodes": "docs/running-a-cluster.md#lost-nodes",
             "outages": "docs/outages.md",
             "postgres-hosted": "store-postgres/README.md#hosted-services-and-poolers",

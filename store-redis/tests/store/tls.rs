@@ -1,43 +1,14 @@
 //! Connections over TLS.
 
-use std::path::Path;
-
 use session_core::ErrorKind;
 use test_servers::{Authority, RedisServer};
 
 use crate::support::{builder_at, visitor};
 
-/// Makes the server listen over TLS, for clients with a certificate of `authority` alone.
-fn listen(server: &RedisServer, authority: &Authority, name: &str) -> String {
-    let port = test_servers::free_port().to_string();
-    let directory = server.ask(&["CONFIG", "GET", "dir"]);
-    let directory = Path::new(directory.lines().nth(1).unwrap());
-    let (certificate, key) = authority.issue(name);
-    let file = |name: &str, text: &str| {
-        let path = directory.join(name);
-        std::fs::write(&path, text).unwrap();
-        path.to_str().unwrap().to_owned()
-    };
-    let words = [
-        "CONFIG",
-        "SET",
-        "tls-cert-file",
-        &file("server.pem", &certificate),
-        "tls-key-file",
-        &file("server.key", &key),
-        "tls-ca-cert-file",
-        &file("authority.pem", &authority.pem()),
-        "tls-port",
-        &port,
-    ];
-    assert_eq!(server.ask(&words), "OK");
-    format!("rediss://127.0.0.1:{port}/")
-}
-
 #[tokio::test]
 async fn a_store_connects_with_mutual_tls() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
-    let url = listen(&server, &authority, "127.0.0.1");
+    let url = server.listen_with_tls(&authority, "127.0.0.1");
     let (chain, key) = authority.issue("store");
     let builder = builder_at(&url)
         .tls_roots(authority.pem().as_bytes())
@@ -48,7 +19,7 @@ async fn a_store_connects_with_mutual_tls() {
 #[tokio::test]
 async fn an_untrusted_certificate_is_refused() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
-    let url = listen(&server, &authority, "127.0.0.1");
+    let url = server.listen_with_tls(&authority, "127.0.0.1");
     let (chain, key) = authority.issue("store");
     let builder = builder_at(&url).tls_identity(chain.as_bytes(), key.as_bytes());
     let other = Authority::new();
@@ -61,7 +32,7 @@ async fn an_untrusted_certificate_is_refused() {
 #[tokio::test]
 async fn a_certificate_for_another_name_is_refused() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
-    let url = listen(&server, &authority, "somebody.example");
+    let url = server.listen_with_tls(&authority, "somebody.example");
     let (chain, key) = authority.issue("store");
     let builder = builder_at(&url)
         .tls_roots(authority.pem().as_bytes())
@@ -73,7 +44,7 @@ async fn a_certificate_for_another_name_is_refused() {
 #[tokio::test]
 async fn a_certificate_for_a_name_is_accepted_at_any_address_if_the_name_is_given() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
-    let url = listen(&server, &authority, "cache.example");
+    let url = server.listen_with_tls(&authority, "cache.example");
     let (chain, key) = authority.issue("store");
     let builder = builder_at(&url)
         .tls_identity(chain.as_bytes(), key.as_bytes())
@@ -88,7 +59,7 @@ async fn a_certificate_for_a_name_is_accepted_at_any_address_if_the_name_is_give
 #[tokio::test]
 async fn an_unknown_certificate_is_accepted_only_if_the_application_says_so() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
-    let url = listen(&server, &authority, "somebody.example");
+    let url = server.listen_with_tls(&authority, "somebody.example");
     let (chain, key) = authority.issue("store");
     let builder = builder_at(&url).tls_identity(chain.as_bytes(), key.as_bytes());
     assert!(builder.clone().connect().await.is_err());
@@ -98,7 +69,7 @@ async fn an_unknown_certificate_is_accepted_only_if_the_application_says_so() {
 #[tokio::test]
 async fn a_server_with_mutual_tls_refuses_a_client_without_a_certificate() {
     let (server, authority) = (RedisServer::start(&[]), Authority::new());
-    let url = listen(&server, &authority, "127.0.0.1");
+    let url = server.listen_with_tls(&authority, "127.0.0.1");
     let builder = builder_at(&url).tls_roots(authority.pem().as_bytes());
     assert!(builder.connect().await.is_err());
 }

@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use crate::process::{Directory, Process, on_free_port, until};
 use crate::resp::{ask, asked};
 use crate::server::{Kind, Server};
-use crate::{debian, images};
+use crate::{Authority, debian, free_port, images};
 
 /// The arguments for a server without persistence.
 const DEFAULTS: [&str; 4] = ["--save", "", "--appendonly", "no"];
@@ -126,6 +126,39 @@ impl RedisServer {
     #[must_use]
     pub fn ask(&self, words: &[&str]) -> String {
         asked(self.address(), words)
+    }
+
+    /// Makes the server listen over TLS, for clients with a certificate of `authority` alone.
+    /// Returns its URL.
+    ///
+    /// # Panics
+    ///
+    /// If it refuses.
+    #[must_use]
+    pub fn listen_with_tls(&self, authority: &Authority, name: &str) -> String {
+        let port = free_port().to_string();
+        let directory = self.ask(&["CONFIG", "GET", "dir"]);
+        let directory = Path::new(directory.lines().nth(1).expect("a folder"));
+        let (certificate, key) = authority.issue(name);
+        let file = |name: &str, text: &str| {
+            let path = directory.join(name);
+            std::fs::write(&path, text).expect("a file");
+            path.display().to_string()
+        };
+        let words = [
+            "CONFIG",
+            "SET",
+            "tls-cert-file",
+            &file("server.pem", &certificate),
+            "tls-key-file",
+            &file("server.key", &key),
+            "tls-ca-cert-file",
+            &file("authority.pem", &authority.pem()),
+            "tls-port",
+            &port,
+        ];
+        assert_eq!(self.ask(&words), "OK");
+        format!("rediss://127.0.0.1:{port}/")
     }
 
     /// Returns true if it answers, even if it only asks for a password.
