@@ -48,7 +48,8 @@ pub(crate) fn transport_of(request: &HttpRequest) -> Arc<Transport> {
 }
 
 /// The session of the request, with all methods of a [`SessionHandle`]. Extracting it loads
-/// nothing. It is rejected, with 500, only outside a [`SessionMiddleware`](crate::SessionMiddleware).
+/// nothing. It is rejected, with 500, only outside a
+/// [`SessionMiddleware`](crate::SessionMiddleware).
 #[derive(Clone, Debug, Deref)]
 pub struct Session(pub SessionHandle);
 

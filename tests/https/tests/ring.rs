@@ -56,7 +56,7 @@ fn an_application_on_ring_keeps_its_provider() {
         "{refused}"
     );
 
-    // PostgreSQL brings aws-lc. Its README has the text of the panic, and the line that prevents it.
+    // PostgreSQL brings aws-lc. Its README has the panic, and the line that prevents it.
     cargo("run --features postgres install postgres redis client").unwrap();
     let panic = cargo("run --features postgres client").unwrap_err();
     let readme = include_str!("../../../store-postgres/README.md");
