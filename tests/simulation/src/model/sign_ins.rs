@@ -219,7 +219,9 @@ impl Model<'_> {
         }
         for &s in evicted {
             let session = &self.sessions[s];
-            ensure!(session.user == Some(user), "the limit evicts another user");
+            // The same request may have adopted a session of another user.
+            let is_explained = session.user == Some(user) || session.end.cause == "the limit";
+            ensure!(is_explained, "the limit evicts another user");
             if self.counts(s) && Some(s) != replaces {
                 // E11.
                 let is_full = self.is_at_limit(user, replaces, None);
