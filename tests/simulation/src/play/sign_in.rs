@@ -244,7 +244,22 @@ impl Player<'_> {
             let outlived = self.model.credentials[c].session;
             self.model.sign_out(outlived, Truth::Maybe, "a sign-in");
         }
-        self.finish(attempt, &reply.outcome, reply.opened, reply.created)
+        // A slow request may have noticed that its cookie was revoked. It then replaces nothing.
+        let may_be_lost =
+            self.resumed.is_some() && reply.revoked.is_ahead(self.model.now) != Truth::Yes;
+        let Some(lost) = reply.opened.filter(|_| may_be_lost) else {
+            return self.finish(attempt, &reply.outcome, reply.opened, reply.created);
+        };
+        self.model.sign_out(lost, Truth::Maybe, "a sign-in");
+        let is_forgotten = self.model.is_remembered(lost)
+            && self.model.sessions[lost].user == Some(attempt.login.user())
+            && self.cookies.iter().any(|(_, max_age)| max_age.is_none());
+        let previous = reply.opened.filter(|_| !is_forgotten);
+        self.finish(attempt, &reply.outcome, previous, reply.created)?;
+        if let Some(s) = reply.created {
+            self.model.sessions[s].replaces = None;
+        }
+        Ok(())
     }
 
     /// Checks the outcome of a sign-in, and tells the model of the session that it `created`.
