@@ -250,6 +250,10 @@ impl Player<'_> {
             Truth::Maybe => has_session || seen.is_none() && outcome == Outcome::Failed,
             is_proven => is_proven == Truth::Yes,
         });
+        if let Some(s) = of_cookie.filter(|_| presented.is_none()) {
+            // Or it needed no proof yet, and its session was ended for the user's row.
+            self.model.authenticate(s, is_proven);
+        }
         if let (Some(s), Some(bound)) = (of_cookie, &exchange.bound) {
             let is_alone = has_session && !self.world.network.is_slow();
             self.model
