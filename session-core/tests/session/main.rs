@@ -22,6 +22,7 @@ mod everyday;
 mod factors;
 mod failing_store;
 mod first_use;
+mod gate;
 mod group_commit;
 mod impersonation;
 mod interleavings;
