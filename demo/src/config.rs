@@ -137,7 +137,7 @@ pub struct Config {
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = humantime::parse_duration)]
     pub token_life: Duration,
 
-    /// The time during which a refresh token that is sent again gets the same response. Defaults to
+    /// The time during which a refresh token that is sent again is still accepted. Defaults to
     /// 30s, and is at most a twentieth of --token-life.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     pub token_window: Option<Duration>,
