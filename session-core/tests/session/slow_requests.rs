@@ -113,3 +113,15 @@ async fn a_reset_during_the_wait_for_an_approval_refuses_the_sign_in() {
     db.set_password_hash("alice", "reset").await.unwrap();
     assert_fails!(attempt.unwrap().finish("otp").await, Revoked);
 }
+
+#[tokio::test]
+async fn a_request_that_has_noticed_the_revocation_of_its_cookie_still_signs_out() {
+    let world = World::new();
+    let mut jar = world.signed_in("alice").await;
+    let slow = world.request(&jar);
+    slow.subject().await.unwrap();
+    world.renew(&mut jar).await;
+    assert_fails!(slow.touch().await, Ended);
+    slow.sign_out().await.unwrap();
+    assert_eq!(world.who(&mut jar).await, None);
+}

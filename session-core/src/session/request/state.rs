@@ -269,9 +269,11 @@ impl State {
 
     /// Records that others ended a session: its pending edits are lost.
     pub(crate) fn mark_ended(&mut self, id: SessionId) {
-        if self.live().is_none_or(|live| live.id != id) {
+        let Some(live) = self.live().filter(|live| live.id == id) else {
             return;
-        }
+        };
+        // Perhaps only the credential was revoked, and then a sign-out still has something to end.
+        self.orphaned = Some((id, live.record.clone()));
         self.status = Status::Ended;
         self.pending = Change::new();
         self.cookie = CookieAction::Keep;

@@ -65,7 +65,7 @@ macro_rules! ensure {
 pub(crate) use ensure;
 
 pub(crate) struct Model<'a> {
-    setup: &'a Setup,
+    pub(crate) setup: &'a Setup,
     pub(crate) sessions: Vec<Session>,
     pub(crate) credentials: Vec<Credential>,
     revocations: Vec<Revocation>,

@@ -87,6 +87,13 @@ impl Player<'_> {
         if let (Some(previous), Some(seen)) = (reply.opened, &reply.seen) {
             for s in next {
                 sessions[s].notes.push((seen.note.clone(), End::NEVER));
+                if self.resumed.is_some() {
+                    // Its keep-alive may have brought it a newer note.
+                    let newer = sessions[previous].notes.clone().into_iter();
+                    sessions[s]
+                        .notes
+                        .extend(newer.map(|(note, _)| (note, End::NEVER)));
+                }
                 sessions[s].count = 0..=*sessions[previous].count.end();
             }
         }

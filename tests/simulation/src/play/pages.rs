@@ -15,7 +15,7 @@ use super::request::{Exchange, NOTE, Reply, Route};
 use super::{Player, pick};
 use crate::model::{Checked, CredentialNo, End, Form, Kind, Truth, ensure};
 use crate::moves::Device;
-use crate::setup::{MINUTE, SECOND};
+use crate::setup::{Feature, MINUTE, SECOND};
 use crate::story::Point;
 
 /// With four digits after it, this is a tilde and valid base64url, as encrypted values are.
@@ -157,7 +157,11 @@ impl Player<'_> {
         for exchange in self.at_once(seed, send).await {
             let tab = self.receive(exchange)?;
             self.expect_page("a refresh", &tab)?;
-            let has_token = is_stored && tab.opened.is_some() && tab.opened == reply.opened;
+            // E1: only a browser is sure to read its own write.
+            let may_be_stale =
+                self.is_token(tab.presented) && self.model.setup.has(Feature::Cached);
+            let has_token =
+                is_stored && !may_be_stale && tab.opened.is_some() && tab.opened == reply.opened;
             let is_fresh = |token: Option<u32>| token == Some(1) || (token.is_none() && !has_token);
             let is_excused = self.model.is_troubled;
             ensure!(
@@ -298,7 +302,10 @@ impl Player<'_> {
             let is_certain = model.counts(other) && (session.is_presented || session.has_tokens);
             // E22.
             let is_stale = Truth::from(self.resumed.is_some()).perhaps();
-            let is_valid = model.owner_end(other).is_ahead(model.now).max(is_stale);
+            let is_valid = match self.resumed {
+                Some(resumed) if resumed.is_disturbed => Truth::Maybe,
+                _ => model.owner_end(other).is_ahead(model.now).max(is_stale),
+            };
             Truth::from(own.contains(&other))
                 .min(Truth::from(is_certain).max(Truth::Maybe))
                 .min(is_valid)

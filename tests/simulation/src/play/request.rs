@@ -309,7 +309,9 @@ impl Player<'_> {
             ensure!(is_current, "a browser misses its own write", seen.note);
         }
         self.model.now = now;
-        let is_old = presented.map_or(Truth::No, |c| !self.model.works(c));
+        let is_old = exchange
+            .presented
+            .map_or(Truth::No, |c| !self.model.works(c));
         let is_replaced = presented.map_or(Truth::No, |c| !self.model.is_newest(c));
         let if_stale = [
             ("ended", is_old.perhaps()),

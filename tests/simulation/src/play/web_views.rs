@@ -105,7 +105,7 @@ impl Player<'_> {
         let happens = reply.expect("a web view", &[("invalid-code", Truth::Maybe)])?;
         let (phone, model) = (self.model.credentials[link].session, &mut self.model);
         // The request may itself have ended the link's session, which its own has replaced.
-        let was_valid = model.last_moment(link).sure_until >= model.now.earliest;
+        let was_valid = model.last_moment(link).gone_from >= model.now.earliest;
         if happens == Truth::No || happens == Truth::Yes && !was_valid {
             model.check_verdict(link, happens == Truth::Yes)?;
         }
