@@ -142,7 +142,8 @@ impl MySqlServer {
             command.push(format!("--{setting}"));
         }
         let server = Self {
-            process: Process::start(directory, "TERM", &command)?,
+            // MariaDB can hang on a TERM during its start, and its files are removed anyway.
+            process: Process::start(directory, "KILL", &command)?,
             port,
         };
         if until(|| server.is_ready()) {
