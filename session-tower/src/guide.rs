@@ -52,6 +52,7 @@ macro_rules! pages {
 
 pages! {
     tutorial: "../guide/tutorial.md",
+    session_data: "../guide/session-data.md",
     protected_routes: "../guide/protected-routes.md",
     signing_out: "../guide/signing-out.md",
     password_reset: "../guide/password-reset.md",
