@@ -31,6 +31,7 @@ pages! {
     IdentityProviders: "../docs/identity-providers.md",
     Encryption: "../docs/encryption.md",
     FromTowerSessions: "../docs/from-tower-sessions.md",
+    MoveToAnotherStore: "../docs/move-to-another-store.md",
     MovingIn: "../docs/moving-in.md",
     BoundCookies: "../docs/bound-cookies.md",
     ProviderTokens: "../docs/provider-tokens.md",
