@@ -58,9 +58,7 @@ impl SessionHandle {
     }
 
     pub(crate) fn signed_in(&self) -> Result<(Subject, Live), SessionError> {
-        let live = self
-            .state(|state| state.live().cloned())
-            .ok_or(SessionError::NotSignedIn)?;
+        let live = self.live().ok_or(SessionError::NotSignedIn)?;
         let subject = live.subject().ok_or(SessionError::NotSignedIn)?;
         Ok((Subject::new(subject)?, live))
     }

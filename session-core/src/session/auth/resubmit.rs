@@ -76,9 +76,7 @@ impl SessionHandle {
     /// Gives the request a [resubmitted](Self::resubmitted) session under one more secret, in one
     /// step with `change`.
     pub(super) async fn recover(&self, live: &Live, change: Change) -> Result<(), SessionError> {
-        if self.state(|state| state.committed) {
-            return Err(SessionError::Committed);
-        }
+        self.require_uncommitted()?;
         let secret = live.own.as_ref().map(SessionSecret::next);
         let (secret, newest) = secret
             .zip(live.record.slots().last())

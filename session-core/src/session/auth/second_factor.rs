@@ -299,7 +299,7 @@ impl SessionHandle {
                 && live.generation() != Generation::FIRST
                 && live.subject() != Some(ticket.subject().as_str())
         };
-        let live = self.loaded().ok();
+        let live = self.live();
         let ticket = ticket.filter(|ticket| {
             self.sessions().now() < self.expiry_of(ticket)
                 && !live.as_ref().is_some_and(|live| is_hidden(ticket, live))

@@ -211,9 +211,7 @@ impl SessionHandle {
     }
 
     async fn sign_in_now(&self, sign_in: SignIn) -> Result<(), SessionError> {
-        if self.state(|state| state.committed) {
-            return Err(SessionError::Committed);
-        }
+        self.require_uncommitted()?;
         let sessions = self.sessions();
         // Before the session exists, so that the provider can end it from its first moment on.
         let (ticket, mut logouts) = (&sign_in.proof, Vec::new());

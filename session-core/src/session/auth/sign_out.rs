@@ -82,8 +82,7 @@ impl SessionHandle {
             let max = session.sessions().shared.visitor_bytes;
             // Somebody who signs out during an impersonation may leave the browser to others: both
             // sessions end.
-            let is_impersonating =
-                session.state(|state| state.live().is_some_and(|it| it.actor().is_some()));
+            let is_impersonating = session.live().is_some_and(|it| it.actor().is_some());
             let known = session.state(|state| {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
                 let record = live.as_ref().map(|(_, record)| record);

@@ -21,7 +21,7 @@ use crate::token::SessionToken;
 
 impl SessionHandle {
     pub(super) async fn change_expiry(&self, expiry: Expiry) -> Result<(), SessionError> {
-        let Some(live) = self.state(|state| state.live().cloned()) else {
+        let Some(live) = self.live() else {
             return Ok(());
         };
         let now = self.sessions().now();

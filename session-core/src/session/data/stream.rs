@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::verdict::Status;
 use crate::session::stored::live::Live;
 use crate::store::Change;
 use crate::store::feed::FeedItem;
@@ -35,16 +34,8 @@ impl SessionHandle {
     pub async fn touch(&self) -> Result<(), SessionError> {
         self.load().await?;
         self.run_uncancellable(|session| async move {
-            let live = match session.state(|state| state.status.clone()) {
-                Status::Live(live) => live,
-                Status::Ended => return Err(SessionError::Ended),
-                Status::NotLoaded
-                | Status::AwaitingProof
-                | Status::Empty
-                | Status::Transient
-                | Status::Superseded => {
-                    return Ok(());
-                }
+            let Some(live) = session.live_unless_ended()? else {
+                return Ok(());
             };
             let mut change = Change::new().touch();
             change.set_presented(live.presented_secret());
@@ -78,7 +69,7 @@ impl SessionHandle {
         if self.load().await.is_err() {
             return;
         }
-        let Some(live) = self.state(|state| state.live().cloned()) else {
+        let Some(live) = self.live() else {
             return;
         };
         let concerns = |changed| changed == live.id || changed == live.device_id();

@@ -61,9 +61,7 @@ impl SessionHandle {
     }
 
     async fn impersonate_now(&self, user: Subject) -> Result<(), SessionError> {
-        if self.state(|state| state.committed) {
-            return Err(SessionError::Committed);
-        }
+        self.require_uncommitted()?;
         // What the impersonator wrote belongs to their own session.
         self.save_now().await?;
         let (impersonator, own) = self.signed_in_as_self()?;
@@ -149,11 +147,8 @@ impl SessionHandle {
     }
 
     async fn stop_impersonating_now(&self) -> Result<bool, SessionError> {
-        if self.state(|state| state.committed) {
-            return Err(SessionError::Committed);
-        }
-        let impersonation = self.state(|state| state.live().cloned());
-        let Some(impersonation) = impersonation.filter(|live| live.actor().is_some()) else {
+        self.require_uncommitted()?;
+        let Some(impersonation) = self.live().filter(|live| live.actor().is_some()) else {
             return Ok(false);
         };
         let (Some(link), Some(secret)) = (&impersonation.link, &impersonation.own) else {

@@ -195,9 +195,7 @@ impl SessionHandle {
     }
 
     async fn open_web_view_now(&self, code: &str) -> Result<(), SessionError> {
-        if self.state(|state| state.committed) {
-            return Err(SessionError::Committed);
-        }
+        self.require_uncommitted()?;
         let sessions = self.sessions();
         sessions.require_key()?;
         let code = sessions.shared.format.decode(code.as_bytes());

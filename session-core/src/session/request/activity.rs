@@ -86,7 +86,7 @@ impl SessionHandle {
         self.load().await?;
         self.run_uncancellable(move |session| async move {
             session.save_now().await?;
-            let Some(live) = session.state(|state| state.live().cloned()) else {
+            let Some(live) = session.live() else {
                 return Ok(());
             };
             let change = session.with_use(Change::new().shorten(life), &live);
@@ -156,7 +156,7 @@ impl SessionHandle {
             return Ok(KeepAlive::Continue);
         }
         self.run_uncancellable(|session| async move {
-            let Some(live) = session.state(|state| state.live().cloned()) else {
+            let Some(live) = session.live() else {
                 return Ok(KeepAlive::Continue);
             };
             let change = session.with_use(Change::new(), &live);

@@ -263,20 +263,12 @@ impl SessionHandle {
     /// Returns whether [`SessionHandle::save`] has nothing to do. An immediate operation that is
     /// in progress may still leave something.
     fn has_nothing_to_save(&self) -> bool {
-        let is_open = |state: &State| !matches!(state.status, Status::Superseded | Status::Ended);
+        let is_open = |state: &State| state.status.require_writable().is_ok();
         self.state(|state| !self.is_operating() && is_open(state) && !state.pending.has_edits())
     }
 
     pub(crate) async fn save_now(&self) -> Result<(), SessionError> {
-        match self.state(|state| state.status.clone()) {
-            Status::Superseded => return Err(SessionError::Superseded),
-            Status::Ended => return Err(SessionError::Ended),
-            Status::NotLoaded
-            | Status::AwaitingProof
-            | Status::Empty
-            | Status::Transient
-            | Status::Live(_) => {}
-        }
+        self.state(|state| state.status.require_writable())?;
         let id = self.state(|state| state.live().map(|live| live.id));
         self.store_pending()
             .await

@@ -28,7 +28,7 @@ impl Sessions {
         let session = SessionHandle { inner };
         // A sign-out does not depend on this.
         self.best_effort(session.peek()).await;
-        OwnSession(session.loaded().ok().map(|live| (session, live)))
+        OwnSession(session.live().map(|live| (session, live)))
     }
 }
 

@@ -279,6 +279,14 @@ impl SessionHandle {
         self.state(|state| !matches!(state.status, Status::NotLoaded | Status::AwaitingProof))
     }
 
+    /// Refuses an operation whose cookie the response can no longer carry.
+    pub(crate) fn require_uncommitted(&self) -> Result<(), SessionError> {
+        match self.state(|state| state.committed) {
+            true => Err(SessionError::Committed),
+            false => Ok(()),
+        }
+    }
+
     pub(crate) fn state<R>(&self, read: impl FnOnce(&mut State) -> R) -> R {
         read(&mut self.opened().state.lock())
     }

@@ -9,16 +9,24 @@ use crate::session::stored::read::Loaded;
 use crate::store::{Freshness, StoreError};
 
 impl SessionHandle {
-    /// Returns the session as this request has loaded it.
+    /// Returns the session as this request has loaded it, if there is one.
+    pub(crate) fn live(&self) -> Option<Live> {
+        self.state(|state| state.live().cloned())
+    }
+
+    /// Like [`live`](Self::live), but fails if others have ended the session during the request.
+    pub(crate) fn live_unless_ended(&self) -> Result<Option<Live>, SessionError> {
+        self.state(|state| match state.status {
+            Status::Ended => Err(SessionError::Ended),
+            _ => Ok(state.live().cloned()),
+        })
+    }
+
+    /// Like [`live`](Self::live), but fails if there is no session.
     pub(crate) fn loaded(&self) -> Result<Live, SessionError> {
-        self.state(|state| match &state.status {
-            Status::Live(live) => Ok(live.clone()),
-            Status::Superseded => Err(SessionError::Superseded),
-            Status::NotLoaded
-            | Status::AwaitingProof
-            | Status::Empty
-            | Status::Transient
-            | Status::Ended => Err(SessionError::Ended),
+        self.state(|state| {
+            state.status.require_writable()?;
+            state.live().cloned().ok_or(SessionError::Ended)
         })
     }
 

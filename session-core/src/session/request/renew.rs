@@ -41,10 +41,7 @@ impl SessionHandle {
         self.state(|state| state.was_written = true);
         self.load().await?;
         self.run_uncancellable(|session| async move {
-            if matches!(
-                session.state(|state| state.status.clone()),
-                Status::Superseded
-            ) {
+            if session.state(|state| matches!(state.status, Status::Superseded)) {
                 return Err(SessionError::Superseded);
             }
             session.renew_with(Change::new()).await.map(drop)
@@ -64,19 +61,9 @@ impl SessionHandle {
         form: Option<Form>,
         mut change: Change,
     ) -> Result<bool, SessionError> {
-        if self.state(|state| state.committed) {
-            return Err(SessionError::Committed);
-        }
-        let live = match self.state(|state| state.status.clone()) {
-            Status::Live(live) => live,
-            Status::NotLoaded
-            | Status::AwaitingProof
-            | Status::Empty
-            | Status::Transient
-            | Status::Superseded => {
-                return Ok(false);
-            }
-            Status::Ended => return Err(SessionError::Ended),
+        self.require_uncommitted()?;
+        let Some(live) = self.live_unless_ended()? else {
+            return Ok(false);
         };
         // A client with tokens has no cookie to renew.
         let Some(secret) = live.own.as_ref().map(SessionSecret::next) else {

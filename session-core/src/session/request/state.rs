@@ -209,19 +209,12 @@ impl State {
         &mut self,
         edit: impl FnOnce(Change) -> Change,
     ) -> Result<(), SessionError> {
-        match self.status {
-            _ if self.committed => Err(SessionError::Committed),
-            Status::Superseded => Err(SessionError::Superseded),
-            Status::Ended => Err(SessionError::Ended),
-            Status::NotLoaded
-            | Status::AwaitingProof
-            | Status::Empty
-            | Status::Transient
-            | Status::Live(_) => {
-                self.edit(edit);
-                Ok(())
-            }
+        if self.committed {
+            return Err(SessionError::Committed);
         }
+        self.status.require_writable()?;
+        self.edit(edit);
+        Ok(())
     }
 
     pub(crate) fn edit(&mut self, edit: impl FnOnce(Change) -> Change) {

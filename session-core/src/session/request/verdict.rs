@@ -1,6 +1,7 @@
 //! The result of resolving a request's credentials.
 
 use crate::id::SessionId;
+use crate::session::error::SessionError;
 use crate::session::presented::Presented;
 use crate::session::stored::live::Live;
 use crate::store::record::Record;
@@ -92,11 +93,24 @@ pub(crate) enum Status {
     Ended,
 }
 
+impl Status {
+    /// Returns the error with which a write is refused, if it is.
+    pub(crate) const fn require_writable(&self) -> Result<(), SessionError> {
+        match self {
+            Self::Superseded => Err(SessionError::Superseded),
+            Self::Ended => Err(SessionError::Ended),
+            Self::NotLoaded
+            | Self::AwaitingProof
+            | Self::Empty
+            | Self::Transient
+            | Self::Live(_) => Ok(()),
+        }
+    }
+}
+
 /// The response's change to the cookie of the former session system.
-#[derive(Clone, Debug, Default)]
 pub(crate) enum LegacyCookie {
     /// There is none, or it may still be needed.
-    #[default]
     Keep,
     /// It has opened the session, so the client is sent this token.
     Exchange(Box<SessionToken>),
