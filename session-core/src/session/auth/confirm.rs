@@ -8,7 +8,7 @@ use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::identity::factors_in;
 use crate::session::stored::live::Live;
-use crate::session::stored::reserved::{self, CONFIRMED};
+use crate::session::stored::reserved::CONFIRMED;
 use crate::session::stored::submission::Form;
 use crate::session::users::User;
 use crate::store::Change;
@@ -124,12 +124,9 @@ impl SessionHandle {
             // Later than every other one, so that the time tells which of them a token has.
             let after = confirmed.values().map(|at| *at + Duration::from_millis(1));
             confirmed.insert(factor.to_owned(), after.fold(sessions.now(), Ord::max));
-            let (name, text) = reserved::entry(CONFIRMED, &confirmed)?;
+            let change = Change::new().set_reserved(CONFIRMED, &confirmed)?;
             let form = Form::Confirmation(factor.to_owned());
-            if !session
-                .renew_for(Some(form), Change::new().set(name, text))
-                .await?
-            {
+            if !session.renew_for(Some(form), change).await? {
                 return Err(SessionError::NoCookie);
             }
             sessions.report_for_record(EventKind::Confirmed, live.id, &live.record);

@@ -3,17 +3,15 @@
 
 use subtle::ConstantTimeEq;
 
-use crate::name::EntryName;
-
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::observe::log::TARGET;
 use crate::session::presented::RequestOrigin;
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::csrf_token::{mark, new_token, parts};
-use crate::session::stored::entry::{decode, encode};
+use crate::session::stored::entry::decode;
 use crate::session::stored::live::Live;
-use crate::session::stored::reserved::CSRF;
+use crate::session::stored::reserved::{self, CSRF};
 
 impl SessionHandle {
     /// Returns the session's CSRF token, and creates it at the first call. The token is random,
@@ -36,7 +34,7 @@ impl SessionHandle {
             return decode(CSRF, &text);
         }
         let token = new_token(self.stored_subject().await?.as_deref());
-        let (name, text) = (EntryName::new(CSRF)?, encode(CSRF, &token)?);
+        let (name, text) = reserved::entry(CSRF, &token)?;
         self.edit(|pending| pending.set(name, text)).await?;
         Ok(token)
     }

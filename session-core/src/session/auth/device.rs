@@ -188,8 +188,7 @@ impl SessionHandle {
             let may_lock_out = live.record.predecessor().is_some()
                 || session.state(|state| state.has_refusing_limit);
             let change = if may_lock_out {
-                let (name, text) = reserved::entry(reserved::LISTED, &true)?;
-                Change::new().set(name, text)
+                Change::new().set_reserved(reserved::LISTED, &true)?
             } else {
                 Change::new().promote(live.secret)
             };

@@ -174,8 +174,7 @@ impl SessionHandle {
                 return Err(SessionError::Conflict);
             }
             pending.attempts_left -= 1;
-            let (name, text) = reserved::entry(PENDING, &pending)?;
-            let change = Change::new().set(name, text);
+            let change = Change::new().set_reserved(PENDING, &pending)?;
             let change = session.with_use(change.guarded_by(live.record.revision()), &live);
             session.apply(&live, change).await.map(|_| pending)
         };

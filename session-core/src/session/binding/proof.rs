@@ -172,11 +172,10 @@ impl Sessions {
 /// Returns the change that stores a binding in `record`. Only a browser that got the response to
 /// its registration sends a proof, so the first proof makes the bound cookie required.
 fn storing(binding: &Binding, record: &Record, now: Timestamp) -> Result<Change, SessionError> {
-    let (name, text) = reserved::entry(BOUND, binding)?;
-    let change = Change::new().set(name, text).guarded_by(record.revision());
+    let change = Change::new().set_reserved(BOUND, binding)?;
+    let change = change.guarded_by(record.revision());
     if record.get(BOUND).is_none() || record.get(BOUND_FROM).is_some() {
         return Ok(change);
     }
-    let (name, text) = reserved::entry(BOUND_FROM, &(now + TRANSIT))?;
-    Ok(change.set(name, text))
+    change.set_reserved(BOUND_FROM, &(now + TRANSIT))
 }

@@ -51,10 +51,7 @@ impl SessionHandle {
         let is_shorter = |idle: &Duration| live.record.idle().is_none_or(|own| *idle < own);
         let change = match idle.filter(is_shorter).map(whole_millis) {
             millis if millis == reserved::read(&live.record, IDLE) => return Ok(()),
-            Some(millis) => {
-                let (name, text) = reserved::entry(IDLE, &millis)?;
-                Change::new().set(name, text)
-            }
+            Some(millis) => Change::new().set_reserved(IDLE, &millis)?,
             None => Change::new().remove(EntryName::new(IDLE)?),
         };
         // The last recorded use may be older than the new timeout.

@@ -82,10 +82,9 @@ impl SessionHandle {
             subject: user,
             session: token.id,
         };
-        let (name, text) = reserved::entry(IMPERSONATION, &impersonation)?;
-        let change = self.with_use(Change::new().set(name, text), &own);
+        let change = Change::new().set_reserved(IMPERSONATION, &impersonation)?;
         // Nobody can open the new session until the impersonator's own session names it.
-        let naming = self.apply(&own, change);
+        let naming = self.apply(&own, self.with_use(change, &own));
         // The commit would settle it, but only sees the new session.
         if let Err(error) = self.settle_predecessor_after(naming).await {
             let sessions = self.sessions();

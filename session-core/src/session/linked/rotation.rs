@@ -5,11 +5,10 @@
 
 use std::time::Duration;
 
-use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
-use crate::session::stored::entry::{decode, encode};
+use crate::session::stored::entry::decode;
 use crate::session::stored::generation::Generation;
 use crate::session::stored::reserved::{self, REFRESH, REFRESHED};
 use crate::session::stored::retry::back_off;
@@ -161,7 +160,7 @@ impl SessionHandle {
                     // Guarded, so that of requests with the same number one exchanges it, and the
                     // others find its successor.
                     let change = Change::new()
-                        .set(EntryName::new(REFRESH)?, encode(REFRESH, &next)?)
+                        .set_reserved(REFRESH, &next)?
                         .guarded_by(live.record.revision());
                     let (name, text) = reserved::entry(REFRESHED, &earlier)?;
                     let change = match earlier.is_empty() {

@@ -68,8 +68,7 @@ impl Sessions {
             hash: *secret.hash().as_bytes(),
             until: self.now() + CODE_LIFETIME,
         };
-        let (name, text) = reserved::entry(CODE, &code)?;
-        let change = change.set(name, text);
+        let change = change.set_reserved(CODE, &code)?;
         match retry::apply(self, id, &change, &record).await? {
             ApplyOutcome::Applied { .. } => Ok(self.encode(&SessionToken { id, secret })),
             ApplyOutcome::Absent | ApplyOutcome::Conflict => Err(SessionError::Ended),
@@ -104,11 +103,10 @@ impl Sessions {
             }
             views.push(view);
             let newest = views.split_off(views.len().saturating_sub(MAX_VIEWS));
-            let (name, text) = reserved::entry(VIEWS, &newest)?;
             // The web view records its use of the phone's session only after a while.
             let change = Change::new()
                 .remove(EntryName::new(CODE)?)
-                .set(name, text)
+                .set_reserved(VIEWS, &newest)?
                 .touch()
                 .guarded_by(phone.revision());
             match retry::apply(self, code.id, &change, &phone).await? {

@@ -71,8 +71,7 @@ impl SessionHandle {
         };
         if let Some(form) = form {
             let submission = Submission::new(form, &live.secret, &secret.hash());
-            let (name, text) = reserved::entry(SUBMISSION, &submission)?;
-            change = change.set(name, text);
+            change = change.set_reserved(SUBMISSION, &submission)?;
         }
         let change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
         let record = self.revoke(&live, change, secret.hash()).await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, join3};
 
 use super::link::children_of;
-use super::reserved::{self, CODE, IMPERSONATION, VIEWS};
+use super::reserved::{CODE, IMPERSONATION, VIEWS};
 use super::retry::{self, Attempts};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
@@ -247,9 +247,8 @@ impl Sessions {
         if others.is_empty() && record.get(CODE).is_none() {
             return Ok(());
         }
-        let (name, text) = reserved::entry(VIEWS, &views)?;
         let change = Change::new()
-            .set(name, text)
+            .set_reserved(VIEWS, &views)?
             .remove(EntryName::new(IMPERSONATION)?)
             .remove(EntryName::new(CODE)?);
         retry::apply(self, parent, &change, &record).await?;

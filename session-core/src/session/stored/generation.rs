@@ -77,8 +77,7 @@ impl Revocation<'_> {
             && self.record.subject().is_some()
             && self.is_new_generation()
         {
-            let (name, text) = reserved::entry(REFRESH, &(number, None::<u32>, 0))?;
-            change = change.set(name, text);
+            change = change.set_reserved(REFRESH, &(number, None::<u32>, 0))?;
         }
         Ok(change)
     }
@@ -91,8 +90,7 @@ impl Revocation<'_> {
             change = change.remove(EntryName::new(name)?);
         }
         if self.is_new_generation() {
-            let (name, text) = reserved::entry(GENERATION, &self.generation.0)?;
-            change = change.set(name, text);
+            change = change.set_reserved(GENERATION, &self.generation.0)?;
         }
         Ok(change.renew(Renewal {
             issue: self.issue,

@@ -84,6 +84,17 @@ pub(crate) fn entry(
     Ok((EntryName::new(name)?, encode(name, value)?))
 }
 
+impl Change {
+    /// Sets a reserved entry.
+    pub(crate) fn set_reserved(
+        self,
+        name: &str,
+        value: &impl Serialize,
+    ) -> Result<Self, SessionError> {
+        entry(name, value).map(|(name, text)| self.set(name, text))
+    }
+}
+
 /// The value of a stored entry, if there is one that this release can read.
 pub(crate) fn read<T: DeserializeOwned>(record: &Record, name: &str) -> Option<T> {
     serde_json::from_str(record.get(name)?).ok()
@@ -101,15 +112,14 @@ pub(crate) fn of_anonymous(
         entries.push(entry(COOKIE, cookie)?);
     }
     if let Some(id) = orphaned {
-        entries.push((EntryName::new(ORPHANED)?, encode(ORPHANED, &id)?));
+        entries.push(entry(ORPHANED, &id)?);
     }
     Ok(entries)
 }
 
 /// The other session that ends when a sign-in replaces this one.
 pub(crate) fn orphaned(record: &Record) -> Option<SessionId> {
-    let text: String = serde_json::from_str(record.get(ORPHANED)?).ok()?;
-    text.parse().ok()
+    read(record, ORPHANED)
 }
 
 /// Returns `true` if the session was created for a cookie, and not for tokens alone.
@@ -148,9 +158,7 @@ pub(crate) fn with_current_cookie(
 
 /// Returns `true` if a secret is, or once was, one of the session's secrets.
 pub(crate) fn is_of_lineage(record: &Record, secret: &SessionSecret) -> bool {
-    let lineage = record
-        .get(LINEAGE)
-        .and_then(|text| serde_json::from_str::<String>(text).ok());
+    let lineage = read::<String>(record, LINEAGE);
     lineage.is_some_and(|known| known.as_bytes().ct_eq(secret.lineage().as_bytes()).into())
 }
 
@@ -170,10 +178,10 @@ pub(crate) fn of_sign_in(
     let mut entries = of_anonymous(secret, presented, None)?;
     entries.push(csrf_entry(Some(subject))?);
     if !labels.is_empty() {
-        entries.push((EntryName::new(LABELS)?, encode(LABELS, labels)?));
+        entries.push(entry(LABELS, labels)?);
     }
     if is_remembered {
-        entries.push((EntryName::new(REMEMBERED)?, encode(REMEMBERED, &true)?));
+        entries.push(entry(REMEMBERED, &true)?);
     }
     Ok(entries)
 }
@@ -213,8 +221,5 @@ pub(crate) fn is_remembered(record: &Record) -> bool {
 
 /// The labels that the session got at its sign-in.
 pub(crate) fn labels(record: &Record) -> BTreeMap<String, String> {
-    record
-        .get(LABELS)
-        .and_then(|text| serde_json::from_str(text).ok())
-        .unwrap_or_default()
+    read(record, LABELS).unwrap_or_default()
 }
