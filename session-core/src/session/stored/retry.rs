@@ -92,14 +92,17 @@ async fn settle(
     }
     // The guard lets only one of all attempts through.
     let guarded = change.clone().guarded_by(seen.revision());
-    while attempts.again() {
-        match attempts
-            .call(read_outcome(sessions, id, change, seen))
-            .await
-        {
-            Ok(Settled::Applied(application)) => return Ok(application),
-            Ok(Settled::NotApplied) => {}
-            Ok(Settled::Unknown) | Err(_) => return Err(last_error),
+    loop {
+        // The source is read after the last attempt, too.
+        let may_send = attempts.again();
+        match attempts.call(sessions.load_unchecked(id)).await {
+            Ok(LoadOutcome::Live(record)) if record.revision() == change.revision() => {
+                let previous = seen.clone();
+                return Ok(ApplyOutcome::Applied { previous, record });
+            }
+            Ok(LoadOutcome::Live(record)) if record.revision() == seen.revision() && may_send => {}
+            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => return Ok(ApplyOutcome::Absent),
+            Ok(LoadOutcome::Live(_)) | Err(_) => return Err(last_error),
         }
         match attempts
             .call(sessions.store().apply(id, &guarded, Some(seen)))
@@ -111,38 +114,6 @@ async fn settle(
             Err(error) => last_error = error.unknown(),
         }
     }
-    match attempts
-        .call(read_outcome(sessions, id, change, seen))
-        .await
-    {
-        Ok(Settled::Applied(application)) => Ok(application),
-        Ok(Settled::NotApplied | Settled::Unknown) | Err(_) => Err(last_error),
-    }
-}
-
-enum Settled {
-    Applied(ApplyOutcome),
-    NotApplied,
-    Unknown,
-}
-
-async fn read_outcome(
-    sessions: &Sessions,
-    id: SessionId,
-    change: &Change,
-    seen: &Record,
-) -> Result<Settled, StoreError> {
-    Ok(match sessions.load_unchecked(id).await? {
-        LoadOutcome::Live(record) if record.revision() == change.revision() => {
-            Settled::Applied(ApplyOutcome::Applied {
-                previous: seen.clone(),
-                record,
-            })
-        }
-        LoadOutcome::Live(record) if record.revision() == seen.revision() => Settled::NotApplied,
-        LoadOutcome::Live(_) => Settled::Unknown,
-        LoadOutcome::Ended(_) | LoadOutcome::Absent => Settled::Applied(ApplyOutcome::Absent),
-    })
 }
 
 /// Waits for a random time of up to 64 ms, so that faster requests can finish.
