@@ -24,7 +24,7 @@ use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::{self, STAMP};
 use crate::session::stored::retry;
 use crate::session::users::{BoxError, Digest, User};
-use crate::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Record, wait};
+use crate::store::{Change, Freshness, LoadOutcome, Record, wait};
 use crate::time::Timestamp;
 
 /// The time that an application has for storing a new password.
@@ -337,14 +337,9 @@ impl SessionHandle {
         change: Change,
         stamp: &Stamp,
     ) -> Result<(), SessionError> {
-        let (name, text) = reserved::entry(STAMP, stamp)?;
-        match retry::apply(self.sessions(), id, &change.set(name, text), seen).await? {
-            ApplyOutcome::Applied { record, .. } => {
-                self.state(|state| state.refresh_unless_revoked(id, &record));
-            }
-            ApplyOutcome::Conflict => return Err(SessionError::Conflict),
-            ApplyOutcome::Absent => return Err(SessionError::Ended),
-        }
+        let change = change.set_reserved(STAMP, stamp)?;
+        let record = retry::apply_or_fail(self.sessions(), id, &change, seen).await?;
+        self.state(|state| state.refresh_unless_revoked(id, &record));
         Ok(())
     }
 }

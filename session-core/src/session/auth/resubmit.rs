@@ -5,7 +5,6 @@
 //! secret. The one of the first response stays valid: the browser may have kept either.
 
 use crate::session::error::SessionError;
-use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Checked;
 use crate::session::request::verdict::{Resolution, Status, Verdict};
@@ -14,8 +13,8 @@ use crate::session::stored::live::Live;
 use crate::session::stored::retry;
 use crate::session::stored::submission::{Form, Submission};
 use crate::store::record::Renewal;
-use crate::store::{ApplyOutcome, Change, ErrorKind, Freshness};
-use crate::token::{SessionSecret, SessionToken};
+use crate::store::{Change, ErrorKind, Freshness};
+use crate::token::SessionSecret;
 
 impl SessionHandle {
     /// Returns the form that has just revoked the request's cookie, and its session.
@@ -91,27 +90,11 @@ impl SessionHandle {
             .presenting(newest.hash)
             .promote(newest.hash)
             .renew(renewal);
-        let record = match retry::apply(self.sessions(), live.id, &change, &live.record).await? {
-            ApplyOutcome::Applied { record, .. }
-                if record.slots().any(|slot| slot.hash == renewal.issue) =>
-            {
-                record
-            }
-            ApplyOutcome::Applied { .. } | ApplyOutcome::Conflict => {
-                return Err(SessionError::Conflict);
-            }
-            ApplyOutcome::Absent => return Err(SessionError::Ended),
-        };
-        self.sessions()
-            .report_for_record(EventKind::Renewed, live.id, &record);
-        let token = SessionToken {
-            id: live.id,
-            secret,
-        };
-        self.state(|state| {
-            state.has_changed = true;
-            state.issue(token, record);
-        });
+        let record = retry::apply_or_fail(self.sessions(), live.id, &change, &live.record).await?;
+        if !self.take_renewal(live.id, secret, &record) {
+            return Err(SessionError::Conflict);
+        }
+        self.state(|state| state.has_changed = true);
         Ok(())
     }
 }

@@ -263,10 +263,7 @@ impl SessionHandle {
         };
         self.sessions()
             .report_for_record(EventKind::SignedIn, live.id, &record);
-        self.state(|state| {
-            state.issue(token, record);
-            state.is_new = true;
-        });
+        self.state(|state| state.begin(token, record));
         for id in before.ends {
             // If this fails, the next request ends the sessions that are left.
             let _ = self.sessions().end_replaced(id).await;

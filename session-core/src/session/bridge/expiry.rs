@@ -8,16 +8,13 @@ use std::time::Duration;
 use super::settings::Expiry;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
-use crate::session::observe::event::EventKind;
 use crate::session::observe::log::TARGET;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::CookieAction;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, IDLE};
 use crate::store::Change;
-use crate::store::record::Renewal;
 use crate::time::whole_millis;
-use crate::token::SessionToken;
 
 impl SessionHandle {
     pub(super) async fn change_expiry(&self, expiry: Expiry) -> Result<(), SessionError> {
@@ -67,20 +64,12 @@ impl SessionHandle {
             return Ok(());
         };
         let mut change = reserved::persistence(&live.record, is_wanted)?;
-        let (id, secret) = (live.id, own.next());
+        let secret = own.next();
         if self.state(|state| matches!(state.cookie, CookieAction::Keep)) {
-            change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
-            change = change.renew(Renewal {
-                issue: secret.hash(),
-                replaces: live.secret,
-                soft: true,
-            });
+            change = self.with_soft_renewal(change, live, &secret)?;
         }
         let record = self.apply(live, self.with_use(change, live)).await?;
-        if record.slots().any(|slot| slot.hash == secret.hash()) {
-            (self.sessions()).report_for_record(EventKind::Renewed, id, &record);
-            self.state(|state| state.issue(SessionToken { id, secret }, record));
-        }
+        self.take_renewal(live.id, secret, &record);
         self.state(|state| {
             if let CookieAction::Set {
                 outlives_browser, ..

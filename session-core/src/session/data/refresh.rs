@@ -25,7 +25,7 @@ use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, LEASE};
 use crate::session::stored::retry::{self, back_off};
 use crate::store::wait::Deadline;
-use crate::store::{Applied, ApplyOutcome, Change, ErrorKind, Freshness, Record};
+use crate::store::{Applied, Change, ErrorKind, Freshness, Record};
 use crate::time::Timestamp;
 use crate::value::JsonText;
 
@@ -285,11 +285,7 @@ impl Attempt {
         let change = change.guarded_by(live.record.revision());
         let record = match change.has_edits() {
             false => live.record,
-            true => match retry::apply(sessions, self.id, &change, &live.record).await? {
-                ApplyOutcome::Applied { record, .. } => record,
-                ApplyOutcome::Conflict => return Err(SessionError::Conflict),
-                ApplyOutcome::Absent => return Err(SessionError::Ended),
-            },
+            true => retry::apply_or_fail(sessions, self.id, &change, &live.record).await?,
         };
         self.session.state(|state| {
             state.has_changed |= change.has_edits();

@@ -98,10 +98,7 @@ impl SessionHandle {
             .end_children(Vec::from_iter(earlier), EndCause::Replaced)
             .await;
         sessions.report_for_record(EventKind::ActingBegan, token.id, &record);
-        self.state(|state| {
-            state.issue(token, record);
-            state.is_new = true;
-        });
+        self.state(|state| state.begin(token, record));
         Ok(())
     }
 

@@ -221,8 +221,7 @@ impl SessionHandle {
             let before = state.live().cloned();
             // What another session of this browser holds may belong to somebody else.
             state.pending = Change::new();
-            state.issue(token, record);
-            state.is_new = true;
+            state.begin(token, record);
             before
         });
         // The browser has lost the cookie of its session, and that of an impersonator's own

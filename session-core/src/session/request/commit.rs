@@ -297,39 +297,54 @@ impl SessionHandle {
         let renewal = live.own.as_ref().filter(|_| is_due);
         let renewal = renewal.map(SessionSecret::next);
         if let Some(secret) = &renewal {
-            let (issue, replaces) = (secret.hash(), live.secret);
-            change = change.renew(Renewal {
-                issue,
-                replaces,
-                soft: true,
-            });
-            change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
+            change = self.with_soft_renewal(change, live, secret)?;
         }
         change = self.with_use(change, live);
-        if !change.is_empty() {
-            match self.apply(live, change).await {
-                Ok(record) => self.record_renewal(live, renewal, &record),
-                Err(SessionError::Ended) if !matters => {
-                    self.state(|state| state.mark_ended(live.id));
+        if change.is_empty() {
+            return Ok(());
+        }
+        match self.apply(live, change).await {
+            Ok(record) => {
+                if let Some(secret) = renewal {
+                    self.take_renewal(live.id, secret, &record);
                 }
-                Err(_) if !matters => {}
-                Err(error) => return Err(error),
             }
+            Err(error) if matters => return Err(error),
+            Err(SessionError::Ended) => self.state(|state| state.mark_ended(live.id)),
+            Err(_) => {}
         }
         Ok(())
     }
 
-    fn record_renewal(&self, live: &Live, renewal: Option<SessionSecret>, record: &Record) {
-        let minted = renewal.filter(|secret| record.slots().any(|slot| slot.hash == secret.hash()));
-        if let Some(secret) = minted {
-            let token = SessionToken {
-                id: live.id,
-                secret,
-            };
-            self.state(|state| state.issue(token, record.clone()));
+    /// Adds a renewal that revokes no earlier cookie. The store may decline it.
+    pub(crate) fn with_soft_renewal(
+        &self,
+        change: Change,
+        live: &Live,
+        secret: &SessionSecret,
+    ) -> Result<Change, SessionError> {
+        let change = change.renew(Renewal {
+            issue: secret.hash(),
+            replaces: live.secret,
+            soft: true,
+        });
+        reserved::with_current_cookie(change, &live.record, &self.opened().presented)
+    }
+
+    /// Sends the secret of a soft renewal to the client. Returns `false` if the store declined it.
+    pub(crate) fn take_renewal(
+        &self,
+        id: SessionId,
+        secret: SessionSecret,
+        record: &Record,
+    ) -> bool {
+        let is_issued = record.slots().any(|slot| slot.hash == secret.hash());
+        if is_issued {
+            self.state(|state| state.issue(SessionToken { id, secret }, record.clone()));
             self.sessions()
-                .report_for_record(EventKind::Renewed, live.id, record);
+                .report_for_record(EventKind::Renewed, id, record);
         }
+        is_issued
     }
 
     /// Stores pending edits in the existing session, or in a new one.
@@ -425,10 +440,7 @@ impl SessionHandle {
         };
         let (token, record) = sessions.create(new).await?;
         let id = token.id;
-        self.state(|state| {
-            state.issue(token, record);
-            state.is_new = true;
-        });
+        self.state(|state| state.begin(token, record));
         sessions.report(EventKind::Created, Some(id), None);
         Ok(())
     }

@@ -222,7 +222,13 @@ impl State {
         self.pending = edit(std::mem::take(&mut self.pending));
     }
 
-    /// Takes a session that this request created, or a new secret for the existing one.
+    /// Takes a session that this request created.
+    pub(crate) fn begin(&mut self, token: SessionToken, record: Record) {
+        self.issue(token, record);
+        self.is_new = true;
+    }
+
+    /// Takes a session with a secret that the response has to send.
     pub(crate) fn issue(&mut self, token: SessionToken, record: Record) {
         let live = Live::of_cookie(token.id, &token.secret, record);
         self.orphaned = None;

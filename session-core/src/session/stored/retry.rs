@@ -1,6 +1,7 @@
 //! Retries of calls whose outcome the store could not report, within one deadline for all attempts.
 
 use crate::id::SessionId;
+use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
 use crate::store::record::Record;
 use crate::store::wait::Deadline;
@@ -74,6 +75,20 @@ pub(crate) async fn apply(
             Box::pin(settle(sessions, id, change, seen, attempts, last_error)).await
         }
         result => result,
+    }
+}
+
+/// Like [`apply`], but a change that the store refuses is an error. Returns the new record.
+pub(crate) async fn apply_or_fail(
+    sessions: &Sessions,
+    id: SessionId,
+    change: &Change,
+    seen: &Record,
+) -> Result<Record, SessionError> {
+    match apply(sessions, id, change, seen).await? {
+        ApplyOutcome::Applied { record, .. } => Ok(record),
+        ApplyOutcome::Conflict => Err(SessionError::Conflict),
+        ApplyOutcome::Absent => Err(SessionError::Ended),
     }
 }
 
