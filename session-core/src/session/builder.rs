@@ -309,7 +309,7 @@ impl SessionsBuilder {
     /// ```
     #[must_use]
     pub fn observer(mut self, observer: impl Observer) -> Self {
-        self.shared.observers.0.push(Arc::new(observer));
+        self.shared.observers.0.push(Box::new(observer));
         self
     }
 

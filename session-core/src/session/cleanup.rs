@@ -61,9 +61,7 @@ impl Sessions {
         });
         cleanup.ensure_running();
     }
-}
 
-impl Sessions {
     /// Learns what the store's clock shows, and whether the store is encrypted. Announces an
     /// adoption.
     async fn check_store(&self) {

@@ -276,34 +276,29 @@ impl Sessions {
 
     pub(crate) fn report(&self, kind: EventKind, id: Option<SessionId>, subject: Option<&str>) {
         self.publish(&Event {
-            at: self.now(),
-            kind,
-            session: id,
             subject: subject.and_then(|subject| Subject::new(subject).ok()),
-            actor: None,
-            client: self.client.clone(),
-            record: None,
+            ..self.event(kind, id, None)
         });
     }
 
     /// Reports what happened to a session whose record is known.
     pub(crate) fn report_for_record(&self, kind: EventKind, id: SessionId, record: &Record) {
-        self.publish(&self.event(kind, id, Some(record)));
+        self.publish(&self.event(kind, Some(id), Some(record)));
     }
 
     /// Reports the end of a session, with its record if that is known.
     pub(crate) fn report_end(&self, kind: EventKind, id: SessionId, record: Option<&Record>) {
         self.publish(&Event {
             record: record.cloned(),
-            ..self.event(kind, id, record)
+            ..self.event(kind, Some(id), record)
         });
     }
 
-    /// Reports the sessions that a store has ended in the step of a sign-in.
-    pub(crate) fn report_evicted(&self, evicted: Vec<SessionId>, subject: &Subject) {
-        let cause = EventKind::Destroyed(EndCause::Limit);
-        for id in evicted {
-            self.report(cause, Some(id), Some(subject.as_str()));
+    /// Reports sessions of a subject that the store has ended, in a sign-in or a revoke.
+    pub(crate) fn report_ends(&self, cause: EndCause, ended: &[SessionId], subject: &Subject) {
+        let kind = EventKind::Destroyed(cause);
+        for id in ended {
+            self.report(kind, Some(*id), Some(subject.as_str()));
         }
     }
 
@@ -312,17 +307,17 @@ impl Sessions {
     /// most once.
     pub(crate) fn log_probable_end(&self, cause: EndCause, id: SessionId, record: Option<&Record>) {
         if self.shared.is_logged {
-            log::write(&self.event(EventKind::Destroyed(cause), id, record));
+            log::write(&self.event(EventKind::Destroyed(cause), Some(id), record));
         }
     }
 
-    fn event(&self, kind: EventKind, id: SessionId, record: Option<&Record>) -> Event {
+    fn event(&self, kind: EventKind, id: Option<SessionId>, record: Option<&Record>) -> Event {
         let identity = record.and_then(Identity::of);
         let (subject, actor) = identity.map(|of| (of.subject, of.actor)).unzip();
         Event {
             at: self.now(),
             kind,
-            session: Some(id),
+            session: id,
             subject,
             actor: actor.flatten(),
             client: self.client.clone(),
@@ -336,7 +331,9 @@ impl Sessions {
         if self.shared.is_logged {
             log::write(event);
         }
-        self.shared.observers.notify(event);
+        for observer in &self.shared.observers.0 {
+            observer.observe(event);
+        }
     }
 }
 

@@ -205,7 +205,7 @@ impl Sessions {
         Ok(
             match store.sign_in(&ticket, token.id, record, limit).await? {
                 SignInOutcome::Admitted { record, ended } => {
-                    self.report_evicted(ended, user);
+                    self.report_ends(EndCause::Limit, &ended, user);
                     Some(record)
                 }
                 SignInOutcome::Exists | SignInOutcome::Revoked | SignInOutcome::LimitReached => {

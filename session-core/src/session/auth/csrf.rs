@@ -147,7 +147,7 @@ impl SessionHandle {
     /// The subject as the session has it. A CSRF token grants nothing, so the user is not loaded.
     async fn stored_subject(&self) -> Result<Option<String>, SessionError> {
         self.load().await?;
-        Ok(self.state(|state| Some(state.live()?.subject()?.to_owned())))
+        Ok(self.state(|state| state.subject().map(str::to_owned)))
     }
 
     /// The session that the request would have with a proof of its device's key. The page has its

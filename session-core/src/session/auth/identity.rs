@@ -54,7 +54,7 @@ impl SessionHandle {
     /// As [`SessionHandle::identity`].
     pub async fn subject(&self) -> Result<Option<String>, SessionError> {
         self.authenticate().await?;
-        Ok(self.state(|state| Some(state.live()?.subject()?.to_owned())))
+        Ok(self.state(|state| state.subject().map(str::to_owned)))
     }
 
     pub(crate) fn signed_in(&self) -> Result<(Subject, Live), SessionError> {

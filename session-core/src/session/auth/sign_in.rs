@@ -313,7 +313,7 @@ impl SessionHandle {
                 .await
             {
                 Ok(SignInOutcome::Admitted { record, ended }) => {
-                    sessions.report_evicted(ended, subject);
+                    sessions.report_ends(EndCause::Limit, &ended, subject);
                     return Ok((token, record));
                 }
                 Ok(SignInOutcome::Revoked) => return Err(SessionError::Revoked),

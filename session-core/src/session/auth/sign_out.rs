@@ -6,7 +6,7 @@ use super::keep::Keep;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::{State, visible_entries};
+use crate::session::request::state::State;
 use crate::session::stored::end::RevokePlan;
 use crate::session::stored::entry::within_size;
 use crate::session::stored::link::ChildLink;
@@ -85,9 +85,8 @@ impl SessionHandle {
             let is_impersonating = session.live().is_some_and(|it| it.actor().is_some());
             let known = session.state(|state| {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
-                let record = live.as_ref().map(|(_, record)| record);
                 let keep = if is_impersonating { Keep::None } else { keep };
-                let kept = within_size(keep.of(visible_entries(record, &state.pending)), max);
+                let kept = within_size(keep.of(state.entries()), max);
                 state.orphaned = live.or(state.orphaned.take());
                 state.mark_signed_out();
                 let set = |change: Change, (name, text)| change.set(name, text);

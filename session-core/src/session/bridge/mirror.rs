@@ -20,7 +20,6 @@ use crate::session::auth::sign_in_options::SignIn;
 use crate::session::error::SessionError;
 use crate::session::observe::log::TARGET;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::visible_entries;
 use crate::session::request::verdict::{Status, Verdict};
 use crate::session::stored::entry::writable;
 use crate::store::Change;
@@ -294,11 +293,9 @@ impl Mirror {
     /// this session is left out, because no sign-out of that user would end the session.
     fn visible(&self) -> Entries {
         let (mut entries, subject) = self.session.state(|state| {
-            let entries = visible_entries(state.live().map(|live| &live.record), &state.pending);
             let owned = |(name, text): (&str, &str)| (name.to_owned(), text.to_owned());
-            let subject = state.live().and_then(|live| live.subject());
-            let entries: Entries = entries.into_iter().map(owned).collect();
-            (entries, subject.map(str::to_owned))
+            let entries: Entries = state.entries().into_iter().map(owned).collect();
+            (entries, state.subject().map(str::to_owned))
         });
         let user = self.settings.user_of(&entries);
         if let Some(entry) = self.settings.user_entry()

@@ -67,7 +67,7 @@ impl SessionHandle {
     /// The store's failure to load.
     pub async fn names(&self) -> Result<Vec<String>, SessionError> {
         self.load().await?;
-        Ok(self.state(|state| state.names()))
+        Ok(self.state(|state| state.entries().into_keys().map(str::to_owned).collect()))
     }
 
     /// Returns `true` if the session has no entries.

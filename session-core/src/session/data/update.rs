@@ -94,7 +94,15 @@ impl SessionHandle {
         }
         self.save().await?;
         let Some(id) = self.id().await? else {
-            return self.update_first(&key, f).await;
+            // Nobody else can change the value yet, and the first one creates the session. A
+            // request whose writes are not stored may have written one itself.
+            let before = self.text(name.as_str()).await?;
+            let before = self.decoded(&key, before.as_deref())?;
+            let value = f(before).await;
+            let text = encode(name.as_str(), &value)?;
+            self.insert_text(name.as_str(), text).await?;
+            self.save().await?;
+            return Ok(value);
         };
         let turn = self.sessions().shared.turns.turn(id).await;
         let turn = turn.ok_or(SessionError::Conflict)?;
@@ -220,23 +228,5 @@ impl SessionHandle {
         let text = encode(name.as_str(), &value)?;
         self.check_size(name, &text)?;
         Ok((value, text))
-    }
-
-    /// Sets the value when there is no session yet. Nobody else can change it then: the first value
-    /// creates the session.
-    async fn update_first<T, F, V>(&self, key: &impl Named<T>, mut f: F) -> Result<T, SessionError>
-    where
-        T: Serialize + DeserializeOwned,
-        F: FnMut(Option<T>) -> V,
-        V: Future<Output = T>,
-    {
-        // The value that this request wrote itself, if its writes are not stored.
-        let before = self.text(key.name()).await?;
-        let before = self.decoded(key, before.as_deref())?;
-        let value = f(before).await;
-        self.insert_text(key.name(), encode(key.name(), &value)?)
-            .await?;
-        self.save().await?;
-        Ok(value)
     }
 }

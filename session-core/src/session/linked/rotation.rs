@@ -143,7 +143,7 @@ impl SessionHandle {
 
     async fn rotate_now(&self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
         let sessions = self.sessions();
-        let (subject, mut live) = self.signed_in_as_self()?;
+        let (_, mut live) = self.signed_in_as_self()?;
         let mut is_from_source = false;
         for attempt in 0..TRIES {
             let numbers = numbers(&live.record)?;
@@ -169,11 +169,7 @@ impl SessionHandle {
                     };
                     match self.apply(&live, self.with_use(change, &live)).await {
                         Ok(_) => {
-                            sessions.report(
-                                EventKind::Renewed,
-                                Some(live.id),
-                                Some(subject.as_str()),
-                            );
+                            sessions.report_for_record(EventKind::Renewed, live.id, &live.record);
                             return Ok(next.0);
                         }
                         Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
@@ -186,11 +182,7 @@ impl SessionHandle {
                 Step::Again(current) => return Ok(current),
                 // Nobody can tell the owner from the thief, so the session ends for both.
                 Step::Reused => {
-                    sessions.report(
-                        EventKind::ReuseSuspected,
-                        Some(live.id),
-                        Some(subject.as_str()),
-                    );
+                    sessions.report_for_record(EventKind::ReuseSuspected, live.id, &live.record);
                     sessions
                         .end(live.id, EndCause::ReuseSuspected, Some(&live.record))
                         .await?;

@@ -2,7 +2,6 @@
 //! value of an entry.
 
 use std::fmt;
-use std::sync::Arc;
 
 use crate::id::SessionId;
 use crate::name::Subject;
@@ -188,14 +187,8 @@ impl<F: Fn(&Event) + Send + Sync + 'static> Observer for F {
 }
 
 /// The observers of an application's sessions.
-#[derive(Clone, Default)]
-pub(crate) struct Observers(pub(crate) Vec<Arc<dyn Observer>>);
-
-impl Observers {
-    pub(crate) fn notify(&self, event: &Event) {
-        self.0.iter().for_each(|observer| observer.observe(event));
-    }
-}
+#[derive(Default)]
+pub(crate) struct Observers(pub(crate) Vec<Box<dyn Observer>>);
 
 impl fmt::Debug for Observers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -362,18 +362,7 @@ impl SessionHandle {
                 let change = self.with_use(pending.clone(), &live);
                 self.apply(&live, change).await.map(drop)
             }
-            Status::Empty => {
-                let entries: Vec<_> = pending
-                    .edits()
-                    .iter()
-                    .filter_map(|(name, value)| Some((name.clone(), value.clone()?)))
-                    .collect();
-                if entries.is_empty() {
-                    Ok(())
-                } else {
-                    self.create(entries).await
-                }
-            }
+            Status::Empty => self.create(&pending).await,
             Status::Ended => Err(SessionError::Ended),
             Status::NotLoaded | Status::AwaitingProof | Status::Transient | Status::Superseded => {
                 Ok(())
@@ -418,11 +407,15 @@ impl SessionHandle {
         }
     }
 
-    /// Creates an anonymous session.
-    async fn create(
-        &self,
-        mut entries: Vec<(crate::store::record::EntryName, crate::JsonText)>,
-    ) -> Result<(), SessionError> {
+    /// Creates an anonymous session with the entries that `pending` sets, if it sets any.
+    async fn create(&self, pending: &Change) -> Result<(), SessionError> {
+        let edits = pending.edits().iter();
+        let mut entries: Vec<_> = edits
+            .filter_map(|(name, value)| Some((name.clone(), value.clone()?)))
+            .collect();
+        if entries.is_empty() {
+            return Ok(());
+        }
         let sessions = self.sessions();
         sessions.require_key()?;
         let orphaned = self.state(|state| state.orphaned.as_ref().map(|(id, _)| *id));

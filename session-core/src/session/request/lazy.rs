@@ -53,7 +53,15 @@ impl Lazy {
                 client,
                 request: Some(Arc::downgrade(self)),
             };
-            Opened::new(sessions, presented, is_committed)
+            Box::new(Opened {
+                sessions,
+                leaves_idle: AtomicBool::new(presented.leaves_idle),
+                state: Mutex::new(State::new(presented.gets_no_cookie, is_committed)),
+                presented,
+                used: AtomicBool::new(false),
+                loading: Semaphore::new(1),
+                operations: Semaphore::new(1),
+            })
         })
     }
 
@@ -89,18 +97,4 @@ pub(crate) struct Opened {
     pub(crate) loading: Semaphore,
     /// Allows one immediate operation at a time.
     pub(super) operations: Semaphore,
-}
-
-impl Opened {
-    fn new(sessions: Sessions, presented: Presented, is_committed: bool) -> Box<Self> {
-        Box::new(Self {
-            sessions,
-            leaves_idle: AtomicBool::new(presented.leaves_idle),
-            state: Mutex::new(State::new(presented.gets_no_cookie, is_committed)),
-            presented,
-            used: AtomicBool::new(false),
-            loading: Semaphore::new(1),
-            operations: Semaphore::new(1),
-        })
-    }
 }

@@ -296,25 +296,16 @@ impl Sessions {
     ) -> Result<TokenCheck, StoreError> {
         let cookie = Credential::Cookie(&token.secret, arrived_at);
         let loaded = self.load_usable(token.id, freshness, cookie, Some(presented));
-        match loaded.await {
-            // A request counts as earlier than an end only if it certainly was.
-            Ok(loaded) => Ok(TokenCheck::of(
-                token,
-                loaded,
-                self.shared.clock.latest(arrived_at),
-            )),
-            Err(error) => self.after_failed_load(token.id, error),
-        }
-    }
-
-    /// Decides whether a request goes on although its session could not be loaded.
-    fn after_failed_load(
-        &self,
-        id: SessionId,
-        error: StoreError,
-    ) -> Result<TokenCheck, StoreError> {
+        let error = match loaded.await {
+            Ok(loaded) => {
+                // A request counts as earlier than an end only if it certainly was.
+                let arrived_at = self.shared.clock.latest(arrived_at);
+                return Ok(TokenCheck::of(token, loaded, arrived_at));
+            }
+            Err(error) => error,
+        };
         if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) {
-            self.report(EventKind::Unreadable, Some(id), None);
+            self.report(EventKind::Unreadable, Some(token.id), None);
         }
         match error.kind() {
             ErrorKind::Uncertain => Ok(TokenCheck::Uncertain),

@@ -135,7 +135,7 @@ impl State {
         self.orphaned = resolution.orphaned;
         self.proven = resolution.proven;
         self.lacks_bound_cookie = resolution.verdict == Verdict::Unproven;
-        self.saw_subject |= self.live().is_some_and(|live| live.subject().is_some());
+        self.saw_subject |= self.subject().is_some();
         match (resolution.legacy_cookie, self.live()) {
             (LegacyCookie::Remove, _) => self.removes_legacy_cookie = true,
             // A secret that was replaced must not overwrite the cookie that replaced it.
@@ -153,6 +153,11 @@ impl State {
         }
     }
 
+    /// The user of the session, without a check against the application's users.
+    pub(crate) fn subject(&self) -> Option<&str> {
+        self.live()?.subject()
+    }
+
     /// Returns the JSON text of an entry as the handle shows it, with pending edits applied.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         if let Some(edit) = self.pending.edits().get(name) {
@@ -164,12 +169,9 @@ impl State {
         self.live()?.record.get(name)
     }
 
-    /// Returns the names of the entries as the handle shows them, in order and without reserved
-    /// ones.
-    pub(crate) fn names(&self) -> Vec<String> {
-        let record = self.live().map(|live| &live.record);
-        let entries = visible_entries(record, &self.pending);
-        entries.into_keys().map(str::to_owned).collect()
+    /// Returns the application's entries as the handle shows them.
+    pub(crate) fn entries(&self) -> BTreeMap<&str, &str> {
+        visible_entries(self.live().map(|live| &live.record), &self.pending)
     }
 
     /// Returns an upper bound of the size of all entries, including this one. It is quick, and
@@ -187,11 +189,10 @@ impl State {
     /// Returns the size of all entries with this one, if nobody is signed in and the entry makes
     /// the session grow.
     pub(crate) fn grows_to(&self, name: &EntryName, value: &JsonText) -> Option<usize> {
-        if self.live().is_some_and(|live| live.subject().is_some()) {
+        if self.subject().is_some() {
             return None;
         }
-        let record = self.live().map(|live| &live.record);
-        let mut entries = visible_entries(record, &self.pending);
+        let mut entries = self.entries();
         let before = entries.insert(name.as_str(), value.as_str());
         if before.is_some_and(|before| before.len() >= value.as_str().len()) {
             return None;

@@ -189,13 +189,7 @@ impl Sessions {
             }
             result => result?,
         };
-        for id in &ended {
-            self.report(
-                EventKind::Destroyed(cause),
-                Some(*id),
-                Some(subject.as_str()),
-            );
-        }
+        self.report_ends(cause, &ended, subject);
         for (_, record) in &listed {
             self.end_children_of(record).await;
         }
