@@ -217,11 +217,10 @@ impl SessionHandle {
         if is_due {
             return Ok(self.check_users(live).await? == Checked::Valid);
         }
-        let is_gone = |user| matches!(self.state(|it| it.users.get(user).cloned()), Some(Ok(None)));
-        Ok(!live
-            .link
-            .as_ref()
-            .is_some_and(|link| is_gone(&link.subject)))
+        let Some(link) = &live.link else {
+            return Ok(true);
+        };
+        Ok(self.state(|state| !matches!(state.users.get(&link.subject), Some(Ok(None)))))
     }
 
     /// Checks the owner of a session, and the user whom the owner impersonates.

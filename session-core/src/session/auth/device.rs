@@ -104,10 +104,8 @@ impl Sessions {
         let mut devices = Vec::new();
         for (id, record) in listed {
             let mut impersonation = impersonation_of(&record);
-            if let Some(child) = impersonation
-                .as_ref()
-                .map(|impersonation| impersonation.session)
-                && self.still_live(vec![child]).await?.is_empty()
+            if let Some(child) = &impersonation
+                && self.still_live(vec![child.session]).await?.is_empty()
             {
                 impersonation = None;
             }

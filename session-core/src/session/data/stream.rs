@@ -88,21 +88,16 @@ impl SessionHandle {
                 Err(_) => POLL_INTERVAL,
             };
             let notification = async {
-                match &mut feed {
-                    Some(feed) => loop {
-                        match feed.next().await {
-                            Some(FeedItem::Ended(changed) | FeedItem::Renewed(changed))
-                                if concerns(changed) =>
-                            {
-                                return;
-                            }
-                            Some(FeedItem::Gap) => return,
-                            Some(_) => {}
-                            None => std::future::pending().await,
-                        }
-                    },
-                    None => std::future::pending().await,
+                while let Some(feed) = &mut feed
+                    && let Some(item) = feed.next().await
+                {
+                    match item {
+                        FeedItem::Ended(id) | FeedItem::Renewed(id) if concerns(id) => return,
+                        FeedItem::Gap => return,
+                        _ => {}
+                    }
                 }
+                std::future::pending().await
             };
             let wait = wait.clamp(Duration::from_millis(1), POLL_INTERVAL);
             // Neither the notification nor the time decides anything: in every case, the store

@@ -56,11 +56,11 @@ impl SessionHandle {
         if self.current_user().await?.is_some() && self.user_of(&user).await?.is_none() {
             return Err(SessionError::UnknownUser);
         }
-        self.run_uncancellable(|session| async move { session.impersonate_now(user).await })
+        self.run_uncancellable(|session| session.impersonate_now(user))
             .await
     }
 
-    async fn impersonate_now(&self, user: Subject) -> Result<(), SessionError> {
+    async fn impersonate_now(self, user: Subject) -> Result<(), SessionError> {
         self.require_uncommitted()?;
         // What the impersonator wrote belongs to their own session.
         self.save_now().await?;
@@ -128,8 +128,7 @@ impl SessionHandle {
             }
             checked => checked?,
         }
-        self.run_uncancellable(|session| async move { session.stop_impersonating_now().await })
-            .await
+        self.run_uncancellable(Self::stop_impersonating_now).await
     }
 
     /// Ends the impersonation of a user who is gone, if the response can deliver a new cookie.
@@ -137,12 +136,11 @@ impl SessionHandle {
         if self.opened().presented.prefetch || self.state(|state| state.committed) {
             return Ok(());
         }
-        let stop =
-            self.run_uncancellable(|session| async move { session.stop_impersonating_now().await });
+        let stop = self.run_uncancellable(Self::stop_impersonating_now);
         stop.await.map(drop)
     }
 
-    async fn stop_impersonating_now(&self) -> Result<bool, SessionError> {
+    async fn stop_impersonating_now(self) -> Result<bool, SessionError> {
         self.require_uncommitted()?;
         let Some(impersonation) = self.live().filter(|live| live.actor().is_some()) else {
             return Ok(false);
@@ -151,17 +149,18 @@ impl SessionHandle {
             return Ok(false);
         };
         let sessions = self.sessions();
+        let ended = || self.record_refusal(SessionError::Ended, Some(impersonation.id));
         for _ in 0..TRIES {
             // Bypass caches: the renewal must name the newest secret, which a cached copy may lack.
             let loaded = sessions.load_parent(impersonation.id, link, Freshness::Source);
             // This request may have been let in just before the impersonation was revoked.
             let Some(Live { record: own, .. }) = loaded.await?.usable() else {
-                return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id)));
+                return Err(ended());
             };
             let is_newest =
                 |state| matches!(state, SecretState::Unpresented | SecretState::Current);
             let Some(newest) = own.slots().filter(|slot| is_newest(slot.state)).last() else {
-                return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id)));
+                return Err(ended());
             };
             // The browser has lost the cookie of the impersonator's own session. So that session
             // gets a new secret, and copies of the old cookie stop working.
@@ -191,9 +190,7 @@ impl SessionHandle {
                     return Ok(true);
                 }
                 ApplyOutcome::Conflict => {}
-                ApplyOutcome::Absent => {
-                    return Err(self.record_refusal(SessionError::Ended, Some(impersonation.id)));
-                }
+                ApplyOutcome::Absent => return Err(ended()),
             }
         }
         Err(SessionError::Conflict)

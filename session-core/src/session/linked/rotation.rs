@@ -135,13 +135,11 @@ impl SessionHandle {
     #[doc(hidden)]
     pub async fn rotate(&self, number: u32, repeats: Repeats) -> Result<u32, SessionError> {
         self.authenticate().await?;
-        self.run_uncancellable(
-            move |session| async move { session.rotate_now(number, repeats).await },
-        )
-        .await
+        self.run_uncancellable(move |session| session.rotate_now(number, repeats))
+            .await
     }
 
-    async fn rotate_now(&self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
+    async fn rotate_now(self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
         let sessions = self.sessions();
         let (_, mut live) = self.signed_in_as_self()?;
         let mut is_from_source = false;

@@ -139,27 +139,20 @@ impl Outages {
         error: &StoreError,
         now: impl Fn() -> Timestamp,
     ) -> Option<OutageReport> {
-        match error.kind() {
+        let reason = match error.kind() {
             ErrorKind::Full => {
                 // Small changes may still fit.
                 let operation = operation.max(Operation::SignIn);
-                self.capacity
-                    .failed(operation, "full".to_owned(), error, now())
+                return self.capacity.failed(operation, "full".into(), error, now());
             }
-            ErrorKind::Unavailable if !error.is_contention() => {
-                // A store that can change sessions can also begin them, unless it is full.
-                let operation = operation.min(Operation::Change);
-                self.availability
-                    .failed(operation, "unreachable".to_owned(), error, now())
-            }
-            ErrorKind::Config => {
-                // Each mistake needs a remedy of its own.
-                let operation = operation.min(Operation::Change);
-                self.availability
-                    .failed(operation, error.in_words(), error, now())
-            }
-            _ => None,
-        }
+            ErrorKind::Unavailable if !error.is_contention() => "unreachable".into(),
+            // Each mistake needs a remedy of its own.
+            ErrorKind::Config => error.in_words(),
+            _ => return None,
+        };
+        // A store that can change sessions can also begin them, unless it is full.
+        let operation = operation.min(Operation::Change);
+        self.availability.failed(operation, reason, error, now())
     }
 
     /// Notes that a store has space again, even if nobody has tried what needs it, and returns what

@@ -90,13 +90,10 @@ impl SessionHandle {
                 return Ok(());
             };
             let change = session.with_use(Change::new().shorten(life), &live);
-            match session.apply(&live, change).await {
-                Ok(_) => {
-                    session.state(|state| state.shorten_cookie(life));
-                    Ok(())
-                }
-                Err(error) => Err(session.record_refusal(error, Some(live.id))),
-            }
+            let applied = session.apply(&live, change).await;
+            applied.map_err(|error| session.record_refusal(error, Some(live.id)))?;
+            session.state(|state| state.shorten_cookie(life));
+            Ok(())
         })
         .await
     }

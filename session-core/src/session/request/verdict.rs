@@ -44,14 +44,18 @@ pub(crate) struct Resolution {
 }
 
 impl Resolution {
-    pub(crate) fn accepted(live: Live) -> Self {
+    const fn new(verdict: Verdict, status: Status) -> Self {
         Self {
-            verdict: Verdict::Accepted,
-            status: Status::Live(live),
+            verdict,
+            status,
             orphaned: None,
             legacy_cookie: LegacyCookie::Keep,
             proven: None,
         }
+    }
+
+    pub(crate) const fn accepted(live: Live) -> Self {
+        Self::new(Verdict::Accepted, Status::Live(live))
     }
 
     /// No session. A change begins a new one, if the client can learn of it; or it is refused with
@@ -64,13 +68,7 @@ impl Resolution {
             None if presented.gets_no_cookie => Status::Transient,
             None => Status::Empty,
         };
-        Self {
-            verdict,
-            status,
-            orphaned: None,
-            legacy_cookie: LegacyCookie::Keep,
-            proven: None,
-        }
+        Self::new(verdict, status)
     }
 }
 

@@ -92,19 +92,17 @@ impl Sessions {
     ) -> Result<bool, StoreError> {
         let (mut replaced, mut failed) = (Vec::new(), None);
         let mut next = record.predecessor();
-        while let Some(id) = next.filter(|_| replaced.len() < MAX_CHAIN) {
-            next = match self.find_unchecked(id).await {
+        while let Some(id) = next.take()
+            && replaced.len() < MAX_CHAIN
+        {
+            match self.find_unchecked(id).await {
                 Ok(Some(record)) => {
-                    let before = record.predecessor();
+                    next = record.predecessor();
                     replaced.push((id, record));
-                    before
                 }
-                Ok(None) => None,
-                Err(error) => {
-                    failed = Some(error);
-                    None
-                }
-            };
+                Ok(None) => {}
+                Err(error) => failed = Some(error),
+            }
         }
         for (id, record) in replaced.iter().rev() {
             if let Err(error) = self.end(*id, cause, Some(record)).await {
@@ -124,13 +122,10 @@ impl Sessions {
     /// Ends a session that a newer cookie of the same client has replaced, as
     /// [`Sessions::end_chain`] does.
     pub(crate) async fn end_replaced(&self, id: SessionId) -> Result<(), StoreError> {
-        match self.load_unchecked(id).await? {
-            LoadOutcome::Live(record) => self
-                .end_chain(id, &record, EndCause::Replaced)
-                .await
-                .map(drop),
-            LoadOutcome::Ended(_) | LoadOutcome::Absent => Ok(()),
+        if let LoadOutcome::Live(record) = self.load_unchecked(id).await? {
+            self.end_chain(id, &record, EndCause::Replaced).await?;
         }
+        Ok(())
     }
 
     /// Ends all sessions of a subject except `except`, and voids the subject's tickets.
