@@ -37,9 +37,7 @@ impl SessionSecret {
     #[must_use]
     pub(crate) fn next(&self) -> Self {
         let mut next = Self::generate();
-        if let (Some(to), Some(from)) = (next.0.get_mut(..LINEAGE), self.0.get(..LINEAGE)) {
-            to.copy_from_slice(from);
-        }
+        next.0[..LINEAGE].copy_from_slice(&self.0[..LINEAGE]);
         next
     }
 
@@ -158,9 +156,7 @@ impl TokenFormat {
     /// Encodes a token: 54 characters, or 64 with a MAC.
     #[must_use]
     pub fn encode(&self, token: &SessionToken) -> String {
-        let mut bytes = Vec::with_capacity(PLAIN + MAC);
-        bytes.extend_from_slice(token.id.as_bytes());
-        bytes.extend_from_slice(&token.secret.0);
+        let mut bytes = [token.id.as_bytes().as_slice(), &token.secret.0].concat();
         if let Some(mac) = self.keys.first().and_then(|key| mac(key, &bytes)) {
             bytes.extend_from_slice(&mac);
         }

@@ -330,10 +330,7 @@ impl Sessions {
         let sharding = &self.store().facts().sharding;
         let shard = Subject::new(&name).map_or(Shard::new(0), |name| sharding.shard_of(&name));
         let mut id = *SessionId::generate(shard).as_bytes();
-        id.iter_mut()
-            .skip(2)
-            .zip(random)
-            .for_each(|(to, from)| *to = *from);
+        id[2..].copy_from_slice(random);
         (name, SessionId::from_bytes(id))
     }
 }

@@ -16,7 +16,7 @@
 //! would be lost, so a change stores nothing either. The code calls what a request gets its
 //! [`Status`].
 
-use std::sync::Arc;
+use std::cmp::max_by_key;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -197,7 +197,7 @@ impl Sessions {
             }
             // The cookie that could not be judged may be the good one: an outage is not a sign-out.
             if let Some(error) = failed {
-                return Err(SessionError::Store(Arc::new(error)));
+                return Err(error.into());
             }
             for (id, record) in reused {
                 if !is_late {
@@ -315,6 +315,7 @@ impl Sessions {
     }
 
     /// Selects the session with the later sign-in; an anonymous one only if both are anonymous.
+    /// A tie goes to `before`.
     fn latest(&self, before: Option<Live>, next: Live) -> Live {
         let Some(before) = before else { return next };
         if before.id == next.id {
@@ -322,11 +323,7 @@ impl Sessions {
                 let own = live.record.slots().find(|slot| slot.hash == live.secret);
                 own.map(|slot| slot.issued_at)
             };
-            return if issued_at(&next) > issued_at(&before) {
-                next
-            } else {
-                before
-            };
+            return max_by_key(next, before, issued_at);
         }
         self.report(EventKind::ConflictingTokens, Some(next.id), None);
         let rank = |live: &Live| {
@@ -336,11 +333,7 @@ impl Sessions {
                 live.id,
             )
         };
-        if rank(&next) > rank(&before) {
-            next
-        } else {
-            before
-        }
+        max_by_key(next, before, rank)
     }
 
     async fn reused(&self, id: SessionId, record: &Record) -> Result<(), SessionError> {
