@@ -217,16 +217,25 @@ impl Sessions {
 
     fn new_record(
         &self,
-        adopted: Adopted,
+        mut adopted: Adopted,
         user: Option<&Subject>,
         token: &SessionToken,
         adoption: &Adoption,
         presented: &Presented,
     ) -> Result<NewRecord, SessionError> {
+        let (usual, max) = match user {
+            Some(_) => (self.timeouts(), self.store().facts().bounds.value_bytes),
+            None => (self.shared.visitor_timeouts, self.shared.visitor_bytes),
+        };
+        if adoption.keeps_cookie {
+            // The old cookie outlives the browser if it did before, and a renewal would revoke it.
+            adopted.timeouts = Some(adopted.timeouts.unwrap_or(usual).without_renewal());
+            adopted.outlives_browser = Some(false);
+        }
         let remembered = Timeouts::new(adoption.lifetime).without_idle();
         let is_remembered = adopted.outlives_browser == Some(true);
         let chosen = (adopted.timeouts).or(is_remembered.then_some(remembered));
-        let (mut own, usual, max) = match user {
+        let mut own = match user {
             Some(user) => {
                 let labels = [("device".to_owned(), self.client().device())].into();
                 let mut own =
@@ -234,18 +243,14 @@ impl Sessions {
                 if chosen.is_none() {
                     own.push(reserved::entry(DEFAULTS, &self.defaults(presented))?);
                 }
-                (
-                    own,
-                    self.timeouts(),
-                    self.store().facts().bounds.value_bytes,
-                )
+                own
             }
             None => {
                 let mut own = reserved::of_anonymous(&token.secret, presented, None)?;
                 if adopted.outlives_browser == Some(false) {
                     own.push(reserved::entry(BROWSER_SESSION, &true)?);
                 }
-                (own, self.shared.visitor_timeouts, self.shared.visitor_bytes)
+                own
             }
         };
         own.push(reserved::entry(ADOPTED, &true)?);

@@ -36,7 +36,7 @@ const MIN_ID: usize = 16;
 pub struct Adopted {
     /// The digest of the former id; `None` if that is too short.
     seed: Option<[u8; 32]>,
-    pub(crate) user: Option<String>,
+    pub(super) user: Option<String>,
     pub(super) entries: BTreeMap<EntryName, JsonText>,
     /// The number of entries that no session can hold.
     pub(crate) invalid: usize,

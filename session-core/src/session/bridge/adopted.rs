@@ -120,19 +120,8 @@ impl OldStore {
             }
         }
 
-        let timeouts = expiry.map(|expiry| expiry.timeouts(sessions));
-        if settings.keeps_old_cookie {
-            // The old cookie outlives the browser if it did before, and a renewal would revoke it.
-            let usual = match adopted.user {
-                Some(_) => sessions.timeouts(),
-                None => sessions.shared.visitor_timeouts,
-            };
-            adopted.timeouts = Some(timeouts.unwrap_or(usual).without_renewal());
-            adopted.outlives_browser = Some(false);
-        } else {
-            adopted.timeouts = timeouts;
-            adopted.outlives_browser = expiry.map(Expiry::outlives_browser);
-        }
+        adopted.timeouts = expiry.map(|expiry| expiry.timeouts(sessions));
+        adopted.outlives_browser = expiry.map(Expiry::outlives_browser);
         Some(adopted)
     }
 }
