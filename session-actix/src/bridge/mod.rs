@@ -57,6 +57,7 @@ const DEFAULT_LIFE: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct Bridge {
     middleware: SessionMiddleware,
     settings: Arc<Settings>,
+    keeps_failed_edits: bool,
     old: Option<(PreviousCookie, OldStore)>,
 }
 
@@ -68,6 +69,7 @@ impl Bridge {
         Self {
             middleware,
             settings: Arc::new(Settings::new(Expiry::OnSessionEnd(DEFAULT_LIFE))),
+            keeps_failed_edits: false,
             old: None,
         }
     }
@@ -135,8 +137,9 @@ impl Bridge {
     /// Stores the edits of a handler that responds with a 5xx, a sign-in included, as actix-session
     /// does. By default they are dropped, with a warning in the log.
     #[must_use]
-    pub fn with_edits_after_server_error(self, are_stored: bool) -> Self {
-        self.with(|settings| settings.keeps_failed_edits = are_stored)
+    pub fn with_edits_after_server_error(mut self, are_stored: bool) -> Self {
+        self.keeps_failed_edits = are_stored;
+        self
     }
 
     /// Refuses a sign-in that does not come from the application's own pages, with 403. This is off
@@ -209,7 +212,6 @@ where
     type Future = <SessionMiddleware as Transform<BridgeService<S>, ServiceRequest>>::Future;
 
     fn new_transform(&self, inner: S) -> Self::Future {
-        let settings = Arc::clone(&self.settings);
-        (self.middleware).new_transform(BridgeService::new(inner, settings))
+        (self.middleware).new_transform(BridgeService::new(inner, self))
     }
 }

@@ -19,12 +19,16 @@ use crate::{Session, SessionRejection};
 pub struct BridgeService<S> {
     inner: Rc<S>,
     settings: Arc<Settings>,
+    keeps_failed_edits: bool,
 }
 
 impl<S> BridgeService<S> {
-    pub(super) fn new(inner: S, settings: Arc<Settings>) -> Self {
-        let inner = Rc::new(inner);
-        Self { inner, settings }
+    pub(super) fn new(inner: S, bridge: &super::Bridge) -> Self {
+        Self {
+            inner: Rc::new(inner),
+            settings: Arc::clone(&bridge.settings),
+            keeps_failed_edits: bridge.keeps_failed_edits,
+        }
     }
 }
 
@@ -41,6 +45,7 @@ where
 
     fn call(&self, request: ServiceRequest) -> Self::Future {
         let (inner, settings) = (Rc::clone(&self.inner), Arc::clone(&self.settings));
+        let keeps_failed_edits = self.keeps_failed_edits;
         Box::pin(async move {
             let Session(session) = Session::extract(request.request()).await?;
             let peers = match Peers::open(&session, &settings, &request).await {
@@ -62,7 +67,7 @@ where
             let finished = match response.status().is_server_error() {
                 false => peers.finish(|all, _| all).await,
                 // The commit would drop them.
-                true if settings.keeps_failed_edits => match peers.finish(|all, _| all).await {
+                true if keeps_failed_edits => match peers.finish(|all, _| all).await {
                     Ok(()) if session.is_modified() => session.save().await,
                     finished => finished,
                 },
@@ -106,7 +111,11 @@ impl Peers {
     }
 
     fn abandon(self) {
-        if (self.0.iter()).any(|(peer, mirror)| mirror.has_changed(&peer.all())) {
+        let has_edits = self.0.iter().any(|(peer, mirror)| {
+            let (before, after) = (mirror.snapshot(), peer.all());
+            after.len() < before.len() || has_inserts(&before, &after)
+        });
+        if has_edits {
             tracing::warn!(
                 "the edits of a request were dropped after its server error: to store them, set \
                  `Bridge::with_edits_after_server_error`"
@@ -136,17 +145,21 @@ impl Peers {
 
 /// actix-session stores nothing after the error of a middleware, but a removal may be a sign-out.
 fn only_removals(after: Entries, mirror: &Mirror) -> Entries {
-    let before = mirror.snapshot();
-    let mut written = Entries::clone(&before);
-    written.extend(after.clone());
-    if mirror.has_changed(&written) {
+    let mut entries = Entries::clone(&mirror.snapshot());
+    if has_inserts(&entries, &after) {
         tracing::warn!("a request's inserts were not stored, because a middleware returned `Err`");
     }
-    let kept = after
-        .into_keys()
-        .filter_map(|name| before.get_key_value(&name));
-    kept.map(|(name, text)| (name.clone(), text.clone()))
-        .collect()
+    entries.retain(|name, _| after.contains_key(name));
+    entries
+}
+
+/// Returns `true` if an entry is new, or has another value. Its text alone does not tell, because
+/// actix-session may reorder the keys of an object.
+fn has_inserts(before: &Entries, after: &Entries) -> bool {
+    let value = |text: &String| serde_json::from_str::<serde_json::Value>(text).ok();
+    after
+        .iter()
+        .any(|(name, text)| before.get(name).map(value) != Some(value(text)))
 }
 
 impl Drop for Peers {

@@ -152,12 +152,6 @@ impl Mirror {
         })
     }
 
-    /// Returns `true` if `entries` are not those that the peer was given.
-    #[must_use]
-    pub fn has_changed(&self, entries: &Entries) -> bool {
-        difference(&self.snapshot(), entries).next().is_some()
-    }
-
     /// Notes a request of the peer, for the next [`write`](Self::write) or for
     /// [`settle`](Self::settle).
     pub fn note(&self, ending: Ending) {
@@ -222,7 +216,7 @@ impl Mirror {
             _ => {
                 let is_superseded =
                     session.state(|state| matches!(state.status, Status::Superseded));
-                if is_superseded && self.has_changed(&after) {
+                if is_superseded && difference(&before, &after).next().is_some() {
                     return Err(SessionError::Superseded);
                 }
                 if is_renewed {
