@@ -76,18 +76,15 @@ where
         }
         let sessions = (self.sessions).for_client(Client::new(head::peer(&request), None));
         let transport = Arc::clone(&self.transport);
-        // The outer layer has the same session, and commits it.
-        if let Some((Inside::Guard, session)) = outer {
-            return Box::pin(async move {
-                let (exchange, _) = transport.open(sessions, head::read(&request), empty());
-                match exchange.guard(&session).await {
-                    Ok(()) => inner.call(request).await,
-                    Err(problem) => Ok(response::of(problem.response())),
-                }
-            });
-        }
         Box::pin(async move {
             let (exchange, session) = transport.open(sessions, head::read(&request), empty());
+            // The outer layer has the same session, and commits it.
+            if let Some((Inside::Guard, session)) = outer {
+                return match exchange.guard(&session).await {
+                    Ok(()) => inner.call(request).await,
+                    Err(problem) => Ok(response::of(problem.response())),
+                };
+            }
             #[cfg(feature = "testing")]
             if let Some(setup) = request.extensions().get::<crate::testing::Setup>().cloned() {
                 let response = setup.run(&session).await;

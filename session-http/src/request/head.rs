@@ -178,13 +178,12 @@ impl Head {
         };
         let own = head.headers.iter();
         let own = own.map(|(name, value)| (name.as_str(), value.as_bytes()));
-        // Unlike `for`, this is one loop for each half of the chain.
-        own.chain(more).for_each(|(name, value)| {
+        for (name, value) in own.chain(more) {
             Name::of(name).inspect(|name| note(*name, value));
             if carrier == Some(name) {
                 note(Name::Carrier, value);
             }
-        });
+        }
         note(Name::Path, head.path.as_bytes());
         (head.authority).inspect(|host| note(Name::Authority, host.as_bytes()));
         Self {

@@ -31,7 +31,7 @@ pub(crate) struct Request {
     pub(crate) carrier: Carrier,
     pub(crate) verdict: OriginVerdict,
     /// What the access token presents, if that is the carrier.
-    by_token: Option<Box<Presented>>,
+    by_token: Option<Presented>,
 }
 
 impl Transport {
@@ -77,7 +77,7 @@ impl Transport {
         let head = Head::new(head, more, header.map(|it| it.request_header().as_str()));
         let token = self.tokens().and_then(|tokens| tokens::read(tokens, &head));
         let (credential, by_token) = token.unzip();
-        let by_token = by_token.flatten().map(Box::new);
+        let by_token = by_token.flatten();
         // No other site can have sent a request with a token in a header: browsers add none.
         let (carrier, verdict) = if by_token.is_some() {
             (Carrier::AccessToken, OriginVerdict::Allowed)
@@ -108,7 +108,7 @@ impl Transport {
     /// Returns the client of a request, and what it presents.
     pub(crate) fn parse(&self, sessions: &Sessions, request: &Request) -> (Client, Presented) {
         let head = &request.head;
-        let presented = (request.by_token.as_deref().cloned())
+        let presented = (request.by_token.clone())
             .unwrap_or_else(|| self.session_tokens(sessions, request))
             .leaving_idle(head.has(Name::XSessionIdle))
             .with_safe_method(head.method.is_safe());
