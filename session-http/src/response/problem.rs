@@ -66,13 +66,21 @@ const fn problem(status: StatusCode, kind: &'static str, title: &'static str) ->
     }
 }
 
+const fn unauthorized(kind: &'static str, title: &'static str) -> Problem {
+    problem(StatusCode::UNAUTHORIZED, kind, title)
+}
+
+const fn forbidden(kind: &'static str, title: &'static str) -> Problem {
+    problem(StatusCode::FORBIDDEN, kind, title)
+}
+
+const fn conflict(kind: &'static str, title: &'static str) -> Problem {
+    problem(StatusCode::CONFLICT, kind, title)
+}
+
 impl Problem {
     /// Nobody is signed in.
-    pub const NOT_SIGNED_IN: Self = problem(
-        StatusCode::UNAUTHORIZED,
-        "not-signed-in",
-        "Nobody is signed in",
-    );
+    pub const NOT_SIGNED_IN: Self = unauthorized("not-signed-in", "Nobody is signed in");
     /// The request has no access token, and needs one.
     pub const TOKEN_MISSING: Self = Self {
         challenge: Challenge::MissingToken,
@@ -91,23 +99,13 @@ impl Problem {
         "A request with an access token gets no cookie",
     );
     /// The last sign-in is too long ago for this request.
-    pub const SIGN_IN_AGAIN: Self = problem(
-        StatusCode::UNAUTHORIZED,
-        "sign-in-again",
-        "The last sign-in is too long ago",
-    );
+    pub const SIGN_IN_AGAIN: Self =
+        unauthorized("sign-in-again", "The last sign-in is too long ago");
     /// The pending sign-in took too long, or was cancelled.
-    pub const SIGN_IN_EXPIRED: Self = problem(
-        StatusCode::UNAUTHORIZED,
-        "sign-in-expired",
-        "The sign-in has expired",
-    );
+    pub const SIGN_IN_EXPIRED: Self = unauthorized("sign-in-expired", "The sign-in has expired");
     /// A second factor was sent again, after it had completed the sign-in.
-    pub const ALREADY_SIGNED_IN: Self = problem(
-        StatusCode::CONFLICT,
-        "already-signed-in",
-        "The sign-in is already complete",
-    );
+    pub const ALREADY_SIGNED_IN: Self =
+        conflict("already-signed-in", "The sign-in is already complete");
     /// The pending sign-in has no attempt left.
     pub const TOO_MANY_ATTEMPTS: Self = problem(
         StatusCode::TOO_MANY_REQUESTS,
@@ -115,47 +113,26 @@ impl Problem {
         "The sign-in has no attempt left",
     );
     /// The user lacks a role or a permission. Only applications return it.
-    pub const FORBIDDEN: Self = problem(
-        StatusCode::FORBIDDEN,
-        "forbidden",
-        "The user may not do this",
-    );
+    pub const FORBIDDEN: Self = forbidden("forbidden", "The user may not do this");
     /// The impersonated user is banned or deleted.
-    pub const UNKNOWN_USER: Self = problem(
-        StatusCode::FORBIDDEN,
-        "unknown-user",
-        "The impersonated user is banned or deleted",
-    );
+    pub const UNKNOWN_USER: Self =
+        forbidden("unknown-user", "The impersonated user is banned or deleted");
     /// An impersonator may not do this.
     #[doc(alias = "impersonation")]
-    pub const ACTING: Self = problem(
-        StatusCode::FORBIDDEN,
-        "acting",
-        "Only the user may do this, not an impersonator",
-    );
+    pub const ACTING: Self = forbidden("acting", "Only the user may do this, not an impersonator");
     /// The code for a web view was used before or is too old, or its session has ended.
-    pub const INVALID_CODE: Self = problem(
-        StatusCode::FORBIDDEN,
-        "invalid-code",
-        "The code is no longer valid",
-    );
+    pub const INVALID_CODE: Self = forbidden("invalid-code", "The code is no longer valid");
     /// The one-time link is spent or has expired, or its user has changed.
-    pub const INVALID_LINK: Self = problem(
-        StatusCode::FORBIDDEN,
-        "invalid-link",
-        "The link is no longer valid",
-    );
+    pub const INVALID_LINK: Self = forbidden("invalid-link", "The link is no longer valid");
     /// The request comes from another origin, or nothing shows that it does not: it failed the CSRF
     /// check.
     #[doc(alias = "CSRF")]
-    pub const CROSS_ORIGIN: Self = problem(
-        StatusCode::FORBIDDEN,
+    pub const CROSS_ORIGIN: Self = forbidden(
         "cross-origin",
         "The request could not be verified as coming from this application",
     );
     /// A form or script of a page that was made for another user than the one who is signed in now.
-    pub const ANOTHER_USER: Self = problem(
-        StatusCode::CONFLICT,
+    pub const ANOTHER_USER: Self = conflict(
         "another-user",
         "Somebody else has signed in since the page was made",
     );
@@ -166,31 +143,15 @@ impl Problem {
         "The browser drops the session's cookie",
     );
     /// The session ended while the request was in progress.
-    pub const ENDED: Self = problem(StatusCode::CONFLICT, "ended", "The session has ended");
+    pub const ENDED: Self = conflict("ended", "The session has ended");
     /// The presented token was superseded by a newer one.
-    pub const SUPERSEDED: Self = problem(
-        StatusCode::CONFLICT,
-        "superseded",
-        "A newer session token was issued",
-    );
+    pub const SUPERSEDED: Self = conflict("superseded", "A newer session token was issued");
     /// Other requests kept changing the session.
-    pub const CONFLICT: Self = problem(
-        StatusCode::CONFLICT,
-        "conflict",
-        "Other requests kept changing the session",
-    );
+    pub const CONFLICT: Self = conflict("conflict", "Other requests kept changing the session");
     /// The sign-in was revoked.
-    pub const REVOKED: Self = problem(
-        StatusCode::UNAUTHORIZED,
-        "revoked",
-        "The sign-in was revoked",
-    );
+    pub const REVOKED: Self = unauthorized("revoked", "The sign-in was revoked");
     /// The subject has reached its limit of concurrent sessions.
-    pub const LIMIT_REACHED: Self = problem(
-        StatusCode::CONFLICT,
-        "limit-reached",
-        "There are too many sessions",
-    );
+    pub const LIMIT_REACHED: Self = conflict("limit-reached", "There are too many sessions");
     /// A value, or the session with it, would be too large.
     pub const TOO_LARGE: Self = problem(
         StatusCode::PAYLOAD_TOO_LARGE,
@@ -215,22 +176,15 @@ impl Problem {
     };
     /// The store is full.
     pub const FULL: Self = Self {
+        kind: "full",
+        title: "The session store is full",
         retry_after: 60,
-        ..problem(
-            StatusCode::SERVICE_UNAVAILABLE,
-            "full",
-            "The session store is full",
-        )
+        ..Self::UNAVAILABLE
     };
     /// 403: the route needs a session that is bound to its device.
-    pub const NOT_BOUND: Self = problem(
-        StatusCode::FORBIDDEN,
-        "not-bound",
-        "The session is not bound to its device",
-    );
+    pub const NOT_BOUND: Self = forbidden("not-bound", "The session is not bound to its device");
     #[cfg(feature = "bound-cookies")]
-    pub(crate) const PROOF_REFUSED: Self = problem(
-        StatusCode::FORBIDDEN,
+    pub(crate) const PROOF_REFUSED: Self = forbidden(
         "proof-refused",
         "The proof of the device's key is not accepted",
     );
@@ -255,11 +209,9 @@ impl Problem {
 
     /// Adds a hint for developers: the reason, and the remedy. Only debug builds show it.
     #[must_use]
-    pub const fn with_detail(self, detail: &'static str) -> Self {
-        Self {
-            detail: Some(detail),
-            ..self
-        }
+    pub const fn with_detail(mut self, detail: &'static str) -> Self {
+        self.detail = Some(detail);
+        self
     }
 
     /// Returns the problem of a user who has not given this factor, or not recently enough.
