@@ -14,7 +14,7 @@ impl Transport {
     /// domain. It is removed once ours has come back, and may have the same name as ours.
     #[must_use]
     pub fn with_adoption(
-        self,
+        mut self,
         sessions: &Sessions,
         cookie: impl Into<PreviousCookie>,
         adoption: Adoption,
@@ -26,10 +26,8 @@ impl Transport {
             tracing::warn!("only the last `with_adoption` or `adopting` counts");
         }
         sessions.note_adoption(&adoption);
-        Self {
-            adoption: Some((cookie, adoption)),
-            ..self
-        }
+        self.adoption = Some((cookie, adoption));
+        self
     }
 
     /// Returns the values of the former system's cookie.

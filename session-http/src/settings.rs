@@ -29,13 +29,9 @@ macro_rules! middleware_settings {
                 Self::new(sessions).with_cookie($crate::SessionCookie::for_plain_http())
             }
 
-            fn with(self, choose: impl FnOnce($crate::Transport) -> $crate::Transport) -> Self {
-                Self {
-                    transport: ::std::sync::Arc::new(choose(::std::sync::Arc::unwrap_or_clone(
-                        self.transport,
-                    ))),
-                    ..self
-                }
+            fn with(mut self, choose: impl FnOnce($crate::Transport) -> $crate::Transport) -> Self {
+                self.transport = choose(::std::sync::Arc::unwrap_or_clone(self.transport)).into();
+                self
             }
 
             /// Sets everything at once, the cookie included.

@@ -55,14 +55,12 @@ impl Sticky {
     /// # Errors
     ///
     /// [`InvalidCookie::Name`].
-    pub fn with_name(self, name: &str) -> Result<Self, InvalidCookie> {
+    pub fn with_name(mut self, name: &str) -> Result<Self, InvalidCookie> {
         if !is_word(name, b"_") {
             return Err(InvalidCookie::Name(name.to_owned()));
         }
-        Ok(Self {
-            name: name.to_owned(),
-            ..self
-        })
+        self.name = name.to_owned();
+        Ok(self)
     }
 
     /// Returns `true` if a request has the cookie once, with the label of this server.

@@ -96,14 +96,15 @@ impl Transport {
 
     /// Replaces the whole cookie, that for plain HTTP too.
     #[must_use]
-    pub fn with_cookie(self, cookie: SessionCookie) -> Self {
+    pub fn with_cookie(mut self, cookie: SessionCookie) -> Self {
         if cookie.is_secure() && !self.cookie.is_secure() {
             tracing::warn!(
                 "`with_cookie` undoes `for_plain_http`: give the cookie `with_name(\"id\")` and \
                  `with_secure(false)`"
             );
         }
-        Self { cookie, ..self }
+        self.cookie = cookie;
+        self
     }
 
     /// Returns these settings, with a warning in the log if any of the `earlier` ones were chosen.
@@ -117,27 +118,24 @@ impl Transport {
 
     /// Adds a header beside the cookie, for clients that keep no cookies.
     #[must_use]
-    pub fn with_header(self, header: HeaderCarrier) -> Self {
-        Self {
-            header: Some(header),
-            ..self
-        }
+    pub fn with_header(mut self, header: HeaderCarrier) -> Self {
+        self.header = Some(header);
+        self
     }
 
     /// Configures CSRF protection.
     #[must_use]
     #[doc(alias = "CSRF", alias = "with_csrf_protection")]
-    pub fn with_same_origin(self, same_origin: SameOrigin) -> Self {
-        Self {
-            same_origin,
-            ..self
-        }
+    pub fn with_same_origin(mut self, same_origin: SameOrigin) -> Self {
+        self.same_origin = same_origin;
+        self
     }
 
     /// Sets the response to a client whose session ended while its request was in progress.
     #[must_use]
-    pub fn with_when_ended(self, when_ended: WhenEnded) -> Self {
-        Self { when_ended, ..self }
+    pub fn with_when_ended(mut self, when_ended: WhenEnded) -> Self {
+        self.when_ended = when_ended;
+        self
     }
 
     /// Sets whether a response that signs out also asks the browser to delete what it cached and
@@ -146,31 +144,25 @@ impl Transport {
     /// That also deletes the keys of all bound sessions of the origin, and so signs the user out of
     /// any other layer that has `with_binding`.
     #[must_use]
-    pub fn with_clear_site_data(self, clear_site_data: bool) -> Self {
-        Self {
-            clear_site_data,
-            ..self
-        }
+    pub fn with_clear_site_data(mut self, clear_site_data: bool) -> Self {
+        self.clear_site_data = clear_site_data;
+        self
     }
 
     /// Adds a cookie by which a load balancer sends the client back to this server. See [`Sticky`].
     #[must_use]
-    pub fn with_sticky(self, sticky: Sticky) -> Self {
-        Self {
-            sticky: Some(sticky),
-            ..self
-        }
+    pub fn with_sticky(mut self, sticky: Sticky) -> Self {
+        self.sticky = Some(sticky);
+        self
     }
 
     /// Accepts access tokens beside the cookie, in `Authorization: Bearer …`. The cookies of a
     /// request with one are not read, and none is set. A token of another issuer, which a proxy may
     /// add, is left alone: the cookie counts.
     #[must_use]
-    pub fn with_tokens(self, tokens: Tokens) -> Self {
-        Self {
-            tokens: Some(tokens),
-            ..self
-        }
+    pub fn with_tokens(mut self, tokens: Tokens) -> Self {
+        self.tokens = Some(tokens);
+        self
     }
 
     /// Sets the path under which browsers find the application, such as `/shop`, if a proxy removes
@@ -179,11 +171,9 @@ impl Transport {
     /// the path itself, in `X-Forwarded-Prefix`, makes this needless: see
     /// [`SameOrigin::with_forwarded`].
     #[must_use]
-    pub fn with_base_path(self, path: &str) -> Self {
-        Self {
-            base_path: base_path::normal(path),
-            ..self
-        }
+    pub fn with_base_path(mut self, path: &str) -> Self {
+        self.base_path = base_path::normal(path);
+        self
     }
 
     /// Shows the application's own error page when a request is refused, or the store is down.
@@ -198,15 +188,12 @@ impl Transport {
     /// ```
     #[must_use]
     pub fn with_error_page<P: Into<Option<String>>>(
-        self,
+        mut self,
         page: impl Fn(&ErrorPage<'_>) -> P + Send + Sync + 'static,
     ) -> Self {
-        Self {
-            error_page: Some(Function(Arc::new(move |problem: &ErrorPage<'_>| {
-                page(problem).into()
-            }))),
-            ..self
-        }
+        let page = move |problem: &ErrorPage<'_>| page(problem).into();
+        self.error_page = Some(Function(Arc::new(page)));
+        self
     }
 
     /// Returns the cookie.

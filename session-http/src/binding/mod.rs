@@ -133,10 +133,8 @@ fn is_made_of(text: &str, symbols: &[u8]) -> bool {
 impl Transport {
     /// Binds the cookie of each sign-in to its device, if the browser can. See [`Binding`].
     #[must_use]
-    pub fn with_binding(self, binding: Binding) -> Self {
-        Self {
-            binding: Some(binding),
-            ..self
-        }
+    pub fn with_binding(mut self, binding: Binding) -> Self {
+        self.binding = Some(binding);
+        self
     }
 }

@@ -16,8 +16,9 @@ impl Transport {
     ///
     /// Events and the log name that address. Nothing else depends on it.
     #[must_use]
-    pub fn with_proxies(self, proxies: usize) -> Self {
-        Self { proxies, ..self }
+    pub fn with_proxies(mut self, proxies: usize) -> Self {
+        self.proxies = proxies;
+        self
     }
 
     /// Returns the client of a request. `peer` is the address of its connection.
