@@ -3,6 +3,7 @@
 use http::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 
 use crate::request::head::{Head, Name};
+use crate::syntax::bearer_token;
 
 /// A header that carries the session token instead of a cookie: `Authorization: Bearer …`, or a
 /// header of its own.
@@ -71,20 +72,11 @@ impl HeaderCarrier {
 
     /// Returns the tokens in a request's headers of this name. Some may be empty.
     pub(crate) fn read<'a>(&'a self, head: &'a Head) -> impl Iterator<Item = &'a [u8]> {
-        let values = head.all(Name::Carrier);
-        values.filter_map(|value| self.token_in(value))
-    }
-
-    fn token_in<'a>(&self, value: &'a [u8]) -> Option<&'a [u8]> {
-        const SCHEME: &[u8] = b"bearer";
-        let value = value.trim_ascii();
-        if self.request != AUTHORIZATION {
-            return Some(value);
-        }
-        let (scheme, rest) = value.split_at_checked(SCHEME.len())?;
-        let is_bearer =
-            scheme.eq_ignore_ascii_case(SCHEME) && rest.first().is_none_or(|byte| *byte == b' ');
-        is_bearer.then(|| rest.trim_ascii())
+        let values = head.all(Name::Carrier).map(<[u8]>::trim_ascii);
+        values.filter_map(|value| match self.request == AUTHORIZATION {
+            true => bearer_token(value),
+            false => Some(value),
+        })
     }
 
     /// Writes a token to the response. An empty one tells the client that its token is no longer

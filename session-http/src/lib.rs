@@ -79,6 +79,7 @@ mod response;
 mod settings;
 mod signed_in;
 mod sticky;
+mod syntax;
 pub mod tokens;
 mod transport;
 mod warning;

@@ -6,6 +6,7 @@ use session_core::adapter::{Commit, CookieAction};
 
 use crate::cookie::{InvalidCookie, SessionCookie, values};
 use crate::request::head::Head;
+use crate::syntax::is_made_of;
 
 /// The longest label, and the longest name of the cookie.
 const MAX: usize = 32;
@@ -39,7 +40,7 @@ impl Sticky {
     ///
     /// [`InvalidCookie::Label`].
     pub fn new(label: &str) -> Result<Self, InvalidCookie> {
-        if !is_word(label, b"-_") {
+        if label.len() > MAX || !is_made_of(label, b"-_") {
             return Err(InvalidCookie::Label(label.to_owned()));
         }
         Ok(Self {
@@ -56,7 +57,7 @@ impl Sticky {
     ///
     /// [`InvalidCookie::Name`].
     pub fn with_name(mut self, name: &str) -> Result<Self, InvalidCookie> {
-        if !is_word(name, b"_") {
+        if name.len() > MAX || !is_made_of(name, b"_") {
             return Err(InvalidCookie::Name(name.to_owned()));
         }
         self.name = name.to_owned();
@@ -97,12 +98,4 @@ impl Sticky {
             (CookieAction::Keep, _) => None,
         }
     }
-}
-
-/// Returns `true` for 1 to 32 letters, digits and characters of `others`.
-fn is_word(text: &str, others: &[u8]) -> bool {
-    (1..=MAX).contains(&text.len())
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
 }

@@ -14,6 +14,7 @@ use crate::exchange::Exchange;
 use crate::request::head::{Head, Name};
 use crate::request::open::Carrier;
 use crate::response::problem::Problem;
+use crate::syntax::bearer_token;
 
 /// The challenge to a request without a token (RFC 6750, 3).
 pub(crate) const MISSING: &str = "Bearer";
@@ -36,13 +37,10 @@ pub struct TokenEndpoint;
 /// Returns the text of the token. It is empty if it is not a text, or one of several. Returns
 /// `None` if the request carries no token.
 fn text<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> Option<&'a str> {
-    let (scheme, token) = values.next()?.split_at_checked("bearer".len())?;
-    if !scheme.eq_ignore_ascii_case(b"bearer") || !matches!(token.first(), None | Some(b' ')) {
-        return None;
-    }
+    let token = bearer_token(values.next()?)?;
     let is_only = values.next().is_none();
     let token = std::str::from_utf8(token).ok().filter(|_| is_only);
-    Some(token.map(str::trim_ascii).unwrap_or_default())
+    Some(token.unwrap_or_default())
 }
 
 /// Reads the token of a request, and what it presents to the sessions. One of ours that is refused

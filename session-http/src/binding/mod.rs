@@ -12,6 +12,7 @@ mod pages;
 
 use std::time::Duration;
 
+use crate::syntax::is_made_of;
 use crate::transport::Transport;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -123,11 +124,6 @@ impl Binding {
         self.initiators.push(host.to_ascii_lowercase());
         Ok(self)
     }
-}
-
-fn is_made_of(text: &str, symbols: &[u8]) -> bool {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || symbols.contains(&byte);
-    !text.is_empty() && text.bytes().all(is_allowed)
 }
 
 impl Transport {

@@ -1,6 +1,7 @@
 //! The rules by which browsers accept a cookie (RFC 6265bis, 4.1, 5.6 and 5.7; CHIPS).
 
 use super::{CookieOptions, InvalidCookie, SameSite};
+use crate::syntax::is_made_of;
 
 /// The maximum length of name and value together.
 const MAX_PAIR: usize = 4096;
@@ -8,19 +9,17 @@ const MAX_PAIR: usize = 4096;
 const MAX_ATTRIBUTE: usize = 1024;
 /// An upper bound for the length of a token.
 const MAX_TOKEN: usize = 64;
+/// The characters of a name, beside letters and digits (RFC 9110, 5.6.2).
+const NAME_SYMBOLS: &[u8] = b"!#$%&'*+-.^_`|~";
 
 /// Checks the options and brings them into their normal form.
 pub(super) fn check(mut options: CookieOptions) -> Result<CookieOptions, InvalidCookie> {
-    if options.name.is_empty() || !options.name.bytes().all(is_token_char) {
+    if !is_made_of(&options.name, NAME_SYMBOLS) {
         return Err(InvalidCookie::Name(options.name));
     }
-    let path_is_legal = options.path.starts_with('/')
-        && options
-            .path
-            .bytes()
-            .all(|byte| (b' '..=b'~').contains(&byte) && byte != b';')
-        && !options.path.ends_with(' ');
-    if !path_is_legal {
+    let path = &options.path;
+    let is_legal = |byte| (b' '..=b'~').contains(&byte) && byte != b';';
+    if !path.starts_with('/') || path.ends_with(' ') || !path.bytes().all(is_legal) {
         return Err(InvalidCookie::Path(options.path));
     }
     if let Some(domain) = &mut options.domain {
@@ -55,10 +54,8 @@ fn check_lengths(options: &CookieOptions) -> Result<(), InvalidCookie> {
 /// Checks the rules for name prefixes. Browsers compare prefixes without regard to case.
 fn check_prefix(options: &CookieOptions) -> Result<(), InvalidCookie> {
     let name = options.name.to_ascii_lowercase();
-    let (host, http) = (
-        name.starts_with("__host-"),
-        name.starts_with("__http-") || name.starts_with("__host-http-"),
-    );
+    let host = name.starts_with("__host-");
+    let http = name.starts_with("__http-") || name.starts_with("__host-http-");
     let refuse = |why: fn(String) -> InvalidCookie| Err(why(options.name.clone()));
     if (host || http || name.starts_with("__secure-")) && !options.secure {
         return refuse(InvalidCookie::PrefixNeedsSecure);
@@ -73,28 +70,6 @@ fn check_prefix(options: &CookieOptions) -> Result<(), InvalidCookie> {
         return refuse(InvalidCookie::PrefixNeedsRootPath);
     }
     Ok(())
-}
-
-/// Returns `true` for a character of a token (RFC 9110, 5.6.2).
-const fn is_token_char(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric()
-        || matches!(
-            byte,
-            b'!' | b'#'
-                | b'$'
-                | b'%'
-                | b'&'
-                | b'\''
-                | b'*'
-                | b'+'
-                | b'-'
-                | b'.'
-                | b'^'
-                | b'_'
-                | b'`'
-                | b'|'
-                | b'~'
-        )
 }
 
 /// Returns `true` if browsers keep a cookie for `domain` that comes from `host`: one that is the
@@ -126,21 +101,11 @@ fn is_public_suffix(domain: &str) -> bool {
 /// An IP address is not accepted, because it has no subdomains.
 fn is_host_name(domain: &str) -> bool {
     let is_label = |label: &str| {
-        !label.is_empty()
-            && label.len() <= 63
-            && !label.starts_with('-')
-            && !label.ends_with('-')
-            && label
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        is_made_of(label, b"-") && label.len() <= 63 && label.trim_matches('-') == label
     };
-    let ends_in_a_number = |domain: &str| {
-        domain
-            .rsplit('.')
-            .next()
-            .is_some_and(|label| label.bytes().all(|byte| byte.is_ascii_digit()))
-    };
-    domain.len() <= 253 && domain.split('.').all(is_label) && !ends_in_a_number(domain)
+    let last = domain.rsplit('.').next().unwrap_or_default();
+    let ends_in_a_number = last.bytes().all(|byte| byte.is_ascii_digit());
+    domain.len() <= 253 && domain.split('.').all(is_label) && !ends_in_a_number
 }
 
 #[cfg(test)]

@@ -37,10 +37,9 @@ impl Transport {
 
 /// Returns the address that the outermost of our own proxies has seen.
 fn forwarded(head: &Head, proxies: usize) -> Option<IpAddr> {
-    let split = |list| <[u8]>::split(list, |byte| *byte == b',');
-    let addresses = || head.all(Name::XForwardedFor).flat_map(split);
+    let addresses = || head.items(Name::XForwardedFor);
     let address = addresses().nth(addresses().count().checked_sub(proxies)?)?;
-    let address = std::str::from_utf8(address.trim_ascii()).ok()?;
+    let address = std::str::from_utf8(address).ok()?;
     // Some proxies add the port, and brackets around an address of IPv6.
     let with_port = address.parse().map(|address: SocketAddr| address.ip());
     let bare = address.trim_start_matches('[').trim_end_matches(']');

@@ -293,11 +293,15 @@ impl Head {
         }
     }
 
+    /// Returns the elements of a header that is a list, from all its lines.
+    pub(crate) fn items(&self, header: Name) -> impl Iterator<Item = &[u8]> {
+        self.all(header)
+            .flat_map(|line| line.split(|byte| *byte == b',').map(<[u8]>::trim_ascii))
+    }
+
     /// Returns the first element of a header that is a list. Each proxy may have added one.
     pub(crate) fn first(&self, header: Name) -> Option<&str> {
-        let first = self.all(header).next()?;
-        let first = first.split(|byte| *byte == b',').next()?;
-        std::str::from_utf8(first.trim_ascii()).ok()
+        str::from_utf8(self.items(header).next()?).ok()
     }
 
     /// Returns the value of a header that may appear only once.

@@ -6,6 +6,7 @@ use crate::request::base_path;
 use crate::request::head::{Head, Name, RequestHead};
 use crate::request::verdict::{CrossOrigin, OriginVerdict};
 use crate::settings::Function;
+use crate::syntax::is_made_of;
 
 /// The error for a text that is not an origin.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
@@ -250,14 +251,10 @@ impl SameOrigin {
     /// Browsers send `Sec-Fetch-Site` only to hosts that they trust, so not over plain HTTP; but
     /// all send `Origin` with what a page posts.
     pub(crate) fn is_cross_site(&self, head: &Head) -> bool {
-        match head.only(Name::SecFetchSite) {
-            Some(site) => site == b"cross-site",
-            None => {
-                let names_page = head
-                    .only(Name::Origin)
-                    .is_some_and(|origin| origin != b"null");
-                names_page && !self.is_own(head) && !self.was_host_replaced(head)
-            }
+        match (head.only(Name::SecFetchSite), head.only(Name::Origin)) {
+            (Some(site), _) => site == b"cross-site",
+            (None, None | Some(b"null")) => false,
+            (None, Some(_)) => !self.is_own(head) && !self.was_host_replaced(head),
         }
     }
 
@@ -292,14 +289,11 @@ impl SameOrigin {
         if self.is_listed(head) {
             return true;
         }
-        let origin = head.only(Name::Origin).and_then(normal);
-        let parts = origin
-            .as_deref()
-            .and_then(|origin| origin.split_once("://"));
+        let origin = head.only(Name::Origin).and_then(normal).unwrap_or_default();
         // Over plain HTTP, somebody who controls a name can point it at this server (DNS
         // rebinding), which a list of origins prevents.
         let has_list = !self.origins.is_empty() || self.predicate.is_some();
-        parts.is_some_and(|(scheme, authority)| {
+        origin.split_once("://").is_some_and(|(scheme, authority)| {
             (scheme == "https" || !has_list) && self.is_requested(head, scheme, authority)
         })
     }
@@ -315,16 +309,11 @@ impl SameOrigin {
     /// Returns `true` for a page on the requested host. One that came over plain HTTP is another
     /// site's if the request came over HTTPS: a network attacker could have written it.
     fn is_requested(&self, head: &Head, scheme: &str, authority: &str) -> bool {
-        let is_https = self.behind_proxy
-            && head
-                .first(Name::XForwardedProto)
-                .is_some_and(|proto| proto.eq_ignore_ascii_case("https"));
+        let proto = head.first(Name::XForwardedProto).unwrap_or_default();
+        let is_https = self.behind_proxy && proto.eq_ignore_ascii_case("https");
         let is_page = scheme == "https" || (scheme == "http" && !is_https);
-        is_page
-            && self
-                .host(head)
-                .and_then(|host| normal_authority(scheme, host))
-                .is_some_and(|host| host == authority)
+        let host = self.host(head).unwrap_or_default();
+        is_page && normal_authority(scheme, host).is_some_and(|host| host == authority)
     }
 
     /// Returns the beginning of the path that trusted proxies have removed. Each names its own
@@ -333,12 +322,9 @@ impl SameOrigin {
         if !self.behind_proxy || !head.has(Name::XForwardedPrefix) {
             return None;
         }
-        let values = head.all(Name::XForwardedPrefix);
-        let parts = values.flat_map(|value| value.split(|byte| *byte == b','));
         let is_path = |byte: &u8| byte.is_ascii_graphic() && !b"\\?#\"<>".contains(byte);
-        parts
+        head.items(Name::XForwardedPrefix)
             .map(|part| {
-                let part = part.trim_ascii();
                 let part = part.iter().all(is_path).then_some(part)?;
                 Some(base_path::normal(std::str::from_utf8(part).ok()?))
             })
@@ -367,16 +353,9 @@ fn is_from_api_client(head: &Head) -> bool {
 }
 
 fn is_json(head: &Head) -> bool {
-    head.only(Name::ContentType).is_some_and(|value| {
-        value
-            .split(|byte| *byte == b';')
-            .next()
-            .is_some_and(|essence| {
-                essence
-                    .trim_ascii()
-                    .eq_ignore_ascii_case(b"application/json")
-            })
-    })
+    let value = head.only(Name::ContentType).unwrap_or_default();
+    let essence = value.split(|byte| *byte == b';').next().unwrap_or_default();
+    (essence.trim_ascii()).eq_ignore_ascii_case(b"application/json")
 }
 
 /// Returns the normal form of an origin (RFC 6454, 6.2): lower case, without the default port of
@@ -384,12 +363,8 @@ fn is_json(head: &Head) -> bool {
 fn normal(origin: &[u8]) -> Option<String> {
     let origin = std::str::from_utf8(origin).ok()?.to_ascii_lowercase();
     let (scheme, authority) = origin.split_once("://")?;
-    let is_scheme = !scheme.is_empty()
-        && scheme
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'));
     let authority = normal_authority(scheme, authority)?;
-    is_scheme.then(|| format!("{scheme}://{authority}"))
+    is_made_of(scheme, b"+-.").then(|| format!("{scheme}://{authority}"))
 }
 
 /// Returns `true` if an origin in its normal form has no `*`, or one that stands for all hosts
@@ -413,11 +388,8 @@ fn covers(listed: &str, origin: &str) -> bool {
 
 fn normal_authority(scheme: &str, authority: &str) -> Option<String> {
     let authority = authority.to_ascii_lowercase();
-    let is_legal = !authority.is_empty()
-        && authority.bytes().all(|byte| {
-            byte.is_ascii_graphic() && !matches!(byte, b'/' | b'?' | b'#' | b'@' | b'\\' | b',')
-        });
-    if !is_legal {
+    let is_legal = |byte: u8| byte.is_ascii_graphic() && !b"/?#@\\,".contains(&byte);
+    if authority.is_empty() || !authority.bytes().all(is_legal) {
         return None;
     }
     let port = match scheme {
@@ -425,10 +397,6 @@ fn normal_authority(scheme: &str, authority: &str) -> Option<String> {
         "http" => ":80",
         _ => return Some(authority),
     };
-    Some(
-        authority
-            .strip_suffix(port)
-            .unwrap_or(&authority)
-            .to_owned(),
-    )
+    let without_port = authority.strip_suffix(port).unwrap_or(&authority);
+    Some(without_port.to_owned())
 }

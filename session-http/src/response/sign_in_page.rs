@@ -17,6 +17,7 @@ use crate::request::origin::SameOrigin;
 use crate::request::sender::Sender;
 use crate::response::error_page;
 use crate::response::problem::Problem;
+use crate::syntax::is_made_of;
 use crate::transport::Transport;
 use crate::warning::{self, PROTECTED_SIGN_IN};
 
@@ -158,10 +159,9 @@ fn split_url(url: &str) -> Option<(&str, &str, &str)> {
 
 /// Returns `true` for the URL of a page on one of the application's other origins.
 fn is_listed_page(origins: &SameOrigin, url: &str) -> bool {
-    let is_in_host = |byte: u8| byte.is_ascii_alphanumeric() || b".-:[]".contains(&byte);
     split_url(url).is_some_and(|(scheme, authority, path)| {
         matches!(scheme, "http" | "https")
-            && authority.bytes().all(is_in_host)
+            && is_made_of(authority, b".-:[]")
             && (path.is_empty() || is_local(path))
             && origins.lists(format!("{scheme}://{authority}").as_bytes())
     })
