@@ -29,8 +29,6 @@ pub struct SessionCookie {
     names: Arc<[Box<str>]>,
     /// The attributes that follow the name and value in every `Set-Cookie` header.
     attributes: String,
-    /// The `Set-Cookie` header that removes the cookie.
-    removal: HeaderValue,
     /// The `Set-Cookie` headers that remove its former forms.
     former_removals: Vec<HeaderValue>,
 }
@@ -51,20 +49,24 @@ impl SessionCookie {
         if (options.chosen_same_site.0).is_some_and(|chosen| chosen != options.same_site) {
             tracing::warn!("`with_partitioned` has replaced `SameSite::Lax` by `SameSite::None`");
         }
-        let attributes = attributes(&options);
-        let removal = removal(&options.name, &attributes)?;
-        let former_removals = options
-            .former
-            .iter()
-            .map(|former| removal_of_former(&options, former))
-            .collect::<Result<_, _>>()?;
+        let former = options.former.iter();
+        let former_removals = former.map(|former| removal_of_former(&options, former));
         Ok(Self {
-            names: names(&options),
-            options,
-            attributes,
-            removal,
-            former_removals,
+            former_removals: former_removals.collect::<Result<_, _>>()?,
+            ..Self::unchecked(options)
         })
+    }
+
+    /// Creates the cookie of options that are known to be valid, without its `former_removals`.
+    fn unchecked(options: CookieOptions) -> Self {
+        let former = options.former.iter().map(PreviousCookie::name);
+        let names = std::iter::once(options.name.as_str()).chain(former);
+        Self {
+            names: names.map(Box::from).collect(),
+            attributes: attributes(&options),
+            options,
+            former_removals: Vec::new(),
+        }
     }
 
     /// Creates the cookie for an application that is served over plain HTTP: on a developer's
@@ -72,17 +74,7 @@ impl SessionCookie {
     /// `Secure`, so that every browser keeps it.
     #[must_use]
     pub fn for_plain_http() -> Self {
-        let options = CookieOptions::default().with_name("id").with_secure(false);
-        Self {
-            removal: HeaderValue::from_static(
-                "id=; Path=/; HttpOnly; SameSite=Lax; Max-Age=0; Expires=Thu, 01 Jan 1970 \
-                 00:00:00 GMT",
-            ),
-            names: names(&options),
-            attributes: attributes(&options),
-            options,
-            former_removals: Vec::new(),
-        }
+        Self::unchecked(CookieOptions::new().with_name("id").with_secure(false))
     }
 
     /// Returns the name.
@@ -220,12 +212,10 @@ impl SessionCookie {
         outlives_browser: bool,
         longest: Duration,
         now: Timestamp,
-    ) -> Vec<HeaderValue> {
+    ) -> impl Iterator<Item = HeaderValue> {
         let own = self.header_for(&self.options.name, token, outlives_browser, longest, now);
-        let mut headers = Vec::with_capacity(1 + self.former_removals.len());
-        headers.extend(own.map(sensitive));
-        headers.extend(self.former_removals.iter().cloned());
-        headers
+        let removals = self.former_removals.iter().cloned();
+        own.map(sensitive).into_iter().chain(removals)
     }
 
     /// Returns the `Set-Cookie` header for a cookie with this name and value, and with the
@@ -272,9 +262,8 @@ impl SessionCookie {
 
     /// Returns the `Set-Cookie` headers that remove the cookie and its former forms.
     pub(crate) fn removals(&self) -> impl Iterator<Item = HeaderValue> {
-        std::iter::once(&self.removal)
-            .chain(&self.former_removals)
-            .cloned()
+        let own = self.removal_for(self.name());
+        own.into_iter().chain(self.former_removals.iter().cloned())
     }
 }
 
@@ -316,25 +305,8 @@ fn sensitive(mut value: HeaderValue) -> HeaderValue {
 impl Default for SessionCookie {
     /// Creates the cookie `__Host-id=…; Path=/; Secure; HttpOnly; SameSite=Lax`.
     fn default() -> Self {
-        let options = CookieOptions::default();
-        let attributes = attributes(&options);
-        Self {
-            removal: HeaderValue::from_static(
-                "__Host-id=; Path=/; Secure; HttpOnly; SameSite=Lax; Max-Age=0; \
-                 Expires=Thu, 01 Jan 1970 00:00:00 GMT",
-            ),
-            names: names(&options),
-            options,
-            attributes,
-            former_removals: Vec::new(),
-        }
+        Self::unchecked(CookieOptions::new())
     }
-}
-
-fn names(options: &CookieOptions) -> Arc<[Box<str>]> {
-    let former = options.former.iter().map(|former| former.name.as_str());
-    let names = std::iter::once(options.name.as_str()).chain(former);
-    names.map(Box::from).collect()
 }
 
 fn attributes(options: &CookieOptions) -> String {
@@ -375,25 +347,19 @@ fn removal_of_former(
         domain: former.domain.clone(),
         secure: former.secure,
         partitioned: former.partitioned,
-        same_site: match former {
-            PreviousCookie { secure: false, .. } => SameSite::Lax,
-            PreviousCookie {
-                partitioned: true, ..
-            } => SameSite::None,
-            _ => options.same_site,
+        same_site: match (former.secure, former.partitioned) {
+            (false, _) => SameSite::Lax,
+            (true, true) => SameSite::None,
+            (true, false) => options.same_site,
         },
         former: Vec::new(),
         ..options.clone()
     })?;
-    let place = |options: &CookieOptions| {
-        (
-            options.name.clone(),
-            options.path.clone(),
-            options.domain.clone(),
-            options.partitioned,
-        )
-    };
-    if place(&form) == place(options) {
+    if form.name == options.name
+        && form.path == options.path
+        && form.domain == options.domain
+        && form.partitioned == options.partitioned
+    {
         return Err(InvalidCookie::FormerIsPresent);
     }
     removal(&form.name, &attributes(&form))
