@@ -407,8 +407,7 @@ impl<'t> Exchange<'t> {
             return false;
         };
         let cookie = &self.transport.cookie;
-        let is_right = sticky.names_this_server(&self.request.head);
-        let value = sticky.after(commit, is_right, cookie, sessions.now());
+        let value = sticky.after(commit, &self.request.head, cookie, sessions.now());
         let sticks = value.is_some();
         headers.extend(value.map(|value| (SET_COOKIE, value)));
         sticks

@@ -64,38 +64,29 @@ impl Sticky {
         Ok(self)
     }
 
-    /// Returns `true` if a request has the cookie once, with the label of this server.
-    pub(crate) fn names_this_server(&self, head: &Head) -> bool {
-        let mut labels = values(head, &self.name);
-        labels.next() == Some(self.label.as_bytes()) && labels.next().is_none()
-    }
-
-    /// Returns the `Set-Cookie` header that a response needs after this commit, if any. `is_right`
-    /// is `true` if the request's cookie already [names this server](Self::names_this_server).
+    /// Returns the `Set-Cookie` header that a response needs after this commit, if any.
     pub(crate) fn after(
         &self,
         commit: &Commit,
-        is_right: bool,
+        head: &Head,
         cookie: &SessionCookie,
         now: Timestamp,
     ) -> Option<HeaderValue> {
         let set = |outlives_browser, longest| {
             cookie.header_for(&self.name, &self.label, outlives_browser, longest, now)
         };
-        match (&commit.cookie, commit.lasts) {
-            (
-                CookieAction::Set {
-                    max_age,
-                    outlives_browser,
-                    ..
-                },
-                _,
-            ) => set(*outlives_browser, *max_age),
-            (CookieAction::Remove, _) => cookie.removal_for(&self.name),
+        let names_this_server = values(head, &self.name).eq([self.label.as_bytes()]);
+        match commit.cookie {
+            CookieAction::Set {
+                max_age,
+                outlives_browser,
+                ..
+            } => set(outlives_browser, max_age),
+            CookieAction::Remove => cookie.removal_for(&self.name),
+            CookieAction::Keep if names_this_server => None,
             // If this cookie ended before the session's, the client would come back to another
             // server.
-            (CookieAction::Keep, Some(longest)) if !is_right => set(true, longest),
-            (CookieAction::Keep, _) => None,
+            CookieAction::Keep => set(true, commit.lasts?),
         }
     }
 }

@@ -50,10 +50,8 @@ fn skipped(head: &Head) -> impl Iterator<Item = Option<&str>> {
     let lists = head.all(Name::SecureSessionSkipped);
     let items = lists.flat_map(|list| str::from_utf8(list).unwrap_or_default().split(','));
     items.map(|item| {
-        item.split_once("session_identifier=\"")?
-            .1
-            .split('"')
-            .next()
+        let (_, rest) = item.split_once("session_identifier=\"")?;
+        rest.split('"').next()
     })
 }
 
@@ -110,22 +108,19 @@ impl Binding {
         response: &mut Parts,
     ) -> Option<String> {
         let (transport, head) = (exchange.transport, &exchange.request.head);
-        let mut body = None;
-        let mut replace = |by: Response<String>| {
-            let text;
-            (*response, text) = by.into_parts();
-            body = Some(text);
-        };
         let is_reload = Self::is_reload(transport, head);
         let has_bound = || !transport.cookie.bound_values(head).is_empty();
         // The reload is no link, and has the marker, so this cannot loop.
         let may_heal = || is_link(head) || (is_page(head) && has_bound() && !is_reload);
         let reloads = commit.is_unproven && may_heal();
-        if self.is_endpoint(head) {
-            replace(self.respond(transport, session.sessions(), head).await);
-        } else if reloads {
-            replace(reloading());
-        }
+        let replacement = match self.is_endpoint(head) {
+            true => Some(self.respond(transport, session.sessions(), head).await),
+            false => reloads.then(reloading),
+        };
+        let body = replacement.map(Response::into_parts).map(|(parts, body)| {
+            *response = parts;
+            body
+        });
 
         // Without its bound cookie, the browser comes for a new one, or learns that it is over.
         let is_useless = commit.is_unproven || matches!(commit.cookie, CookieAction::Remove);

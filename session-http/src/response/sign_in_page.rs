@@ -135,13 +135,9 @@ fn return_url<'a>(
     if head.is_for_page() && head.method.is_safe() {
         return Some(base_path::in_browser(base_path, target));
     }
-    let page = head
-        .text(Name::HxCurrentUrl)
-        .or_else(|| head.text(Name::Referer));
-    let page = page
-        .or_else(|| head.text(Name::Origin))?
-        .split('#')
-        .next()?;
+    let sources = [Name::HxCurrentUrl, Name::Referer, Name::Origin];
+    let page = sources.into_iter().find_map(|name| head.text(name))?;
+    let page = page.split('#').next()?;
     let (scheme, authority, path) = split_url(page)?;
     let origins = &transport.same_origin;
     if origins.is_of_requested_host(head, scheme, authority) {
