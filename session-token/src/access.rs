@@ -5,77 +5,54 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use serde::de::{DeserializeOwned, SeqAccess, Visitor};
-use serde::ser::SerializeMap;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use session_core::{SessionId, Timestamp};
 
 use crate::error::InvalidToken;
-use crate::jws::{Object, Text, present};
+use crate::jws::{Object, present};
 
 /// The largest difference between the clocks of servers that is tolerated.
 pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(60);
 
 /// The claims of a token to issue. Times are in seconds.
+#[derive(Serialize)]
 pub(crate) struct NewClaims<'a> {
-    pub(crate) issuer: &'a str,
-    pub(crate) audience: &'a str,
-    pub(crate) client: &'a str,
-    pub(crate) subject: &'a str,
-    pub(crate) session: SessionId,
-    pub(crate) issued_at: u64,
-    pub(crate) expires_at: u64,
-    pub(crate) id: &'a str,
+    pub(crate) iss: &'a str,
+    pub(crate) aud: &'a str,
+    pub(crate) client_id: &'a str,
+    pub(crate) sub: &'a str,
+    pub(crate) sid: SessionId,
+    pub(crate) iat: u64,
+    pub(crate) exp: u64,
+    pub(crate) jti: &'a str,
+    pub(crate) auth_time: u64,
+    #[serde(rename = "session:generation")]
     pub(crate) generation: u32,
-    pub(crate) authenticated_at: u64,
-    pub(crate) factors: BTreeMap<&'a str, u64>,
-    pub(crate) confirmed_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) amr: Vec<&'a str>,
+    /// Without this, a service takes all of `amr` to be as recent as `auth_time`.
+    #[serde(rename = "session:factors", skip_serializing_if = "Option::is_none")]
+    pub(crate) factors: Option<BTreeMap<&'a str, u64>>,
+    #[serde(rename = "session:confirmed", skip_serializing_if = "Option::is_none")]
+    pub(crate) confirmed_at_millis: Option<u64>,
     /// The claims of the application: chosen entries of the session, and those of the user.
-    pub(crate) entries: BTreeMap<String, Box<RawValue>>,
-}
-
-impl Serialize for NewClaims<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut claims = serializer.serialize_map(None)?;
-        claims.serialize_entry("iss", self.issuer)?;
-        claims.serialize_entry("aud", self.audience)?;
-        claims.serialize_entry("client_id", self.client)?;
-        claims.serialize_entry("sub", self.subject)?;
-        claims.serialize_entry("sid", &self.session)?;
-        claims.serialize_entry("iat", &self.issued_at)?;
-        claims.serialize_entry("exp", &self.expires_at)?;
-        claims.serialize_entry("jti", self.id)?;
-        claims.serialize_entry("auth_time", &self.authenticated_at)?;
-        claims.serialize_entry("session:generation", &self.generation)?;
-        if !self.factors.is_empty() {
-            claims.serialize_entry("amr", &Vec::from_iter(self.factors.keys()))?;
-        }
-        // Otherwise a service would take all of `amr` to be as recent as `auth_time`.
-        if self.factors.values().any(|at| *at != self.authenticated_at) {
-            claims.serialize_entry("session:factors", &self.factors)?;
-        }
-        if let Some(at) = self.confirmed_at {
-            claims.serialize_entry("session:confirmed", &at.as_millis())?;
-        }
-        for (name, value) in &self.entries {
-            claims.serialize_entry(name, value)?;
-        }
-        claims.end()
-    }
+    #[serde(flatten)]
+    pub(crate) entries: &'a BTreeMap<String, Box<RawValue>>,
 }
 
 /// The claims that are checked.
 #[derive(Deserialize)]
 struct Claims<'a> {
     #[serde(borrow)]
-    iss: Text<'a>,
+    iss: Cow<'a, str>,
     #[serde(borrow)]
     aud: Audience<'a>,
     #[serde(borrow)]
-    sub: Text<'a>,
+    sub: Cow<'a, str>,
     #[serde(borrow)]
-    sid: Text<'a>,
+    sid: Cow<'a, str>,
     exp: u64,
     #[serde(default, deserialize_with = "present")]
     iat: Option<u64>,
@@ -89,49 +66,19 @@ struct Claims<'a> {
 }
 
 /// One name, or a list of names.
+#[derive(Deserialize)]
+#[serde(untagged)]
 pub(crate) enum Audience<'a> {
-    One(Cow<'a, str>),
-    Many(Vec<Text<'a>>),
+    One(#[serde(borrow)] Cow<'a, str>),
+    Many(Vec<String>),
 }
 
 impl Audience<'_> {
     pub(crate) fn has(&self, name: &str) -> bool {
         match self {
             Self::One(one) => one == name,
-            Self::Many(many) => many.iter().any(|one| one.0 == name),
+            Self::Many(many) => many.iter().any(|one| one == name),
         }
-    }
-}
-
-impl<'de: 'a, 'a> Deserialize<'de> for Audience<'a> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct OneOrMany;
-
-        impl<'de> Visitor<'de> for OneOrMany {
-            type Value = Audience<'de>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a text or a list of texts")
-            }
-
-            fn visit_borrowed_str<E>(self, text: &'de str) -> Result<Self::Value, E> {
-                Ok(Audience::One(Cow::Borrowed(text)))
-            }
-
-            fn visit_str<E>(self, text: &str) -> Result<Self::Value, E> {
-                Ok(Audience::One(Cow::Owned(text.to_owned())))
-            }
-
-            fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Self::Value, A::Error> {
-                let mut many = Vec::new();
-                while let Some(one) = seq.next_element()? {
-                    many.push(one);
-                }
-                Ok(Audience::Many(many))
-            }
-        }
-
-        deserializer.deserialize_any(OneOrMany)
     }
 }
 
@@ -159,26 +106,23 @@ impl AccessToken {
         let payload = String::from_utf8(payload).map_err(|_| InvalidToken::Claims)?;
         let Object(claims): Object<Claims<'_>> =
             serde_json::from_str(&payload).map_err(|_| InvalidToken::Claims)?;
-        if claims.iss.0 != issuer {
+        if claims.iss != issuer {
             return Err(InvalidToken::Issuer);
         }
         if !claims.aud.has(audience) {
             return Err(InvalidToken::Audience);
         }
-        let session = claims.sid.0.parse().map_err(|_| InvalidToken::Claims)?;
-        if claims.sub.0.is_empty() {
+        let session = claims.sid.parse().map_err(|_| InvalidToken::Claims)?;
+        if claims.sub.is_empty() {
             return Err(InvalidToken::Claims);
         }
-        let begins_at = claims.iat.max(claims.nbf).map_or(Timestamp::MIN, seconds);
-        let expires_at = seconds(claims.exp);
-        let subject = claims.sub.0.into_owned();
         Ok(Self {
-            subject,
+            subject: claims.sub.into_owned(),
             session,
             confirmed_at: claims.confirmed_at.map(Timestamp::from_millis),
             generation: claims.generation,
-            begins_at,
-            expires_at,
+            begins_at: claims.iat.max(claims.nbf).map_or(Timestamp::MIN, seconds),
+            expires_at: seconds(claims.exp),
             payload,
         })
     }
@@ -223,7 +167,7 @@ impl AccessToken {
     }
 }
 
-pub(crate) fn seconds(seconds: u64) -> Timestamp {
+fn seconds(seconds: u64) -> Timestamp {
     Timestamp::from_millis(seconds.saturating_mul(1000))
 }
 

@@ -1,6 +1,5 @@
 //! The compact form of a signed token (RFC 7515, 3.1): `header.payload.signature`.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -53,10 +52,6 @@ fn decode(part: &str) -> Result<Vec<u8>, InvalidToken> {
         .map_err(|_| InvalidToken::Malformed)
 }
 
-/// A JSON string, borrowed if it has no escapes.
-#[derive(Deserialize)]
-pub(crate) struct Text<'a>(#[serde(borrow)] pub(crate) Cow<'a, str>);
-
 /// The members of a JSON object. Without this, serde would read a struct from an array as well.
 pub(crate) struct Object<T>(pub(crate) T);
 
@@ -92,41 +87,29 @@ where
 /// The members of a header that are read. A header can name a key but never supply one, so `jwk`,
 /// `jku`, `x5u` and `x5c` are not among them.
 #[derive(Deserialize)]
-struct Members<'a> {
-    #[serde(borrow)]
-    alg: Text<'a>,
-    #[serde(borrow, default, deserialize_with = "present")]
-    typ: Option<Text<'a>>,
-    #[serde(borrow, default, deserialize_with = "present")]
-    kid: Option<Text<'a>>,
+pub(crate) struct Header {
+    #[serde(rename = "alg")]
+    pub(crate) algorithm: String,
+    #[serde(rename = "typ", default, deserialize_with = "present")]
+    pub(crate) kind: Option<String>,
+    #[serde(rename = "kid", default, deserialize_with = "present")]
+    pub(crate) key_id: Option<String>,
     #[serde(default, deserialize_with = "present")]
     crit: Option<IgnoredAny>,
     #[serde(default, deserialize_with = "present")]
     b64: Option<IgnoredAny>,
 }
 
-/// The header of a token that another issuer may have made.
-#[derive(Debug)]
-pub(crate) struct Header {
-    pub(crate) algorithm: String,
-    pub(crate) kind: Option<String>,
-    pub(crate) key_id: Option<String>,
-}
-
 impl Header {
     /// Reads a header. One with extensions is refused, because none is supported.
     pub(crate) fn read(part: &str) -> Result<Self, InvalidToken> {
         let bytes = decode(part)?;
-        let Object(members): Object<Members<'_>> =
+        let Object(header): Object<Self> =
             serde_json::from_slice(&bytes).map_err(|_| InvalidToken::Header)?;
-        if members.crit.is_some() || members.b64.is_some() {
+        if header.crit.is_some() || header.b64.is_some() {
             return Err(InvalidToken::Header);
         }
-        Ok(Self {
-            algorithm: members.alg.0.into_owned(),
-            kind: members.typ.map(|text| text.0.into_owned()),
-            key_id: members.kid.map(|text| text.0.into_owned()),
-        })
+        Ok(header)
     }
 
     /// Returns `true` if the token says that it is an access token (RFC 9068, 4): no other kind is
@@ -136,12 +119,10 @@ impl Header {
             kind.eq_ignore_ascii_case("at+jwt") || kind.eq_ignore_ascii_case("application/at+jwt")
         })
     }
-}
 
-#[cfg(feature = "public-keys")]
-impl Header {
     /// Returns `true` if the token can be a logout token. Many providers set no type, and then the
     /// claims decide; a token of any other type is refused (Back-Channel Logout 1.0, 4.1).
+    #[cfg(feature = "public-keys")]
     pub(crate) fn is_of_logout_token(&self) -> bool {
         let kind = self.kind.as_deref().unwrap_or("JWT");
         let kinds = ["logout+jwt", "application/logout+jwt", "JWT"];

@@ -1,5 +1,6 @@
 //! Issuing, refreshing and revoking tokens.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -351,24 +352,25 @@ impl Tokens {
         let (token_id, cut) = self.random();
         let now = self.sessions.now();
         let expires_at = (now + (shared.life - cut)).min(session_end);
+        let auth_time = seconds(identity.authenticated_at);
+        let factors: BTreeMap<_, _> = (identity.factors.iter())
+            .map(|(name, at)| (name.as_str(), seconds(*at)))
+            .collect();
         let claims = NewClaims {
-            issuer: &shared.issuer,
-            audience: &shared.audience,
-            client: &shared.client,
-            subject: identity.subject.as_str(),
-            session: id,
-            issued_at: seconds(now),
-            expires_at: seconds(expires_at),
-            id: &token_id,
+            iss: &shared.issuer,
+            aud: &shared.audience,
+            client_id: &shared.client,
+            sub: identity.subject.as_str(),
+            sid: id,
+            iat: seconds(now),
+            exp: seconds(expires_at),
+            jti: &token_id,
+            auth_time,
             generation,
-            authenticated_at: seconds(identity.authenticated_at),
-            confirmed_at: identity.confirmed_at,
-            factors: identity
-                .factors
-                .iter()
-                .map(|(name, at)| (name.as_str(), seconds(*at)))
-                .collect(),
-            entries,
+            amr: factors.keys().copied().collect(),
+            factors: Some(factors).filter(|all| all.values().any(|at| *at != auth_time)),
+            confirmed_at_millis: identity.confirmed_at.map(Timestamp::as_millis),
+            entries: &entries,
         };
         // Without a number, the caller wants an access token alone.
         let secret = shared.secrets.first().zip(number);
@@ -381,10 +383,7 @@ impl Tokens {
         });
         let access_token = self.sign(&claims).inspect_err(|error| {
             // The error does not say which entry to shorten, so the log names the longest.
-            let longest = claims
-                .entries
-                .iter()
-                .max_by_key(|(_, text)| text.get().len());
+            let longest = entries.iter().max_by_key(|(_, text)| text.get().len());
             if let (TokenError::TooLong(_), Some((claim, text))) = (error, longest) {
                 let bytes = text.get().len();
                 tracing::error!(claim, bytes, %error, "no token is issued: this entry is too long for a claim");
@@ -394,7 +393,7 @@ impl Tokens {
         Ok(TokenResponse {
             access_token,
             token_type: "Bearer",
-            expires_in: claims.expires_at.saturating_sub(claims.issued_at),
+            expires_in: claims.exp.saturating_sub(claims.iat),
             refresh_token,
         })
     }
