@@ -26,12 +26,9 @@ impl RefreshToken {
     /// Returns the token as 48 characters of base64url. The client's name is part of the signed
     /// text, so the token is of no use to another client.
     pub(crate) fn encode(self, secret: &Secret, client: &str) -> String {
-        let mut bytes = [0; PLAIN + MAC];
-        let plain = self.plain();
-        let mac = mac(secret, &plain, client);
-        for (to, from) in bytes.iter_mut().zip(plain.into_iter().chain(mac)) {
-            *to = from;
-        }
+        let mut bytes = self.session.as_bytes().to_vec();
+        bytes.extend(self.number.to_be_bytes());
+        bytes.extend(mac(secret, &bytes, client));
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
@@ -51,17 +48,6 @@ impl RefreshToken {
             session: SessionId::from_bytes(id.try_into().ok()?),
             number: u32::from_be_bytes(number.try_into().ok()?),
         })
-    }
-
-    fn plain(self) -> [u8; PLAIN] {
-        let mut plain = [0; PLAIN];
-        let fields = self.session.as_bytes().iter().copied();
-        let fields = fields.chain(self.number.to_be_bytes());
-        plain
-            .iter_mut()
-            .zip(fields)
-            .for_each(|(to, from)| *to = from);
-        plain
     }
 }
 

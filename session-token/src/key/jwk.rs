@@ -56,23 +56,12 @@ impl Jwk {
     pub(crate) fn verifying_key(self, algorithm: Algorithm) -> Result<VerifyingKey, InvalidKey> {
         // These members are optional, but an issuer that sets them restricts the key's use (RFC
         // 7517, 4.2 to 4.4).
-        if self
-            .purpose
-            .as_deref()
-            .is_some_and(|purpose| purpose != "sig")
-        {
+        let is_for_signatures = self.purpose.as_deref().is_none_or(|it| it == "sig");
+        let has_verify = |uses: &[String]| uses.iter().any(|operation| operation == "verify");
+        if !is_for_signatures || !self.key_ops.as_deref().is_none_or(has_verify) {
             return Err(InvalidKey::Use);
         }
-        if let Some(uses) = &self.key_ops
-            && !uses.iter().any(|operation| operation == "verify")
-        {
-            return Err(InvalidKey::Use);
-        }
-        if self
-            .alg
-            .as_deref()
-            .is_some_and(|name| !algorithm.is_named(name))
-        {
+        if !self.allows(algorithm) {
             return Err(InvalidKey::Unfit);
         }
         // The algorithm was chosen by us, and the key must fit it: a key that chose could turn a
@@ -85,12 +74,8 @@ impl Jwk {
                 if bytes.len() < 32 {
                     return Err(InvalidKey::Unfit);
                 }
-                let secret = Secret::from_bytes(&bytes)?;
-                return Ok(VerifyingKey::new(
-                    algorithm,
-                    self.kid,
-                    Material::Secret(secret),
-                ));
+                let secret = Material::Secret(Secret::from_bytes(&bytes)?);
+                return Ok(VerifyingKey::new(algorithm, self.kid, secret));
             }
             (Algorithm::EdDsa, "OKP", Some("Ed25519")) => {
                 ParsedPublicKey::new(&ED25519, member(self.x.as_deref())?)
@@ -106,32 +91,17 @@ impl Jwk {
             }
             (_, "RSA", _) => {
                 let parameters = rsa(algorithm).ok_or(InvalidKey::Unfit)?;
-                return self.rsa_key(algorithm, parameters);
+                let (n, e) = (member(self.n.as_deref())?, member(self.e.as_deref())?);
+                // With an exponent of 1, the signature would be the message itself.
+                if n.len() < 256 || matches!(e.as_slice(), [] | [0 | 1]) {
+                    return Err(InvalidKey::Unfit);
+                }
+                RsaPublicKeyComponents { n, e }.to_parsed_public_key(parameters)
             }
             _ => return Err(InvalidKey::Unfit),
         };
-        self.public(algorithm, key.map_err(|_| InvalidKey::Unfit)?)
-    }
+        let key = key.map_err(|_| InvalidKey::Unfit)?;
 
-    fn rsa_key(
-        self,
-        algorithm: Algorithm,
-        parameters: &'static RsaParameters,
-    ) -> Result<VerifyingKey, InvalidKey> {
-        let (n, e) = (member(self.n.as_deref())?, member(self.e.as_deref())?);
-        // With an exponent of 1, the signature would be the message itself.
-        if n.len() < 256 || matches!(e.as_slice(), [] | [0 | 1]) {
-            return Err(InvalidKey::Unfit);
-        }
-        let key = RsaPublicKeyComponents { n, e }.to_parsed_public_key(parameters);
-        self.public(algorithm, key.map_err(|_| InvalidKey::Unfit)?)
-    }
-
-    fn public(
-        self,
-        algorithm: Algorithm,
-        key: ParsedPublicKey,
-    ) -> Result<VerifyingKey, InvalidKey> {
         let id = match &self.kid {
             Some(id) => id.clone(),
             None => self.thumbprint()?,
@@ -144,6 +114,10 @@ impl Jwk {
         };
         let material = Material::Public(key, published);
         Ok(VerifyingKey::new(algorithm, Some(id), material))
+    }
+
+    fn allows(&self, algorithm: Algorithm) -> bool {
+        (self.alg.as_deref()).is_none_or(|name| algorithm.is_named(name))
     }
 
     /// Returns the point of a curve in its uncompressed form (SEC 1, 2.3.3).
@@ -160,18 +134,15 @@ impl Jwk {
 
     /// Returns the first 11 characters, 66 bits, of the key's thumbprint (RFC 7638).
     fn thumbprint(&self) -> Result<String, InvalidKey> {
-        let members = [
+        let mut members = std::collections::BTreeMap::from([
             ("crv", self.crv.as_deref()),
             ("e", self.e.as_deref()),
             ("kty", Some(self.kty.as_str())),
             ("n", self.n.as_deref()),
             ("x", self.x.as_deref()),
             ("y", self.y.as_deref()),
-        ];
-        let members = members
-            .into_iter()
-            .filter_map(|(name, text)| Some((name, text?)));
-        let members: std::collections::BTreeMap<_, _> = members.collect();
+        ]);
+        members.retain(|_, text| text.is_some());
         let text = serde_json::to_string(&members).map_err(|_| InvalidKey::Jwk)?;
         let mut id = URL_SAFE_NO_PAD.encode(Sha256::digest(text));
         id.truncate(11);
@@ -182,8 +153,7 @@ impl Jwk {
     /// several.
     fn verifying_keys(&self) -> Result<Vec<VerifyingKey>, InvalidKey> {
         let (mut keys, mut refusal) = (Vec::new(), InvalidKey::Unfit);
-        let is_allowed = |it: &Algorithm| self.alg.as_deref().is_none_or(|name| it.is_named(name));
-        for algorithm in Algorithm::PUBLIC.into_iter().filter(is_allowed) {
+        for algorithm in Algorithm::PUBLIC.into_iter().filter(|it| self.allows(*it)) {
             match self.clone().verifying_key(algorithm) {
                 Ok(key) => keys.push(key),
                 Err(InvalidKey::Unfit) => {}

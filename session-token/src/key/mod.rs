@@ -10,7 +10,6 @@ mod verifying;
 #[cfg(feature = "public-keys")]
 pub(crate) use jwk::{Jwk, key_set, read_set};
 pub use secret::Secret;
-pub(crate) use secret::Signature;
 #[cfg(feature = "public-keys")]
 pub use signing::SigningKey;
 pub use verifying::{Algorithm, VerifyingKey};
@@ -34,7 +33,7 @@ impl Signer {
         }
     }
 
-    pub(crate) fn sign(&self, message: &[u8]) -> Result<Signature, TokenError> {
+    pub(crate) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, TokenError> {
         match self {
             Self::Secret(secret) => Ok(secret.sign(&[message]).to_vec()),
             #[cfg(feature = "public-keys")]

@@ -7,9 +7,6 @@ use sha2::Sha256;
 
 use crate::error::InvalidKey;
 
-/// The bytes of a signature.
-pub(crate) type Signature = Vec<u8>;
-
 /// A secret of 32 random bytes that all servers of an application share, and that no store holds.
 /// Anyone who has it can sign in as any user.
 ///
@@ -36,21 +33,14 @@ impl Secret {
     /// If the text is anything else, or is too repetitive to be random.
     pub fn parse(text: &str) -> Result<Self, InvalidKey> {
         let is_padding = |c: char| c.is_whitespace() || "\u{feff}\"'".contains(c);
-        let digits = text.trim_matches(is_padding).as_bytes();
-        if digits.len() != 64 {
+        let digits = text.trim_matches(is_padding);
+        if digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
             return Err(InvalidKey::Secret);
         }
         let mut bytes = [0; 32];
-        for (byte, pair) in bytes.iter_mut().zip(digits.chunks_exact(2)) {
-            for digit in pair {
-                let value = match digit {
-                    b'0'..=b'9' => digit - b'0',
-                    b'a'..=b'f' => digit - b'a' + 10,
-                    b'A'..=b'F' => digit - b'A' + 10,
-                    _ => return Err(InvalidKey::Secret),
-                };
-                *byte = *byte << 4 | value;
-            }
+        for (at, byte) in bytes.iter_mut().enumerate() {
+            let pair = &digits[2 * at..2 * at + 2];
+            *byte = u8::from_str_radix(pair, 16).map_err(|_| InvalidKey::Secret)?;
         }
         let different: std::collections::BTreeSet<_> = bytes.iter().collect();
         if different.len() < MIN_DISTINCT_BYTES {

@@ -13,7 +13,6 @@ use rustls_pki_types::PrivateKeyDer;
 use rustls_pki_types::pem::PemObject;
 
 use super::jwk::Jwk;
-use super::secret::Signature;
 use super::verifying::{Algorithm, VerifyingKey};
 use crate::error::{InvalidKey, TokenError};
 
@@ -76,7 +75,7 @@ impl SigningKey {
         &self.public
     }
 
-    pub(super) fn sign(&self, message: &[u8]) -> Result<Signature, TokenError> {
+    pub(super) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, TokenError> {
         let random = SystemRandom::new();
         let signature = match &self.pair {
             Pair::Ed25519(pair) => pair.try_sign(message),
@@ -111,41 +110,32 @@ fn tidy(pem: &str) -> String {
 impl Pair {
     fn public(&self) -> Result<VerifyingKey, InvalidKey> {
         let text = |bytes: &[u8]| Some(URL_SAFE_NO_PAD.encode(bytes));
-        let (algorithm, key) = match self {
+        let mut key = Jwk::default();
+        match self {
             Self::Ed25519(pair) => {
-                let key = Jwk {
-                    kty: "OKP".to_owned(),
-                    crv: Some("Ed25519".to_owned()),
-                    x: text(pair.public_key().as_ref()),
-                    ..Jwk::default()
-                };
-                (Algorithm::EdDsa, key)
+                key.kty = "OKP".to_owned();
+                key.crv = Some("Ed25519".to_owned());
+                key.x = text(pair.public_key().as_ref());
+                key.verifying_key(Algorithm::EdDsa)
             }
             Self::P256(pair) => {
                 // The uncompressed form of a point: one byte that marks the form, and two numbers.
                 let point = pair.public_key().as_ref().get(1..65);
                 let (x, y) = point.ok_or(InvalidKey::Pem)?.split_at(32);
-                let key = Jwk {
-                    kty: "EC".to_owned(),
-                    crv: Some("P-256".to_owned()),
-                    x: text(x),
-                    y: text(y),
-                    ..Jwk::default()
-                };
-                (Algorithm::Es256, key)
+                key.kty = "EC".to_owned();
+                key.crv = Some("P-256".to_owned());
+                key.x = text(x);
+                key.y = text(y);
+                key.verifying_key(Algorithm::Es256)
             }
             Self::Rsa(pair) => {
                 let public = pair.public_key();
-                let key = Jwk {
-                    kty: "RSA".to_owned(),
-                    n: text(public.modulus().big_endian_without_leading_zero()),
-                    e: text(public.exponent().big_endian_without_leading_zero()),
-                    ..Jwk::default()
-                };
-                (Algorithm::Rs256, key)
+                key.kty = "RSA".to_owned();
+                key.n = text(public.modulus().big_endian_without_leading_zero());
+                key.e = text(public.exponent().big_endian_without_leading_zero());
+                key.verifying_key(Algorithm::Rs256)
             }
-        };
-        key.verifying_key(algorithm)
+        }
     }
 }
 

@@ -78,9 +78,7 @@ impl Algorithm {
             Self::Es512 => "ES512",
         }
     }
-}
 
-impl Algorithm {
     /// The algorithms of public keys.
     #[cfg(feature = "public-keys")]
     pub(crate) const PUBLIC: [Self; 10] = [
