@@ -32,19 +32,21 @@ impl std::fmt::Debug for FormAnswer {
 }
 
 impl FormAnswer {
-    pub(crate) fn refused(code: &'static str) -> Self {
+    pub(crate) const fn new(status: u16, body: String) -> Self {
         Self {
-            status: 400,
-            body: json!({ "error": code }).to_string(),
+            status,
+            body,
             retry_after: None,
         }
     }
 
+    pub(crate) fn refused(code: &'static str) -> Self {
+        Self::new(400, json!({ "error": code }).to_string())
+    }
+
     fn explained(code: &'static str, description: &'static str) -> Self {
-        Self {
-            body: json!({ "error": code, "error_description": description }).to_string(),
-            ..Self::refused(code)
-        }
+        let body = json!({ "error": code, "error_description": description });
+        Self::new(400, body.to_string())
     }
 
     /// The refusal of a body that lacks a parameter.
@@ -86,21 +88,14 @@ impl From<&TokenError> for FormAnswer {
         if is_transient {
             return Self::unavailable(Duration::from_secs(1));
         }
-        Self {
-            status: 500,
-            ..Self::refused("server_error")
-        }
+        Self::new(500, json!({ "error": "server_error" }).to_string())
     }
 }
 
 impl From<&TokenResponse> for FormAnswer {
     fn from(response: &TokenResponse) -> Self {
         match serde_json::to_string(response) {
-            Ok(body) => Self {
-                status: 200,
-                body,
-                retry_after: None,
-            },
+            Ok(body) => Self::new(200, body),
             Err(_) => Self::from(&TokenError::Signing),
         }
     }
@@ -152,11 +147,7 @@ impl Tokens {
             Err(refusal) => return refusal,
         };
         match self.revoke(&token).await {
-            Ok(()) => FormAnswer {
-                status: 200,
-                body: String::new(),
-                retry_after: None,
-            },
+            Ok(()) => FormAnswer::new(200, String::new()),
             Err(error) => FormAnswer::from(&error),
         }
     }

@@ -124,10 +124,7 @@ impl IdentityProvider {
             return self.refuse("the form has no `logout_token`, or several");
         };
         let mut checked = self.check(&token, sessions.now());
-        if checked
-            .as_ref()
-            .is_err_and(|refusal| refusal.may_be_new_key)
-        {
+        if matches!(&checked, Err(refusal) if refusal.may_be_new_key) {
             self.keys.fetch(&self.issuer, sessions.now()).await;
             checked = self.check(&token, sessions.now());
         }
@@ -139,11 +136,8 @@ impl IdentityProvider {
                     tracing::warn!(issuer = %self.issuer, %error, "a logout failed");
                     FormAnswer::unavailable(Duration::from_secs(1))
                 }),
-            Err(Refusal {
-                may_be_new_key: true,
-                reason,
-                ..
-            }) => {
+            Err(refusal) if refusal.may_be_new_key => {
+                let reason = refusal.reason;
                 tracing::warn!(issuer = %self.issuer, %reason, "a logout token could not be checked");
                 FormAnswer::unavailable(FETCH_INTERVAL)
             }
@@ -169,11 +163,7 @@ impl IdentityProvider {
         } else {
             tracing::debug!(issuer = %self.issuer, ended, "the identity provider signed a user out");
         }
-        Ok(FormAnswer {
-            status: 200,
-            body: String::new(),
-            retry_after: None,
-        })
+        Ok(FormAnswer::new(200, String::new()))
     }
 
     fn refuse(&self, reason: &str) -> FormAnswer {
