@@ -54,7 +54,7 @@ pub(crate) fn of_response(response: &HttpResponse) -> http::response::Parts {
     let (mut head, ()) = Response::new(()).into_parts();
     let status = StatusCode::from_u16(response.status().as_u16());
     head.status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    head.headers = headers(response);
+    head.headers = new_headers(response.headers());
     if let Some(problem) = problem(response) {
         head.extensions.insert(problem);
     }
@@ -72,9 +72,7 @@ pub(crate) fn replace_headers(response: &mut HttpResponse, headers: &HeaderMap) 
 /// Makes a response for actix-web. A problem in its extensions is kept.
 pub(crate) fn response(response: Response<String>) -> HttpResponse {
     let (head, body) = response.into_parts();
-    let status = actix_web::http::StatusCode::from_u16(head.status.as_u16());
-    let status = status.unwrap_or(actix_web::http::StatusCode::INTERNAL_SERVER_ERROR);
-    let mut response = HttpResponse::with_body(status, BoxBody::new(body));
+    let mut response = HttpResponse::with_body(old_status(head.status), BoxBody::new(body));
     append(response.headers_mut(), &head.headers);
     if let Some(problem) = head.extensions.get::<Problem>() {
         response.extensions_mut().insert(*problem);
@@ -83,6 +81,11 @@ pub(crate) fn response(response: Response<String>) -> HttpResponse {
         response.extensions_mut().insert(TokenEndpoint);
     }
     response
+}
+
+pub(crate) fn old_status(status: StatusCode) -> actix_web::http::StatusCode {
+    let status = actix_web::http::StatusCode::from_u16(status.as_u16());
+    status.unwrap_or(actix_web::http::StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// Returns the problem of a route without a session, and logs it.
@@ -99,11 +102,7 @@ pub(crate) fn problem<B>(response: &HttpResponse<B>) -> Option<Problem> {
     response.extensions().get().copied()
 }
 
-pub(crate) fn headers<B>(response: &HttpResponse<B>) -> HeaderMap {
-    new_headers(response.headers())
-}
-
-fn new_headers(headers: &old::HeaderMap) -> HeaderMap {
+pub(crate) fn new_headers(headers: &old::HeaderMap) -> HeaderMap {
     let mut copy = HeaderMap::with_capacity(headers.len_keys().min(MAX_NAMES));
     for (name, value) in headers {
         let name = HeaderName::from_bytes(name.as_str().as_bytes());

@@ -195,7 +195,8 @@ async fn commit(
     };
     // An error is a response as well: actix-web asks it for one when it has passed all middleware.
     let response = error.error_response();
-    let parts = |it: &HttpResponse| (it.status(), it.body().size(), head::headers(it));
+    let headers = |it: &HttpResponse| head::new_headers(it.headers());
+    let parts = |it: &HttpResponse| (it.status(), it.body().size(), headers(it));
     let own = parts(&response);
     let response = complete(response, exchange, session).await;
     let response = close(response, session);

@@ -36,7 +36,7 @@ impl<E: Into<BoxError> + 'static> From<E> for Error {
 
 impl ResponseError for Error {
     fn status_code(&self) -> StatusCode {
-        status_of(self.problem())
+        head::old_status(self.problem().status())
     }
 
     fn error_response(&self) -> HttpResponse {
@@ -103,7 +103,7 @@ impl<E: Into<Rejection>> From<E> for SessionRejection {
 
 impl ResponseError for SessionRejection {
     fn status_code(&self) -> StatusCode {
-        status_of(self.problem())
+        head::old_status(self.problem().status())
     }
 
     fn error_response(&self) -> HttpResponse {
@@ -115,9 +115,4 @@ impl std::error::Error for SessionRejection {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
         self.0.source()
     }
-}
-
-fn status_of(problem: Problem) -> StatusCode {
-    let status = StatusCode::from_u16(problem.status().as_u16());
-    status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }

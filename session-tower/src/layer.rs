@@ -54,6 +54,10 @@ impl<S> Layer<S> for SessionLayer {
     type Service = SessionService<S>;
 
     fn layer(&self, inner: S) -> Self::Service {
-        SessionService::new(inner, self.sessions.clone(), Arc::clone(&self.transport))
+        SessionService {
+            inner,
+            sessions: self.sessions.clone(),
+            transport: Arc::clone(&self.transport),
+        }
     }
 }

@@ -26,20 +26,12 @@ use crate::{head, response};
 /// inner service does; a panic in it becomes a 500.
 #[derive(Clone, Debug)]
 pub struct SessionService<S> {
-    inner: S,
-    sessions: Sessions,
-    transport: Arc<Transport>,
+    pub(crate) inner: S,
+    pub(crate) sessions: Sessions,
+    pub(crate) transport: Arc<Transport>,
 }
 
 impl<S> SessionService<S> {
-    pub(crate) const fn new(inner: S, sessions: Sessions, transport: Arc<Transport>) -> Self {
-        Self {
-            inner,
-            sessions,
-            transport,
-        }
-    }
-
     /// The role of this layer if there is another one around it, and the session of that one. A
     /// session that the application itself put into the extensions is left alone, too.
     fn inside(&self, extensions: &Extensions) -> Option<(Inside, SessionHandle)> {

@@ -1,11 +1,9 @@
 //! A browser, as an application under test sees it.
 
-use std::convert::Infallible;
 use std::sync::{Mutex, PoisonError};
 
 use axum::Router;
 use axum::body::{Body, Bytes};
-use axum::response::Response;
 use http::header::{
     ACCEPT, CONTENT_TYPE, COOKIE, HOST, HeaderMap, HeaderValue, LOCATION, ORIGIN, REFERER,
 };
@@ -100,12 +98,9 @@ impl TestClient {
         if let Some(cookies) = self.jar().header(now) {
             request.headers_mut().insert(COOKIE, cookies);
         }
-        let mut app = self.app.clone();
-        std::future::poll_fn(|context| Service::<Request<Body>>::poll_ready(&mut app, context))
-            .await
-            .unwrap_or_else(|never: Infallible| match never {});
-        let result: Result<Response, Infallible> = app.call(request).await;
-        let (head, body) = result.unwrap_or_else(|never| match never {}).into_parts();
+        // A `Router` is always ready.
+        let Ok(response) = self.app.clone().call(request).await;
+        let (head, body) = response.into_parts();
         self.jar().take(&head.headers, self.sessions.now());
         let body = axum::body::to_bytes(body, MAX_BODY)
             .await

@@ -14,10 +14,7 @@ impl Jar {
     /// Takes the cookies of a response.
     pub(super) fn take(&mut self, headers: &HeaderMap, now: Timestamp) {
         for cookie in headers.get_all(SET_COOKIE) {
-            let Ok(cookie) = cookie.to_str() else {
-                continue;
-            };
-            let mut parts = cookie.split("; ");
+            let mut parts = cookie.to_str().unwrap_or_default().split("; ");
             let Some((name, value)) = parts.next().and_then(|pair| pair.split_once('=')) else {
                 continue;
             };
