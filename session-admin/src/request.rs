@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use session_core::store::SessionId;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Request {
     /// Some or all sessions, in the order of their ids; those of one user by the time of their
@@ -39,7 +39,7 @@ pub(crate) enum Request {
 }
 
 /// The sessions to end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Whose {
     These(Vec<SessionId>),
@@ -48,7 +48,7 @@ pub(crate) enum Whose {
 }
 
 /// The administrator who ends sessions, and the reason, for the application's log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Author {
     pub(crate) name: String,
     pub(crate) reason: Option<String>,

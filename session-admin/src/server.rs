@@ -4,7 +4,6 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -79,9 +78,7 @@ impl Answers {
     where
         F: Future<Output = Result<bool, StoreError>> + Send + 'static,
     {
-        let boxed =
-            move |node| -> Pin<Box<dyn Future<Output = _> + Send>> { Box::pin(forget(node)) };
-        self.0.forget = Some(Arc::new(boxed));
+        self.0.forget = Some(Arc::new(move |node| Box::pin(forget(node))));
         self
     }
 

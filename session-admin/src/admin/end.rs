@@ -172,16 +172,15 @@ impl Admin {
             Ok(false) => return Ok(false),
             Ok(true) => {
                 "sessions in the former session system are not counted, and will not be adopted"
-                    .to_owned()
             }
             // A store that is full can still end sessions, and then has room.
             Err(error) if error.kind() == ErrorKind::Full => {
                 "the store is full, so former sessions can still be adopted: run this again"
-                    .to_owned()
             }
             Err(error) => return Err(error.into()),
         };
-        reply(to, Reply::Warning(warning)).await.map(|()| true)
+        reply(to, Reply::Warning(warning.to_owned())).await?;
+        Ok(true)
     }
 
     async fn end_listed(&self, listed: Vec<(SessionId, Record)>) -> Result<usize, Failure> {

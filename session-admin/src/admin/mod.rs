@@ -107,10 +107,8 @@ mod tests {
     use session_core::SignIn;
     use session_core::adapter::{HandlerOutcome, Presented};
     use store_memory::MemoryStore;
-    use tokio::sync::mpsc;
 
     use super::*;
-    use crate::request::{Author, Whose};
 
     #[tokio::test]
     async fn sessions_end_even_if_the_store_is_too_full_for_the_notice() {
@@ -119,29 +117,10 @@ mod tests {
         let ticket = sessions.begin_sign_in("alice").await.unwrap();
         session.sign_in(SignIn::new(ticket)).await.unwrap();
         session.commit(HandlerOutcome::Answered).await;
-        let admin = Admin {
-            sessions,
-            forget: None,
-            is_external: true,
-        };
-        let by = Author {
-            name: "root".to_owned(),
-            reason: None,
-        };
-        let whose = Whose::Everybody;
-        let (to, mut replies) = mpsc::channel(9);
-        let request = Request::End {
-            whose,
-            by,
-            progress: false,
-        };
-        admin.handle(request, &to).await;
-        let warning = replies.recv().await;
-        assert!(
-            matches!(&warning, Some(Reply::Warning(why)) if why.contains("log")),
-            "{warning:?}"
-        );
-        assert!(matches!(replies.recv().await, Some(Reply::Count(1))));
-        assert!(matches!(replies.recv().await, Some(Reply::Done)));
+        let request = r#"{"end": {"whose": "everybody", "by": {"name": "root"}}}"#;
+        let replies = crate::carry_out(sessions, true, request).await.unwrap();
+        assert!(replies[0].starts_with(r#"{"warning":"#), "{replies:?}");
+        assert!(replies[0].contains("log"), "{replies:?}");
+        assert_eq!(replies[1..], [r#"{"count":1}"#, r#""done""#]);
     }
 }

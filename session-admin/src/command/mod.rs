@@ -52,8 +52,7 @@ pub fn main() -> ExitCode {
         .finish()
         .with(Targets::new().with_targets(targets))
         .init();
-    let runtime = tokio::runtime::Runtime::new();
-    let done = match runtime {
+    let done = match tokio::runtime::Runtime::new() {
         Ok(runtime) => {
             let done = runtime.block_on(run(arguments));
             // SQLite tidies up beside its file. A store that does not answer must not keep the
@@ -69,17 +68,13 @@ pub fn main() -> ExitCode {
         Err(Failure::Refused(why)) => (exit::REFUSED, why),
         Err(Failure::Store(why)) => (exit::STORE, why),
     };
-    print::error(&why);
+    print::message(&format!("error: {why}"));
     ExitCode::from(code)
 }
 
 async fn run(arguments: Arguments) -> Result<(), Failure> {
-    let Arguments {
-        store,
-        json,
-        action,
-    } = arguments;
-    let url = match store {
+    let (json, action) = (arguments.json, arguments.action);
+    let url = match arguments.store {
         Some(url) => url,
         None => store_url::from_env()?,
     };
@@ -110,7 +105,7 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         let reply = tokio::select! {
             reply = replies.next() => reply?,
             _ = ticks.tick(), if !progress.is_empty() => {
-                print::progress(&std::mem::take(&mut progress));
+                print::message(&std::mem::take(&mut progress));
                 ticks.reset();
                 continue;
             }
@@ -123,18 +118,16 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
             }
             Reply::Count(count) => printer.count(count)?,
             Reply::Estimate(count) => print::note(&format!("about {count}; counting them all")),
-            Reply::Warning(what) => print::warn(&what),
+            Reply::Warning(what) => print::message(&format!("warning: {what}")),
             Reply::Failed(failure) => return Err(failure),
             Reply::Done => break,
         }
     }
     printer.finish()?;
-    if let (
-        Action::Export {
-            user: Some(user), ..
-        },
-        0,
-    ) = (&action, listed)
+    if let Action::Export {
+        user: Some(user), ..
+    } = &action
+        && listed == 0
     {
         return Err(Failure::NotFound(format!("{user:?} has no session")));
     }

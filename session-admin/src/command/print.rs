@@ -34,7 +34,7 @@ impl<'a> Printer<'a> {
     pub(super) fn session(&mut self, session: &SessionView) -> Result<(), Failure> {
         let text = match self.action {
             _ if self.json => json(session)?,
-            Action::Show { .. } => self.details(session)?,
+            Action::Show { .. } => details(session),
             _ => self.row(session),
         };
         self.is_first = false;
@@ -81,35 +81,29 @@ impl<'a> Printer<'a> {
         format!("{head}{}  {ago:>9}  {left:>7}  {user}{labels}", session.id)
     }
 
-    /// A session in several lines.
-    fn details(&self, session: &SessionView) -> Result<String, Failure> {
-        let mut lines = vec![
-            ("id", session.id.to_string()),
-            ("user", user(session)),
-            ("began", session.created_at.to_string()),
-            ("last used", session.last_seen_at.to_string()),
-            ("expires", session.expires_at.to_string()),
-            ("holds", format!("{} bytes", session.bytes)),
-        ];
-        let labels = session.labels.iter();
-        lines.extend(
-            labels.map(|(name, value)| ("label", format!("{}: {}", escaped(name), escaped(value)))),
-        );
-        for (name, value) in session.contents.iter().flatten() {
-            lines.push((
-                "entry",
-                format!("{}: {}", escaped(name), escaped_json(value.get())),
-            ));
-        }
-        let lines = lines
-            .iter()
-            .map(|(name, value)| format!("{name:10} {value}"));
-        Ok(lines.collect::<Vec<_>>().join("\n"))
-    }
-
     fn line(&mut self, text: &str) -> Result<(), Failure> {
         writeln!(self.to, "{text}").map_err(|error| write_failure(&error))
     }
+}
+
+/// A session in several lines.
+fn details(session: &SessionView) -> String {
+    let mut lines = vec![
+        format!("id         {}", session.id),
+        format!("user       {}", user(session)),
+        format!("began      {}", session.created_at),
+        format!("last used  {}", session.last_seen_at),
+        format!("expires    {}", session.expires_at),
+        format!("holds      {} bytes", session.bytes),
+    ];
+    for (name, value) in &session.labels {
+        lines.push(format!("label      {}: {}", escaped(name), escaped(value)));
+    }
+    for (name, value) in session.contents.iter().flatten() {
+        let value = escaped_json(value.get());
+        lines.push(format!("entry      {}: {value}", escaped(name)));
+    }
+    lines.join("\n")
 }
 
 /// Names who is signed in; `-` stands for a visitor.
@@ -154,19 +148,10 @@ pub(super) fn write_failure(error: &io::Error) -> Failure {
     }
 }
 
-/// Prints an error.
-pub(super) fn error(why: &str) {
+/// Prints an error, a warning or progress, also without a terminal: `kubectl exec` has none by
+/// default.
+pub(super) fn message(text: &str) {
     // Nothing more can be done if standard error is closed.
-    let _ = writeln!(io::stderr(), "error: {}", escaped(why));
-}
-
-/// Prints what failed although the rest succeeded.
-pub(super) fn warn(what: &str) {
-    let _ = writeln!(io::stderr(), "warning: {}", escaped(what));
-}
-
-/// Prints progress, also without a terminal: `kubectl exec` has none by default.
-pub(super) fn progress(text: &str) {
     let _ = writeln!(io::stderr(), "{}", escaped(text));
 }
 
