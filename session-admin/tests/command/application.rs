@@ -47,8 +47,7 @@ async fn web_views_and_impersonations_are_shown_and_counted_while_they_are_live(
             .stdout
             .contains("alice (impersonated by bob)")
     );
-    let ended = run(store, &["end", "--user", "bob"]);
-    assert_eq!(ended.stdout, "2 sessions ended\n", "{}", ended.stderr);
+    run(store, &["end", "--user", "bob"]).assert_prints("2 sessions ended\n");
     assert_eq!(run(store, &["count"]).stdout, "2\n");
 
     // An earlier release ends an outer session alone.
@@ -66,8 +65,7 @@ async fn web_views_and_impersonations_are_shown_and_counted_while_they_are_live(
         web_view(&phone).await;
         phone.act_as("alice").await.unwrap();
     }
-    let ended = run(store, &["end", "--all", "--yes"]);
-    assert_eq!(ended.stdout, "600 sessions ended\n", "{}", ended.stderr);
+    run(store, &["end", "--all", "--yes"]).assert_prints("600 sessions ended\n");
     assert_eq!(run(store, &["count"]).stdout, "0\n");
 }
 
@@ -87,8 +85,8 @@ async fn ending_does_not_wait_behind_pagers() {
         pager.read_u8().await.unwrap();
         pagers.push(pager);
     }
-    let ended = run(&socket(folder.path(), "s"), &["end", "--user", "alice"]);
-    assert_eq!(ended.stdout, "1 session ended\n", "{}", ended.stderr);
+    run(&socket(folder.path(), "s"), &["end", "--user", "alice"])
+        .assert_prints("1 session ended\n");
     drop(pagers);
 }
 

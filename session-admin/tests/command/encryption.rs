@@ -2,10 +2,10 @@
 
 use futures_util::{StreamExt as _, stream};
 use session_admin::Answers;
+use session_core::Sessions;
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::store::encryption::KEYS;
 use session_core::store::{SessionStore as _, Sharding, Subject};
-use session_core::{Sessions, SignIn};
 use store_layers::{Encrypted, EncryptionKey};
 
 use crate::support::{fill, id_of, run, sign_in, socket, try_all};
@@ -16,17 +16,9 @@ async fn a_hidden_user_cannot_be_looked_up_without_the_key() {
     let store = format!("sqlite:{}", folder.path().join("a.db").display());
     let sessions = Sessions::new(store_url::open(&store).await.unwrap());
     let hidden = Sharding::default().alias(&Subject::new("alice").unwrap(), &"a".repeat(32));
-    let session = sessions.open(Presented::nothing());
-    let ticket = sessions.begin_sign_in(hidden.unwrap()).await.unwrap();
-    session.sign_in(SignIn::new(ticket)).await.unwrap();
-    for arguments in [
-        &["end", "--yes", "--user", "alice"][..],
-        &["export", "--user", "alice"],
-    ] {
-        let refused = run(&store, arguments);
-        assert_eq!((refused.code, &*refused.stdout), (2, ""));
-        assert!(refused.stderr.contains("app:PATH"), "{}", refused.stderr);
-    }
+    sign_in(&sessions, hidden.unwrap().as_str()).await;
+    assert_refused(&store, &["end", "--yes", "--user", "alice"]);
+    assert_refused(&store, &["export", "--user", "alice"]);
     assert_eq!(run(&store, &["count"]).stdout, "1\n");
 }
 

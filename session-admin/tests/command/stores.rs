@@ -12,10 +12,7 @@ use crate::support::{fill, run, socket, try_all};
 async fn try_url(url: &str) {
     let missing = run(url, &["count"]);
     assert_ne!(missing.code, 0, "{url} is there already");
-    assert_eq!(
-        run(url, &["migrate", "--json"]).stdout,
-        "{\"ready\":true}\n"
-    );
+    run(url, &["migrate", "--json"]).assert_prints("{\"ready\":true}\n");
     fill(&Sessions::new(store_url::open(url).await.unwrap())).await;
     try_all(url);
 }
@@ -77,8 +74,7 @@ async fn in_the_memory_of_an_application() {
     drop(answers);
     let nobody = run(&socket(folder.path(), "shop.sock"), &["count"]);
     assert_eq!((nobody.code, &*nobody.stdout), (3, ""));
-    let refused = run("memory:", &["count"]);
-    assert!(refused.code == 2 && refused.stderr.contains("app:PATH"));
+    run("memory:", &["count"]).assert_fails(2, "app:PATH");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,6 +15,17 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    #[track_caller]
+    pub(crate) fn assert_prints(&self, stdout: &str) {
+        assert_eq!((self.code, &*self.stdout), (0, stdout), "{}", self.stderr);
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_fails(&self, code: i32, message: &str) {
+        assert_eq!((self.code, &*self.stdout), (code, ""), "{}", self.stderr);
+        assert!(self.stderr.contains(message), "{}", self.stderr);
+    }
+
     pub(crate) fn json(&self) -> Vec<Value> {
         let lines = self.stdout.lines();
         lines
@@ -67,10 +78,7 @@ pub(crate) fn try_all(store: &str) {
     let counted = run(store, &["count"]);
     assert_eq!((&*counted.stdout, &*counted.stderr), ("4\n", ""), "{store}");
     assert_eq!(run(store, &["count", "--user", "alice"]).stdout, "2\n");
-    assert_eq!(
-        run(store, &["count", "--json"]).stdout,
-        "{\"sessions\":4}\n"
-    );
+    run(store, &["count", "--json"]).assert_prints("{\"sessions\":4}\n");
 
     let listed = run(store, &["list"]);
     assert_eq!(listed.stdout.lines().count(), 5, "{}", listed.stdout);
@@ -110,24 +118,12 @@ pub(crate) fn try_all(store: &str) {
     );
 
     // There is no terminal to confirm on.
-    let unconfirmed = run(store, &["end", "--user", "alice"]);
-    assert_eq!((unconfirmed.code, &*unconfirmed.stdout), (2, ""));
-    assert!(
-        unconfirmed.stderr.contains("--yes"),
-        "{}",
-        unconfirmed.stderr
-    );
+    run(store, &["end", "--user", "alice"]).assert_fails(2, "--yes");
     // The second time, it has ended already.
     let ended = run(store, &["end", "--yes", id, id]);
     assert_eq!(ended.stdout, "1 session ended\n", "{}", ended.stderr);
     assert!(ended.stderr.contains(id), "{}", ended.stderr);
-    let ended = run(store, &["end", "--yes", "--json", "--user", "alice"]);
-    assert_eq!(
-        (ended.code, &*ended.stdout),
-        (0, "{\"ended\":1}\n"),
-        "{}",
-        ended.stderr
-    );
+    run(store, &["end", "--yes", "--json", "--user", "alice"]).assert_prints("{\"ended\":1}\n");
     for gone in [
         &["end", "--user", "alice"][..],
         &["export", "--user", "alice"],
@@ -143,8 +139,8 @@ pub(crate) fn try_all(store: &str) {
         run(store, &["forget", "b"]).code,
         if store.contains("cluster") { 1 } else { 2 }
     );
-    let ended = run(store, &["end", "--all", "--yes", "--reason", "a leak"]);
-    assert_eq!(ended.stdout, "2 sessions ended\n", "{}", ended.stderr);
+    run(store, &["end", "--all", "--yes", "--reason", "a leak"])
+        .assert_prints("2 sessions ended\n");
     assert_eq!(run(store, &["count"]).stdout, "0\n");
 }
 
