@@ -134,6 +134,8 @@ impl PostgresStoreBuilder {
     /// Calls this function for the password of each new connection, and once more if the server
     /// refuses it: for passwords that are replaced while the application runs, such as the tokens
     /// of AWS IAM. If it fails, connecting fails with `Unavailable`; open connections stay in use.
+    ///
+    /// This and [`login_from`](Self::login_from) replace each other: the later call wins.
     pub fn password_from<F, P>(mut self, password: F) -> Self
     where
         F: Fn() -> P + Send + Sync + 'static,
@@ -144,7 +146,7 @@ impl PostgresStoreBuilder {
     }
 
     /// As [`password_from`](Self::password_from), for a function that returns a user name and its
-    /// password, such as those of Vault's dynamic roles.
+    /// password, such as those of Vault's dynamic roles. If both are set, the later call wins.
     pub fn login_from<F, L>(mut self, login: F) -> Self
     where
         F: Fn() -> L + Send + Sync + 'static,

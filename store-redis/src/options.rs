@@ -152,6 +152,8 @@ impl RedisStoreBuilder {
     /// It is called once more if the server refuses the password, and every minute for each open
     /// connection, which logs in again: some services close those whose token has expired.
     ///
+    /// This and [`login_from`](Self::login_from) replace each other: the later call wins.
+    ///
     /// ```
     /// # use store_redis::RedisStore;
     /// let store = RedisStore::builder("rediss://app@cache.example/")
@@ -171,7 +173,7 @@ impl RedisStoreBuilder {
     }
 
     /// As [`password_from`](Self::password_from), for a function that returns a user name and its
-    /// password, such as those of Vault's dynamic roles.
+    /// password, such as those of Vault's dynamic roles. If both are set, the later call wins.
     pub fn login_from<F, L>(mut self, login: F) -> Self
     where
         F: Fn() -> L + Send + Sync + 'static,
