@@ -83,16 +83,10 @@ impl PostgresStore {
 
     /// Configures a store on `server`.
     pub fn builder(server: impl Into<PostgresServer>) -> PostgresStoreBuilder {
-        PostgresStoreBuilder::new(server.into())
-    }
-}
-
-impl PostgresStoreBuilder {
-    fn new(server: PostgresServer) -> Self {
         let mut facts = StoreFacts::new(NAME);
         facts.clock = ClockSource::Server;
-        Self {
-            server,
+        PostgresStoreBuilder {
+            server: server.into(),
             listen_server: None,
             schema: "public".to_owned(),
             table_prefix: "session_".to_owned(),
@@ -107,28 +101,26 @@ impl PostgresStoreBuilder {
             prepares_sessions: true,
         }
     }
+}
 
+impl PostgresStoreBuilder {
     /// Keeps the tables in `schema` instead of `public`. The name has at most 40 lowercase letters,
     /// digits and underscores.
     ///
     /// Services such as Supabase may give everybody access to tables in `public`: choose another
     /// schema there.
-    pub fn schema(self, schema: impl Into<String>) -> Self {
-        Self {
-            schema: schema.into(),
-            ..self
-        }
+    pub fn schema(mut self, schema: impl Into<String>) -> Self {
+        self.schema = schema.into();
+        self
     }
 
     /// Begins the names of the tables with `prefix` instead of `session_`. It has at most 20
     /// lowercase letters, digits and underscores.
     ///
     /// Stores with different schemas or prefixes never see each other's sessions.
-    pub fn table_prefix(self, prefix: impl Into<String>) -> Self {
-        Self {
-            table_prefix: prefix.into(),
-            ..self
-        }
+    pub fn table_prefix(mut self, prefix: impl Into<String>) -> Self {
+        self.table_prefix = prefix.into();
+        self
     }
 
     /// Calls this function for the password of each new connection, and once more if the server
@@ -206,11 +198,9 @@ impl PostgresStoreBuilder {
     /// Receives the feed on a connection to `server`. It must be a direct connection, which matters
     /// if the store's other connections go through a pooler. A URL without a password gets the
     /// login of [`password_from`](Self::password_from) or [`login_from`](Self::login_from).
-    pub fn listen_on(self, server: impl Into<PostgresServer>) -> Self {
-        Self {
-            listen_server: Some(server.into()),
-            ..self
-        }
+    pub fn listen_on(mut self, server: impl Into<PostgresServer>) -> Self {
+        self.listen_server = Some(server.into());
+        self
     }
 
     /// Neither sends nor receives the feed of ended and renewed sessions. This saves a lock on the

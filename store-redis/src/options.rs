@@ -90,16 +90,10 @@ impl RedisStore {
 
     /// Configures a store. [`RedisStoreBuilder`] describes the URLs.
     pub fn builder(url: &str) -> RedisStoreBuilder {
-        RedisStoreBuilder::new(url)
-    }
-}
-
-impl RedisStoreBuilder {
-    fn new(url: &str) -> Self {
         let mut facts = StoreFacts::new(NAME);
         facts.clock = ClockSource::Server;
         facts.time_limit = Duration::from_secs(3);
-        Self {
+        RedisStoreBuilder {
             url: url.into(),
             prefix: "session:".into(),
             username: None,
@@ -115,33 +109,29 @@ impl RedisStoreBuilder {
             facts,
         }
     }
+}
 
+impl RedisStoreBuilder {
     /// Begins all keys, and the channel of the feed, with `prefix` instead of `session:`. It has at
     /// most 64 letters, digits or characters of `._:-/`. Stores with different prefixes never see
     /// each other's sessions.
-    pub fn prefix(self, prefix: &str) -> Self {
-        Self {
-            prefix: prefix.into(),
-            ..self
-        }
+    pub fn prefix(mut self, prefix: &str) -> Self {
+        self.prefix = prefix.into();
+        self
     }
 
     /// Logs in as this user, instead of the one in the URL. The [crate's
     /// documentation](crate#permissions) lists the permissions that the user needs.
-    pub fn username(self, username: &str) -> Self {
-        Self {
-            username: Some(username.into()),
-            ..self
-        }
+    pub fn username(mut self, username: &str) -> Self {
+        self.username = Some(username.into());
+        self
     }
 
     /// Logs in with this password, instead of the one in the URL. Without a user name, it is the
     /// password of `default`.
-    pub fn password(self, password: &str) -> Self {
-        Self {
-            password: Some(password.into()),
-            ..self
-        }
+    pub fn password(mut self, password: &str) -> Self {
+        self.password = Some(password.into());
+        self
     }
 
     /// Calls this function for the password of each new connection, instead of taking the one in
@@ -159,17 +149,15 @@ impl RedisStoreBuilder {
     /// let store = RedisStore::builder("rediss://app@cache.example/")
     ///     .password_from(|| async { Ok(std::fs::read_to_string("/run/secrets/redis")?) });
     /// ```
-    pub fn password_from<F, P>(self, password: F) -> Self
+    pub fn password_from<F, P>(mut self, password: F) -> Self
     where
         F: Fn() -> P + Send + Sync + 'static,
         P: Future<Output = Result<String, Box<dyn std::error::Error + Send + Sync>>>
             + Send
             + 'static,
     {
-        Self {
-            logins: Some(LoginProvider::passwords(password)),
-            ..self
-        }
+        self.logins = Some(LoginProvider::passwords(password));
+        self
     }
 
     /// As [`password_from`](Self::password_from), for a function that returns a user name and its
@@ -185,20 +173,16 @@ impl RedisStoreBuilder {
 
     /// Uses the database with this number, instead of the one in the URL. A cluster only has
     /// database 0, unless it is Valkey 9 with more `cluster-databases`.
-    pub fn database(self, number: u32) -> Self {
-        Self {
-            database: Some(number),
-            ..self
-        }
+    pub fn database(mut self, number: u32) -> Self {
+        self.database = Some(number);
+        self
     }
 
     /// Logs in to the sentinels, which have their own users. By default, the store does not log in
     /// to them.
-    pub fn sentinel_login(self, username: Option<&str>, password: &str) -> Self {
-        Self {
-            sentinel_login: Some((username.map(Into::into), password.into())),
-            ..self
-        }
+    pub fn sentinel_login(mut self, username: Option<&str>, password: &str) -> Self {
+        self.sentinel_login = Some((username.map(Into::into), password.into()));
+        self
     }
 
     /// Trusts these certificate authorities (PEM), instead of those of the operating system.

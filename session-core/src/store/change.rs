@@ -119,30 +119,24 @@ impl Change {
 
     /// Applies the change only to a record of this revision.
     #[must_use]
-    pub fn guarded_by(self, revision: Revision) -> Self {
-        Self {
-            guard: Some(revision),
-            ..self
-        }
+    pub fn guarded_by(mut self, revision: Revision) -> Self {
+        self.guard = Some(revision);
+        self
     }
 
     /// Records a use of the session. The time of its last use only moves forward.
     #[must_use]
-    pub fn touch(self) -> Self {
-        Self {
-            touch: true,
-            ..self
-        }
+    pub fn touch(mut self) -> Self {
+        self.touch = true;
+        self
     }
 
     /// Sets the secret that the request presented. If a renewal has
     /// [revoked](crate::Record::was_cut) it since, the change is refused.
     #[must_use]
-    pub fn presenting(self, secret: SecretHash) -> Self {
-        Self {
-            presented: Some(secret),
-            ..self
-        }
+    pub fn presenting(mut self, secret: SecretHash) -> Self {
+        self.presented = Some(secret);
+        self
     }
 
     pub(crate) const fn set_presented(&mut self, secret: Option<SecretHash>) {
@@ -182,38 +176,30 @@ impl Change {
 
     /// Records that a secret was presented. The first time, it becomes the current one.
     #[must_use]
-    pub fn promote(self, secret: SecretHash) -> Self {
-        Self {
-            promotion: Some(secret),
-            ..self
-        }
+    pub fn promote(mut self, secret: SecretHash) -> Self {
+        self.promotion = Some(secret);
+        self
     }
 
     /// Adds a new secret, after the [promotion](Self::promote) if there is one.
     #[must_use]
-    pub fn renew(self, renewal: Renewal) -> Self {
-        Self {
-            renewal: Some(renewal),
-            ..self
-        }
+    pub fn renew(mut self, renewal: Renewal) -> Self {
+        self.renewal = Some(renewal);
+        self
     }
 
     /// Brings the deadline forward to `life` from now. A deadline is never extended.
     #[must_use]
-    pub fn shorten(self, life: Duration) -> Self {
-        Self {
-            shortening: Some(life),
-            ..self
-        }
+    pub fn shorten(mut self, life: Duration) -> Self {
+        self.shortening = Some(life);
+        self
     }
 
     /// Records that the session that this one replaces has ended.
     #[must_use]
-    pub fn settle_predecessor(self) -> Self {
-        Self {
-            settles_predecessor: true,
-            ..self
-        }
+    pub fn settle_predecessor(mut self) -> Self {
+        self.settles_predecessor = true;
+        self
     }
 
     /// The same change with each value converted, for a store that passes values to the one behind
@@ -228,11 +214,9 @@ impl Change {
 
     /// The same change under a fresh revision.
     #[must_use]
-    pub fn with_new_revision(self) -> Self {
-        Self {
-            revision: Revision::random(),
-            ..self
-        }
+    pub fn with_new_revision(mut self) -> Self {
+        self.revision = Revision::random();
+        self
     }
 
     /// The revision of the record after the change.

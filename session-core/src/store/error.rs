@@ -76,30 +76,24 @@ impl StoreError {
 
     /// Marks the error as one whose call may have taken effect.
     #[must_use]
-    pub fn unknown(self) -> Self {
-        Self {
-            applied: Applied::Unknown,
-            ..self
-        }
+    pub fn unknown(mut self) -> Self {
+        self.applied = Applied::Unknown;
+        self
     }
 
     /// Marks the error as one whose call certainly changed nothing.
     #[must_use]
-    pub fn unchanged(self) -> Self {
-        Self {
-            applied: Applied::No,
-            ..self
-        }
+    pub fn unchanged(mut self) -> Self {
+        self.applied = Applied::No;
+        self
     }
 
     /// Marks the error as one of contention: the store works, but other calls held or kept changing
     /// the same sessions. The call fails like any other, and no outage is reported.
     #[must_use]
-    pub fn contention(self) -> Self {
-        Self {
-            is_contention: true,
-            ..self
-        }
+    pub fn contention(mut self) -> Self {
+        self.is_contention = true;
+        self
     }
 
     /// Returns whether the error is one of [contention](Self::contention).
@@ -123,11 +117,9 @@ impl StoreError {
     /// Adds the cause, such as the driver's error.
     #[must_use]
     #[doc(alias = "with_source")]
-    pub fn because(self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
-        Self {
-            source: Some(Arc::from(source.into())),
-            ..self
-        }
+    pub fn because(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
+        self.source = Some(Arc::from(source.into()));
+        self
     }
 
     /// The error for a session that would exceed a bound.

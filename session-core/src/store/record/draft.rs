@@ -61,11 +61,9 @@ impl NewRecord {
 
     /// Sets the session that this one replaces.
     #[must_use]
-    pub fn with_predecessor(self, predecessor: Option<SessionId>) -> Self {
-        Self {
-            predecessor,
-            ..self
-        }
+    pub fn with_predecessor(mut self, predecessor: Option<SessionId>) -> Self {
+        self.predecessor = predecessor;
+        self
     }
 
     /// The session that this one replaces.
