@@ -8,7 +8,7 @@ use super::layout::{self, at};
 use super::{Record, secrets};
 use crate::limits::{Bounds, TooLarge};
 use crate::name::is_reserved;
-use crate::store::change::{Change, Revision};
+use crate::store::change::Change;
 use crate::time::Timestamp;
 
 /// The reason why a change was refused; the first in this order if there are several.
@@ -58,7 +58,6 @@ impl Record {
             None
         };
         let header = repacked.as_deref().unwrap_or(self.header_block());
-        let fixed = self.fixed(change, now);
         // Entries that nobody edits are copied as one block.
         let bytes = if change.has_edits() {
             let entries = self.merged(change);
@@ -66,38 +65,38 @@ impl Record {
             let runs = entries.iter().copied();
             let len = header.len() + entries::packed_len(runs.clone());
             layout::packed(len, |rest| {
-                fixed.pack_into(header, rest);
+                self.write_fixed(layout::put(rest, header), change, now);
                 entries::pack_into(runs, rest);
             })
         } else {
             let entries = self.entries_block();
             layout::packed(header.len() + entries.len(), |rest| {
-                fixed.pack_into(header, rest);
+                self.write_fixed(layout::put(rest, header), change, now);
                 layout::put(rest, entries);
             })
         };
         Ok(Self(bytes))
     }
 
-    /// The [`Fixed`] fields after `change`.
-    fn fixed(&self, change: &Change, now: Timestamp) -> Fixed {
-        let mut fixed = Fixed {
-            revision: self.revision(),
-            last_seen_at: self.last_seen_at(),
-            deadline: self.deadline(),
+    /// Writes the deadline, the time of the last use and the revision after `change` into a copy of
+    /// this record's header, where they are at fixed offsets.
+    fn write_fixed(&self, header: &mut [u8], change: &Change, now: Timestamp) {
+        let mut write = |offset: usize, field: u64| {
+            if let Some(target) = header.get_mut(offset..offset + 8) {
+                target.copy_from_slice(&field.to_be_bytes());
+            }
         };
         if let Some(life) = change.shortening()
-            && now + life < fixed.deadline
+            && now + life < self.deadline()
         {
-            fixed.deadline = now + life;
+            write(at::DEADLINE, (now + life).as_millis());
         }
-        if change.touches() && fixed.last_seen_at < now {
-            fixed.last_seen_at = now;
+        if change.touches() && self.last_seen_at() < now {
+            write(at::LAST_SEEN, now.as_millis());
         }
         if !change.is_pure_touch() {
-            fixed.revision = change.revision();
+            write(at::REVISION, change.revision().to_u64());
         }
-        fixed
     }
 
     /// The entries after the edits of `change`, in packed order.
@@ -129,38 +128,12 @@ impl Record {
     }
 }
 
-/// The fields of a header that most changes write. They are at fixed offsets, so the rest of the
-/// header is copied.
-struct Fixed {
-    revision: Revision,
-    last_seen_at: Timestamp,
-    deadline: Timestamp,
-}
-
-impl Fixed {
-    /// Packs `header` with these fields replaced.
-    fn pack_into(&self, header: &[u8], rest: &mut &mut [u8]) {
-        let (last_seen, deadline) = (self.last_seen_at.as_millis(), self.deadline.as_millis());
-        let fields = [
-            (at::REVISION, self.revision.to_u64()),
-            (at::LAST_SEEN, last_seen),
-            (at::DEADLINE, deadline),
-        ];
-        let packed = layout::put(rest, header);
-        for (offset, field) in fields {
-            if let Some(target) = packed.get_mut(offset..offset + 8) {
-                target.copy_from_slice(&field.to_be_bytes());
-            }
-        }
-    }
-}
-
-/// Returns whether the change may write more of the header than the [`Fixed`] fields.
+/// Returns whether the change may write more of the header than [`Record::write_fixed`] does.
 const fn changes_beyond_instants(change: &Change) -> bool {
     change.promotion().is_some() || change.renewal().is_some() || change.settles_predecessor()
 }
 
-/// Changes the fields that are not [`Fixed`]. Returns `false` if the secret to renew must not be
+/// Changes the secrets and the predecessor. Returns `false` if the secret to renew must not be
 /// replaced.
 fn apply_header(header: &mut Header, change: &Change, now: Timestamp) -> bool {
     if let Some(secret) = change.promotion() {
