@@ -1,6 +1,5 @@
 //! The unpacked header of a record, whose fields a store may keep in columns.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::layout::{self, at};
@@ -112,34 +111,21 @@ impl Header {
         }
     }
 
-    /// The length of the packed header.
-    fn len(&self) -> usize {
-        layout::FIXED
-            + layout::SLOT * self.slots.len()
-            + self
-                .owner
-                .as_ref()
-                .map_or(0, |owner| 13 + owner.subject.as_str().len())
-            + self.predecessor.map_or(0, |_| 16)
-    }
-
     /// The packed header.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
-        let len = self.len();
+        let (mut flags, mut len) = (0, layout::FIXED + layout::SLOT * self.slots.len());
+        if let Some(owner) = &self.owner {
+            flags |= layout::OWNER;
+            len += 13 + owner.subject.as_str().len();
+        }
+        if self.predecessor.is_some() {
+            flags |= layout::PREDECESSOR;
+            len += 16;
+        }
         let mut bytes = Vec::with_capacity(len);
-        let owner = if self.owner.is_some() {
-            layout::OWNER
-        } else {
-            0
-        };
-        let predecessor = if self.predecessor.is_some() {
-            layout::PREDECESSOR
-        } else {
-            0
-        };
         // There are at most four secrets, and 600 bytes in all.
         let slots = u8::try_from(self.slots.len()).unwrap_or(u8::MAX);
-        bytes.extend_from_slice(&[layout::VERSION, slots, owner | predecessor, 0]);
+        bytes.extend_from_slice(&[layout::VERSION, slots, flags, 0]);
         bytes.extend_from_slice(&u32::try_from(len).unwrap_or(u32::MAX).to_be_bytes());
         // This order is fixed: the scripts on Redis read the revision and the times by their
         // offsets.
@@ -151,9 +137,7 @@ impl Header {
             layout::duration_millis(self.idle),
             layout::duration_millis(self.renewal),
         ];
-        numbers
-            .iter()
-            .for_each(|number| bytes.extend_from_slice(&number.to_be_bytes()));
+        bytes.extend_from_slice(numbers.map(u64::to_be_bytes).as_flattened());
         self.slots
             .iter()
             .for_each(|slot| layout::write_slot(&mut bytes, slot));
@@ -169,14 +153,6 @@ impl Header {
             bytes.extend_from_slice(id.as_bytes());
         }
         bytes
-    }
-
-    pub(super) fn followed_by(&self, entries_block: &[u8]) -> Arc<[u8]> {
-        let header = self.to_bytes();
-        layout::packed(header.len() + entries_block.len(), |rest| {
-            layout::put(rest, &header);
-            layout::put(rest, entries_block);
-        })
     }
 }
 

@@ -64,10 +64,7 @@ pub(super) fn u8_at(bytes: &[u8], offset: usize) -> u8 {
 }
 
 pub(super) fn chunk_at<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
-    bytes
-        .get(offset..)
-        .and_then(|rest| rest.first_chunk())
-        .copied()
+    bytes.get(offset..)?.first_chunk().copied()
 }
 
 pub(super) fn u32_at(bytes: &[u8], offset: usize) -> usize {

@@ -10,6 +10,7 @@ mod layout;
 mod secrets;
 
 use std::fmt;
+use std::iter::once;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,7 +70,12 @@ impl Record {
             return Err(Corrupt("it has more than four secrets"));
         }
         Entries::checked(entries_block)?;
-        Ok(Self(header.followed_by(entries_block)))
+        let header = header.to_bytes();
+        let bytes = layout::packed(header.len() + entries_block.len(), |rest| {
+            layout::put(rest, &header);
+            layout::put(rest, entries_block);
+        });
+        Ok(Self(bytes))
     }
 
     /// Builds a record from its header and its entries: names and JSON texts, sorted by name.
@@ -98,14 +104,9 @@ impl Record {
     }
 
     pub(crate) fn build(header: &Header, entries: &[(&str, &str)]) -> Self {
-        let header = header.to_bytes();
         let entries = entries::packed_order(entries.iter(), |(name, _)| is_reserved(name));
         let runs = entries.map(|(name, value)| Run::New(name, value));
-        let len = header.len() + entries::packed_len(runs.clone());
-        Self(layout::packed(len, |rest| {
-            layout::put(rest, &header);
-            entries::pack_into(runs, rest);
-        }))
+        Self(with_entries(&header.to_bytes(), runs))
     }
 
     /// The packed buffer, as [`Record::from_bytes`] takes it. Integers in it are big-endian.
@@ -289,7 +290,7 @@ impl Record {
         if entries.reserved().count() == entries.len() {
             return self.clone();
         }
-        Self(with_entries(self.header_block(), entries.reserved()))
+        Self(with_entries(self.header_block(), once(entries.reserved())))
     }
 
     /// Reads the [summary](Record::summary) from the beginning of a packed record. Returns `None`
@@ -308,10 +309,7 @@ impl Record {
         else {
             return Ok(None);
         };
-        let reserved = Entries::reserved_of(entries);
-        reserved
-            .map(|reserved| Self::from_bytes(with_entries(header, reserved)))
-            .transpose()
+        summary(header, entries)
     }
 
     /// Like [`Record::summary_of`], for a known header and the beginning of the packed entries.
@@ -323,16 +321,18 @@ impl Record {
         if header.slots.len() > layout::MAX_SLOTS {
             return Err(Corrupt("it has more than four secrets"));
         }
-        let reserved = Entries::reserved_of(entries);
-        reserved
-            .map(|reserved| Self::from_bytes(with_entries(&header.to_bytes(), reserved)))
-            .transpose()
+        summary(&header.to_bytes(), entries)
     }
 }
 
+/// The summary of a packed header and the beginning of packed entries; `None` if that is too short.
+fn summary(header: &[u8], entries: &[u8]) -> Result<Option<Record>, Corrupt> {
+    let packed = Entries::reserved_of(entries).map(|reserved| with_entries(header, once(reserved)));
+    packed.map(Record::from_bytes).transpose()
+}
+
 /// Packs a record from a packed header and entries.
-fn with_entries(header: &[u8], entries: Run<'_>) -> Arc<[u8]> {
-    let entries = std::iter::once(entries);
+fn with_entries<'a>(header: &[u8], entries: impl Iterator<Item = Run<'a>> + Clone) -> Arc<[u8]> {
     let len = header.len() + entries::packed_len(entries.clone());
     layout::packed(len, |rest| {
         layout::put(rest, header);
