@@ -228,13 +228,9 @@ impl View for Step<'_> {
             max if record.is_visitors() => max.saturating_mul(4) / 5,
             max => max.saturating_add(leaving.len()),
         };
-        let live = || {
-            self.state
-                .sessions
-                .values()
-                .filter(|it| it.is_live(self.now))
-        };
-        if self.state.max_sessions != usize::MAX && live().count() >= max {
+        let sessions = self.state.sessions.values();
+        let live = sessions.filter(|it| it.is_live(self.now));
+        if self.state.max_sessions != usize::MAX && live.count() >= max {
             return Err(StoreError::new(self.store, ErrorKind::Full));
         }
         for id in leaving {

@@ -112,14 +112,12 @@ impl StoreError {
     #[doc(alias("report", "error_chain"))]
     pub fn in_words(&self) -> String {
         let mut message = self.to_string();
-        let mut cause = self.source();
-        while let Some(because) = cause {
-            let text = because.to_string();
+        for cause in std::iter::successors(self.source(), |&cause| cause.source()) {
+            let text = cause.to_string();
             // Some errors repeat their cause.
             if !message.contains(&text) {
                 message = format!("{message}: {text}");
             }
-            cause = because.source();
         }
         message.split_whitespace().collect::<Vec<_>>().join(" ")
     }

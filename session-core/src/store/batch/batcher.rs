@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::store::batch::pending::Batch;
+use crate::store::batch::pending::{Batch, Caller};
 use crate::store::batch::queue::Queue;
 use crate::store::batch::{BatchFailure, BatchSender, Batching};
 use crate::store::error::{Applied, ErrorKind, StoreError};
@@ -168,14 +168,14 @@ impl<S: BatchSender> Shared<S> {
         if !queue.has_capacity(bytes, &self.limits) {
             return Err(self.unavailable(Applied::No, "too many operations are waiting"));
         }
-        let (sender, reply) = oneshot::channel();
-        let number = queue.push(operation, bytes, deadline, sender);
+        let (reply, receiver) = oneshot::channel();
+        let number = queue.push(operation, bytes, Caller { deadline, reply });
         let needs_task = queue.begin_task(&self.sender, &self.limits);
         drop(queue);
         let caller = WaitingCaller {
             shared: self,
             number,
-            reply,
+            reply: receiver,
             is_done: false,
         };
         Ok(Accepted::Waiting { caller, needs_task })
@@ -236,17 +236,11 @@ impl<S: BatchSender> Shared<S> {
 
     /// Sends a batch; then, if one operation made it fail, its halves.
     async fn send(&self, connection: Result<S::Connection, StoreError>, batch: Batch<S>) {
-        let mut later = Vec::new();
-        later.extend(
-            self.send_once(connection, batch)
-                .await
-                .into_iter()
-                .flatten(),
-        );
+        let mut later = self.send_once(connection, batch).await.unwrap_or_default();
         while let Some(half) = later.pop() {
             if let Some(deadline) = half.deadline() {
                 let connection = self.connection(deadline).await;
-                later.extend(self.send_once(connection, half).await.into_iter().flatten());
+                later.extend(self.send_once(connection, half).await.unwrap_or_default());
             }
         }
     }
@@ -256,7 +250,7 @@ impl<S: BatchSender> Shared<S> {
         &self,
         connection: Result<S::Connection, StoreError>,
         mut batch: Batch<S>,
-    ) -> Option<[Batch<S>; 2]> {
+    ) -> Option<Vec<Batch<S>>> {
         let connection = match connection {
             Ok(connection) => connection,
             Err(error) => {
@@ -276,7 +270,7 @@ impl<S: BatchSender> Shared<S> {
             Some(Err(BatchFailure::OneOfThem(error)))
                 if error.applied() == Applied::No && batch.operations().len() > 1 =>
             {
-                return Some(batch.halves());
+                return Some(batch.halves().into());
             }
             Some(Err(BatchFailure::All(error) | BatchFailure::OneOfThem(error))) => {
                 batch.fail(&error);

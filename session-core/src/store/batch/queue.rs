@@ -2,11 +2,8 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use tokio::sync::oneshot;
-
 use crate::store::batch::pending::{Batch, Caller};
 use crate::store::batch::{BatchSender, Batching};
-use crate::store::error::StoreError;
 use crate::store::wait::Deadline;
 
 /// The state behind a batcher's lock. While operations are waiting, at least one task is sending
@@ -110,8 +107,7 @@ impl<S: BatchSender> Queue<S> {
         &mut self,
         operation: S::Operation,
         bytes: usize,
-        deadline: Deadline,
-        reply: oneshot::Sender<Result<S::Answer, StoreError>>,
+        caller: Caller<S::Answer>,
     ) -> u64 {
         let number = self.next_number;
         self.next_number += 1;
@@ -120,7 +116,7 @@ impl<S: BatchSender> Queue<S> {
             number,
             bytes,
             operation,
-            caller: Caller { deadline, reply },
+            caller,
         });
         number
     }

@@ -126,7 +126,7 @@ fn summary(facts: &StoreFacts, row: &Row) -> Result<Record, StoreError> {
         _ => Err(Corrupt("it is not a session")),
     };
     let summary = summary.and_then(|it| it.ok_or(Corrupt("it is truncated")));
-    summary.map_err(|reason| corrupt(facts, reason))
+    summary.map_err(|reason| StoreError::corrupt(facts.name, reason))
 }
 
 /// The session in a row, even if it has expired; `None` if the row holds something else.
@@ -136,11 +136,7 @@ pub(super) fn session(facts: &StoreFacts, row: &Row) -> Result<Option<Record>, S
         Some((&(TOMBSTONE | FENCE), _)) => Ok(None),
         _ => Err(Corrupt("it is of an unknown kind")),
     }
-    .map_err(|reason| corrupt(facts, reason))
-}
-
-fn corrupt(facts: &StoreFacts, reason: Corrupt) -> StoreError {
-    StoreError::corrupt(facts.name, reason)
+    .map_err(|reason| StoreError::corrupt(facts.name, reason))
 }
 
 /// The session in a row that has not expired, or its tombstone.

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use crate::id::{SessionId, Shard};
 use crate::name::Subject;
@@ -60,7 +59,6 @@ pub(super) struct Step {
     pub(super) bytes: usize,
     pub(super) facts: StoreFacts,
     pub(super) deadline: Deadline,
-    pub(super) timeout: Duration,
     /// Runs the rules, and returns `false` if nothing of what they decided must be written.
     pub(super) decide: Box<dyn Fn(&mut Snapshot) -> bool + Send + Sync>,
 }
@@ -136,13 +134,8 @@ impl<D: Database> Steps<D> {
         deadline: Deadline,
     ) -> Result<bool, BatchFailure> {
         if let Some(swaps) = swaps(steps) {
-            match within(
-                self.name,
-                deadline,
-                unless_overtaken(self.database.swap(&swaps)),
-            )
-            .await
-            {
+            let swapping = unless_overtaken(self.database.swap(&swaps));
+            match within(self.name, deadline, swapping).await {
                 Ok(Some(true)) => return Ok(true),
                 // A transaction of them all would wait for the same lock again.
                 Ok(None) => return Ok(false),
@@ -197,7 +190,7 @@ fn swaps(steps: &[Arc<Step>]) -> Option<Vec<Swap>> {
         let mut guess = Snapshot::new(seen.last_seen_at()).with_session(live);
         // A statement reads the clock before it waits for the rows, so the session must outlive any
         // wait. A call is never refused because of a copy.
-        (step.decide)(&mut guess).then(|| rows::swap(&guess, step.timeout))?
+        (step.decide)(&mut guess).then(|| rows::swap(&guess, step.facts.time_limit))?
     });
     let swaps: Vec<Swap> = swaps.collect::<Option<_>>()?;
     let ids: BTreeSet<_> = swaps.iter().map(|it| it.id).collect();
@@ -338,21 +331,14 @@ impl<D: Database> BatchSender for Finds<D> {
         let ids: BTreeSet<_> = wanted.iter().map(|it| *it.id.as_bytes()).collect();
         // The time before the read, so that a session that is being used at its last moment is
         // never taken for expired.
-        let local = wanted.first().map(|it| it.clock.local().now());
-        let is_local = !matches!(
-            wanted,
-            [
-                Find {
-                    clock: ClockSource::Server,
-                    ..
-                },
-                ..
-            ]
-        );
+        let local = match wanted.first().map(|it| &it.clock) {
+            None | Some(ClockSource::Server) => None,
+            Some(clock) => Some(clock.local().now()),
+        };
         let found = self.0.database.find(ids.into_iter().collect()).await;
         let (now, rows) =
             found.map_err(|failure| BatchFailure::All(unavailable(self.0.name, failure)))?;
-        let now = local.filter(|_| is_local).unwrap_or(now);
+        let now = local.unwrap_or(now);
         let row = |id: SessionId| rows.iter().find(|row| row.id == *id.as_bytes()).cloned();
         Ok(wanted.iter().map(|it| Ok((row(it.id), now))).collect())
     }

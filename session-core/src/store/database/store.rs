@@ -101,7 +101,6 @@ impl<D: Database> DatabaseStore<D> {
             bytes,
             facts: self.facts.clone(),
             deadline,
-            timeout: self.facts.time_limit,
             decide: Box::new(move |at| {
                 let outcome = decide(at);
                 let is_decided = outcome.is_ok();
@@ -128,13 +127,9 @@ impl<D: Database> DatabaseStore<D> {
         let (shard, deadline) = (step.shard, step.deadline);
         let turn = deadline.within(self.contended.turn(shard)).await.flatten();
         let mut error = timed_out(self.facts.name);
+        let alone = [step];
         while turn.is_some() && !deadline.has_passed() {
-            match self
-                .steps
-                .sender()
-                .take(&[Arc::clone(&step)], deadline)
-                .await
-            {
+            match self.steps.sender().take(&alone, deadline).await {
                 Ok(true) => return Ok(()),
                 Ok(false) => {}
                 Err(BatchFailure::All(failure) | BatchFailure::OneOfThem(failure)) => {
@@ -362,8 +357,7 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
         let of = subject.clone();
         let list = move |at: &mut Snapshot| at.sessions_of(&of);
         let shard = self.facts.sharding.shard_of(subject);
-        let found = self.read(shard, needs, list).await?.into_iter();
-        Ok(found.map(|(id, record)| (id, record.summary())).collect())
+        self.read(shard, needs, list).await
     }
 
     async fn revoke(
