@@ -61,7 +61,7 @@ impl Shared {
             let reply = match reply.ok_or_else(timed_out)? {
                 // ElastiCache Serverless demands a key. With one, only its shard would be counted.
                 Err(error) if error.code() == Some("ERR") => return Ok(None),
-                reply => reply.map_err(|error| unavailable().because(error))?,
+                reply => reply.map_err(unavailable)?,
             };
             let mut reply = ScriptReply::read(reply, false)?;
             cursor = reply.text()?;

@@ -83,7 +83,7 @@ impl Shared {
             return self.outcome(beginning);
         }
         drop(beginning);
-        let timed_out = || unavailable().because("too many large sessions are being read");
+        let timed_out = || unavailable("too many large sessions are being read");
         let loading = Box::pin(deadline.within(self.load_large(id, deadline)));
         loading
             .await

@@ -264,7 +264,7 @@ impl RedisStoreBuilder {
     /// and sign-ins fail until it answers.
     pub async fn connect(self) -> Result<RedisStore, StoreError> {
         let location = Location::parse(&self.url)
-            .map_err(|why| config().because(format!("the URL cannot be used: {why}")))?;
+            .map_err(|why| config(format!("the URL cannot be used: {why}")))?;
         let may_need_tls = !location.tls && !self.url.contains("unix://");
         let explain = |error| {
             if may_need_tls {
@@ -273,7 +273,7 @@ impl RedisStoreBuilder {
                 error
             }
         };
-        let keys = Keys::new(&self.prefix).map_err(|why| config().because(why))?;
+        let keys = Keys::new(&self.prefix).map_err(config)?;
         let client = Arc::new(self.client(location)?);
         let channel = keys.feed();
         let clock = ServerClock::new(self.facts.clock.clone());
@@ -320,7 +320,7 @@ impl RedisStoreBuilder {
             tls: match location.tls {
                 true => Some(crate::redis::connection::tls::Tls::new(&self.certificates)?),
                 false if self.certificates.demand_tls() => {
-                    return Err(config().because(
+                    return Err(config(
                         "`tls_roots`, `tls_identity` and `tls_server_name` need a URL with TLS: \
                          write rediss, rediss-sentinel or rediss-cluster",
                     ));
@@ -333,7 +333,7 @@ impl RedisStoreBuilder {
             acknowledged: self.acknowledged(),
         };
         if location.tls && cfg!(not(feature = "tls-no-provider")) {
-            return Err(config().because("TLS needs the feature `tls` of store-redis"));
+            return Err(config("TLS needs the feature `tls` of store-redis"));
         }
         // Nothing is opened here: each server is connected to when it is first needed.
         let servers = match location.topology {

@@ -106,5 +106,5 @@ async fn scan_step(
         .arg("COUNT")
         .arg(SCAN_COUNT);
     let value = client.await_reply(connection.query(&scan)).await?;
-    <_>::from_redis_value(value).map_err(|error| unavailable().because(error))
+    <_>::from_redis_value(value).map_err(unavailable)
 }

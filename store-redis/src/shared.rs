@@ -103,9 +103,9 @@ impl Shared {
                 Ok(())
             }
             agreed if agreed.is_empty() => Err(unexpected(false)),
-            _ => {
-                Err(config().because("the servers that share these sessions use another sharding"))
-            }
+            _ => Err(config(
+                "the servers that share these sessions use another sharding",
+            )),
         }
     }
 }

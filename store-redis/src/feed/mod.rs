@@ -87,8 +87,8 @@ impl FeedListener {
     ) -> Result<(), StoreError> {
         self.task.ensure_running();
         let slot_map = self.subscriptions.slot_map.lock().clone();
-        let slot_map = slot_map
-            .ok_or_else(|| unavailable().because("the feed is not connected to every master"))?;
+        let slot_map =
+            slot_map.ok_or_else(|| unavailable("the feed is not connected to every master"))?;
         let sending = slot_map.masters().map(|master| async {
             let connection = client.connection_to(master).await?;
             let sent = self.send(client, &connection, &slot_map, master, channel, nonce);
@@ -113,11 +113,11 @@ impl FeedListener {
         // Asked before the nonce is sent, so that a fail-over before this call is noticed.
         if client.slot_map_at(connection).await? != *slot_map {
             self.subscriptions.is_outdated.notify_waiters();
-            return Err(unavailable().because("another master has taken over"));
+            return Err(unavailable("another master has taken over"));
         }
         let message = Message::nonce(nonce, &master.name);
         let sent = connection.publish(channel, message).await;
-        sent.map(drop).map_err(|error| unavailable().because(error))
+        sent.map(drop).map_err(unavailable)
     }
 }
 
@@ -173,7 +173,7 @@ impl Listener {
                 Ok(Subscription { master, pubsub })
             });
             let (mut connections, mut is_complete) = (Vec::new(), true);
-            let mut last = unavailable().because("no server is known");
+            let mut last = unavailable("no server is known");
             for opened in join_all(opening).await {
                 match opened {
                     Ok(connection) => connections.push(connection),

@@ -1,6 +1,6 @@
 //! Errors of the driver and the server, and their meaning for a call.
 
-use std::error::Error as _;
+use std::error::Error;
 
 use redis::{ErrorKind as DriverKind, RedisError, ServerErrorKind};
 use session_core::{ErrorKind, StoreError};
@@ -95,11 +95,11 @@ pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
     let detail = error.detail().unwrap_or_default();
     // Some services have removed or renamed the commands that run scripts.
     if detail.starts_with("unknown command") {
-        return Failure::Final(config().because(error));
+        return Failure::Final(config(error));
     }
     if detail.contains("not allowed from script") {
         let why = "the service forbids a command in scripts, as ElastiCache Serverless may";
-        let error = config().because(format!("{why}: {error}"));
+        let error = config(format!("{why}: {error}"));
         return Failure::Final(if writes { error.unknown() } else { error });
     }
     // A script needed a key of a moving slot that the other node has.
@@ -109,7 +109,7 @@ pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
     // A script's user lacks a permission, which was probably removed since the store connected:
     // that checks most of them.
     if DENIALS.iter().any(|denial| detail.contains(denial)) {
-        let error = config().because(error);
+        let error = config(error);
         return Failure::Final(if writes { error.unknown() } else { error });
     }
     match refusal(&error) {
@@ -156,8 +156,8 @@ pub(crate) fn of_login(error: RedisError) -> StoreError {
     let is_lost = matches!(error.kind(), DriverKind::Io | DriverKind::Parse);
     let is_transient = is_lost || detail.contains("max number of clients");
     match is_transient {
-        true => unavailable().because(error),
-        false => config().because(without_password(error)),
+        true => unavailable(error),
+        false => config(without_password(error)),
     }
 }
 
@@ -165,29 +165,27 @@ pub(crate) fn of_login(error: RedisError) -> StoreError {
 pub(crate) fn suggest_tls(error: StoreError) -> StoreError {
     let cause: Option<&RedisError> = error.source().and_then(|cause| cause.downcast_ref());
     match cause.filter(|cause| matches!(cause.kind(), DriverKind::Io | DriverKind::Parse)) {
-        Some(cause) => {
-            unavailable().because(format!("{cause}: if the port expects TLS, write rediss://"))
-        }
+        Some(cause) => unavailable(format!("{cause}: if the port expects TLS, write rediss://")),
         None => error,
     }
 }
 
 /// The error of a command that was sent but not answered, or not as expected.
 pub(crate) fn in_doubt(writes: bool) -> StoreError {
-    let error = unavailable();
+    let error = StoreError::new(NAME, ErrorKind::Unavailable);
     if writes { error.unknown() } else { error }
 }
 
-pub(crate) const fn unavailable() -> StoreError {
-    StoreError::new(NAME, ErrorKind::Unavailable)
+pub(crate) fn unavailable(why: impl Into<Box<dyn Error + Send + Sync>>) -> StoreError {
+    StoreError::new(NAME, ErrorKind::Unavailable).because(why)
 }
 
 pub(crate) fn timed_out() -> StoreError {
-    unavailable().because("no reply within the timeout")
+    unavailable("no reply within the timeout")
 }
 
-pub(crate) const fn config() -> StoreError {
-    StoreError::new(NAME, ErrorKind::Config)
+pub(crate) fn config(why: impl Into<Box<dyn Error + Send + Sync>>) -> StoreError {
+    StoreError::new(NAME, ErrorKind::Config).because(why)
 }
 
 /// The error for a reply that the script cannot have given.

@@ -96,7 +96,7 @@ impl Connector {
             if !self.in_use.has_begun()
                 && let Some(why) = info.eviction(&self.in_use.evictions)
             {
-                return Err(config().because(why));
+                return Err(config(why));
             }
             if !self.in_use.has_begun()
                 && let Some(warning) = info.weak_consistency()
@@ -175,7 +175,7 @@ impl Connector {
             let (mut login, stream) = (self.login.clone(), self.stream(address).await?);
             if let Some(logins) = &self.logins {
                 let current = logins.current().await;
-                let (user, password) = current.map_err(|error| unavailable().because(error))?;
+                let (user, password) = current.map_err(unavailable)?;
                 login = login.set_password(password);
                 if let Some(user) = user {
                     login = login.set_username(user);
@@ -192,14 +192,12 @@ impl Connector {
         #[cfg(unix)]
         if address.is_socket() {
             let opened = tokio::net::UnixStream::connect(&*address.host).await;
-            let stream = opened.map_err(|error| unavailable().because(error))?;
+            let stream = opened.map_err(unavailable)?;
             return Ok(Box::new(stream));
         }
         let opened = TcpStream::connect((&*address.host, address.port)).await;
-        let stream = opened.map_err(|error| unavailable().because(error))?;
-        stream
-            .set_nodelay(true)
-            .map_err(|error| unavailable().because(error))?;
+        let stream = opened.map_err(unavailable)?;
+        stream.set_nodelay(true).map_err(unavailable)?;
         #[cfg(feature = "tls-no-provider")]
         if let Some(tls) = &self.tls {
             return Ok(Box::new(tls.secure(&address.host, stream).await?));
@@ -213,7 +211,7 @@ impl Connector {
     ) -> Result<T, StoreError> {
         timeout(self.timeout, connecting)
             .await
-            .unwrap_or_else(|_| Err(unavailable().because("timed out connecting")))
+            .unwrap_or_else(|_| Err(unavailable("timed out connecting")))
     }
 }
 

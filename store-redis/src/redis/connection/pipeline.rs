@@ -68,7 +68,7 @@ impl BatchSender for PipelineSender {
         let lost = |error: RedisError| match self.socket.written() == written_before {
             // The connection was lost before anything was written to it, so no command has an
             // effect.
-            true => Err(BatchFailure::All(unavailable().because(error))),
+            true => Err(BatchFailure::All(unavailable(error))),
             false => Ok(vec![Ok(Err(error)); operations.len()]),
         };
         // Most calls find nothing else in flight, and a pipeline would copy the command.

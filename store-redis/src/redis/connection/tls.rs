@@ -65,9 +65,7 @@ impl Tls {
         match &certificates.roots {
             Some(pem) => {
                 for certificate in chain(pem)? {
-                    roots
-                        .add(certificate)
-                        .map_err(|error| config().because(error))?;
+                    roots.add(certificate).map_err(config)?;
                 }
             }
             None => {
@@ -80,7 +78,7 @@ impl Tls {
         let provider =
             provider.or_else(|| Some(rustls::crypto::aws_lc_rs::default_provider().into()));
         let provider = provider.ok_or_else(|| {
-            config().because(
+            config(
                 "TLS needs a crypto provider: call `install_default` on yours first, as in \
                  `rustls::crypto::ring::default_provider().install_default()`, or turn on the \
                  feature `tls` of store-redis",
@@ -88,7 +86,7 @@ impl Tls {
         })?;
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
-            .map_err(|error| config().because(error))?;
+            .map_err(config)?;
         // Some hosted servers have certificates that they signed themselves.
         let builder = if certificates.is_unverified {
             if certificates.roots.is_some() {
@@ -107,7 +105,7 @@ impl Tls {
                 let key = key.map_err(|_| invalid_pem("the key"))?;
                 builder
                     .with_client_auth_cert(chain(pem)?, key)
-                    .map_err(|error| config().because(error))?
+                    .map_err(config)?
             }
             None => builder.with_no_client_auth(),
         };
@@ -123,13 +121,13 @@ impl Tls {
         stream: TcpStream,
     ) -> Result<TlsStream<TcpStream>, StoreError> {
         let name = self.server_name.as_deref().unwrap_or(host).to_owned();
-        let name = ServerName::try_from(name).map_err(|error| config().because(error))?;
+        let name = ServerName::try_from(name).map_err(config)?;
         let connected = self.connector.connect(name, stream).await;
         connected.map_err(|error| match explain(&error.to_string()) {
-            Some(why) => config().because(why),
+            Some(why) => config(why),
             // rustls has refused the certificate.
-            None if error.kind() == io::ErrorKind::InvalidData => config().because(error),
-            None => unavailable().because(error),
+            None if error.kind() == io::ErrorKind::InvalidData => config(error),
+            None => unavailable(error),
         })
     }
 }
@@ -180,14 +178,14 @@ fn chain(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, StoreError> {
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&decode(pem)).collect();
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
-        Ok(_) => Err(config().because("there is no certificate in the PEM text")),
+        Ok(_) => Err(config("there is no certificate in the PEM text")),
         Err(_) => Err(invalid_pem("a certificate")),
     }
 }
 
 /// Leaves out the parser's error, which quotes the text.
 fn invalid_pem(what: &str) -> StoreError {
-    config().because(format!(
+    config(format!(
         "{what} is not valid PEM: check its line breaks and its encoding"
     ))
 }

@@ -105,7 +105,7 @@ impl<'a> ServerInfo<'a> {
     pub(crate) fn check(&self, needs_cluster: bool) -> Result<(), StoreError> {
         if self.version("redis_version") < Some(OLDEST) {
             let version = self.get("redis_version").unwrap_or_default();
-            return Err(config().because(format!(
+            return Err(config(format!(
                 "the server's version {version} is older than 6.2 (on Azure, use Managed Redis)"
             )));
         }
@@ -116,7 +116,7 @@ impl<'a> ServerInfo<'a> {
             } else {
                 "the server is not a node of a cluster"
             };
-            return Err(config().because(why));
+            return Err(config(why));
         }
         self.check_role()
     }
@@ -149,7 +149,7 @@ impl<'a> ServerInfo<'a> {
     pub(crate) fn check_role(&self) -> Result<(), StoreError> {
         match self.get("role") {
             Some("master") => Ok(()),
-            _ => Err(unavailable().because("the server is a replica")),
+            _ => Err(unavailable("the server is a replica")),
         }
     }
 }

@@ -128,7 +128,7 @@ impl Client {
                 // The last try must leave time for its reply, or nobody would know its outcome.
                 Failure::TryAgain if deadline <= Deadline::after(self.timeout / 4) => {
                     let why = "its keys are on two nodes while their slot moves";
-                    return Err(unavailable().because(why).contention());
+                    return Err(unavailable(why).contention());
                 }
                 Failure::TryAgain => {
                     redirections = 0;
@@ -156,7 +156,7 @@ impl Client {
                 Failure::Final(error) => return Err(error),
             }
         }
-        Err(unavailable().because("too many redirections between nodes"))
+        Err(unavailable("too many redirections between nodes"))
     }
 
     /// The node that serves a slot. Futures that are rarely needed are boxed, here and below, which
@@ -255,9 +255,7 @@ impl Client {
         query: impl Future<Output = RedisResult<T>>,
     ) -> Result<T, StoreError> {
         let reply = self.deadline().within(query).await;
-        reply
-            .ok_or_else(timed_out)?
-            .map_err(|error| unavailable().because(error))
+        reply.ok_or_else(timed_out)?.map_err(unavailable)
     }
 
     /// All servers that have sessions.
@@ -302,7 +300,7 @@ impl Client {
             return SlotMap::known_to(master).await;
         }
         let info = master.info(Some("replication")).await;
-        let info = info.map_err(|error| unavailable().because(error))?;
+        let info = info.map_err(unavailable)?;
         ServerInfo::new(&info).check_role()?;
         Ok(SlotMap::of_one(master.address().clone()))
     }
@@ -335,10 +333,10 @@ impl Client {
     ) -> Result<(&Cluster, Address), StoreError> {
         match (&self.servers, there.seen_from(here.address())) {
             (Servers::Cluster(cluster), Some(address)) => Ok((cluster, address)),
-            (Servers::Cluster(_), None) => {
-                Err(unavailable().because("a node redirects to another one without its address"))
-            }
-            (Servers::One(_), _) => Err(config().because("the server is a node of a cluster")),
+            (Servers::Cluster(_), None) => Err(unavailable(
+                "a node redirects to another one without its address",
+            )),
+            (Servers::One(_), _) => Err(config("the server is a node of a cluster")),
         }
     }
 }

@@ -51,7 +51,7 @@ impl Cluster {
         }
         self.refresh(connector).await?;
         self.known_master_of(slot)
-            .ok_or_else(|| unavailable().because("no node of the cluster serves the slot"))
+            .ok_or_else(|| unavailable("no node of the cluster serves the slot"))
     }
 
     /// The node that has taken over a slot from one that cannot be reached, if there is one.
@@ -108,12 +108,12 @@ impl Cluster {
         let mut known: Vec<_> = map.read().nodes.keys().cloned().collect();
         known.extend(self.seeds.iter().cloned());
         let refreshing = async move {
-            let mut last = unavailable().because("no node of the cluster is known");
+            let mut last = unavailable("no node of the cluster is known");
             for address in known {
                 match query_slot_map(&connector, &address).await {
                     // It was removed from the cluster, or has not joined it yet.
                     Ok(slot_map) if slot_map.ranges().is_empty() => {
-                        last = unavailable().because("a node knows no slots of the cluster");
+                        last = unavailable("a node knows no slots of the cluster");
                     }
                     Ok(slot_map) => {
                         map.write().replace(slot_map);
@@ -166,5 +166,5 @@ async fn query_slot_map(connector: &Connector, address: &Address) -> Result<Slot
     // A node that hangs must leave time to ask the others.
     tokio::time::timeout(timeout, query)
         .await
-        .unwrap_or_else(|_| Err(unavailable().because("timed out waiting for a node")))
+        .unwrap_or_else(|_| Err(unavailable("timed out waiting for a node")))
 }

@@ -40,7 +40,7 @@ impl Sentinels {
         others
             .sort_by_key(|(address, _)| known.as_ref().is_some_and(|it| it.address() == *address));
         let known = known.iter().map(|it| (it.address(), Some(it)));
-        let mut failure = config().because("the URL has no sentinel");
+        let mut failure = config("the URL has no sentinel");
         for (address, open) in Vec::from_iter(known.chain(others)) {
             let querying = async {
                 let sentinel = match open {
@@ -55,7 +55,7 @@ impl Sentinels {
             failure = match tokio::time::timeout(self.connector.timeout, querying).await {
                 Ok(Ok(master)) => return Ok(master),
                 Ok(Err(error)) => error,
-                Err(_) => unavailable().because("timed out waiting for a sentinel"),
+                Err(_) => unavailable("timed out waiting for a sentinel"),
             };
             *self.last.lock() = None;
         }
@@ -77,10 +77,9 @@ impl Sentinels {
             }
         })?;
         if reply == Value::Nil {
-            return Err(config().because("the sentinels know no master of this name"));
+            return Err(config("the sentinels know no master of this name"));
         }
-        let (host, port) = <(String, u16)>::from_redis_value(reply)
-            .map_err(|error| unavailable().because(error))?;
+        let (host, port) = <(String, u16)>::from_redis_value(reply).map_err(unavailable)?;
         Ok(Address {
             host: host.into(),
             port,

@@ -36,7 +36,7 @@ impl<T: Clone + Send + Sync + 'static> SingleFlight<T> {
         let mut flight = self.flight(work);
         let result = flight.wait_for(Option::is_some).await;
         let result = result.ok().and_then(|result| result.clone());
-        result.unwrap_or_else(|| Err(unavailable().because("the runtime has ended")))
+        result.unwrap_or_else(|| Err(unavailable("the runtime has ended")))
     }
 
     fn flight(

@@ -61,9 +61,9 @@ impl SlotMap {
         let mut command = redis::cmd("CLUSTER");
         command.arg("SLOTS");
         let reply = node.query(&command).await;
-        let reply = reply.map_err(|error| unavailable().because(error))?;
+        let reply = reply.map_err(unavailable)?;
         Self::read(&reply, node.address())
-            .ok_or_else(|| unavailable().because("unexpected reply to CLUSTER SLOTS"))
+            .ok_or_else(|| unavailable("unexpected reply to CLUSTER SLOTS"))
     }
 
     pub(crate) fn read(reply: &Value, source: &Address) -> Option<Self> {
