@@ -127,7 +127,7 @@ impl Watch for RedisStore {
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
         match &self.0.feed {
-            Some(feed) => feed.echo(&self.0.client, &self.0.channel, nonce).await,
+            Some(feed) => feed.echo(nonce).await,
             None => Err(config("the store has no feed")),
         }
     }

@@ -16,7 +16,6 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use crate::feed::message::{Echoes, Message};
-use crate::redis::connection::Connection;
 use crate::redis::error::{timed_out, unavailable};
 use crate::redis::routing::client::Client;
 use crate::redis::routing::slot_map::{Master, SlotMap};
@@ -31,17 +30,17 @@ const PARTIAL_RETRY_PAUSE: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Receives messages from all masters and publishes them to readers. The task ends with this value.
-#[derive(Debug)]
 pub(crate) struct FeedListener {
-    publisher: FeedPublisher,
-    subscriptions: Arc<Subscriptions>,
+    channel: Arc<Channel>,
     task: Daemon,
 }
 
-/// The masters to which the feed is subscribed, for calls that send nonces. A nonce is the id of
+/// The channel on all masters, for the task and for calls that send nonces. A nonce is the id of
 /// a heartbeat: once it comes back on the feed, everything published before it has arrived.
-#[derive(Debug, Default)]
-struct Subscriptions {
+struct Channel {
+    client: Arc<Client>,
+    name: String,
+    publisher: FeedPublisher,
     /// Set while the feed is subscribed to every master.
     slot_map: Mutex<Option<Arc<SlotMap>>>,
     /// Notified when a master reports another slot map.
@@ -50,48 +49,45 @@ struct Subscriptions {
 
 impl FeedListener {
     /// Subscribes to all masters that can be reached.
-    pub(crate) async fn start(client: Arc<Client>, channel: String) -> Result<Self, StoreError> {
-        let publisher = FeedPublisher::new(CAPACITY);
-        let subscriptions = Arc::new(Subscriptions::default());
-        let mut first = Some(Listener::open(&client, &channel, &subscriptions).await?);
-        let (sender, served) = (publisher.clone(), Arc::clone(&subscriptions));
-        let task = Daemon::start(move || {
-            let (client, served) = (Arc::clone(&client), Arc::clone(&served));
-            follow(
-                first.take(),
-                client,
-                channel.clone(),
-                served,
-                sender.clone(),
-            )
+    pub(crate) async fn start(client: Arc<Client>, name: String) -> Result<Self, StoreError> {
+        let channel = Arc::new(Channel {
+            client,
+            name,
+            publisher: FeedPublisher::new(CAPACITY),
+            slot_map: Mutex::default(),
+            is_outdated: Notify::new(),
         });
-        Ok(Self {
-            publisher,
-            subscriptions,
-            task,
-        })
+        let mut first = Some(Listener::open(&channel).await?);
+        let followed = Arc::clone(&channel);
+        let task = Daemon::start(move || follow(Arc::clone(&followed), first.take()));
+        Ok(Self { channel, task })
     }
 
     pub(crate) fn subscribe(&self) -> Feed {
         self.task.ensure_running();
-        self.publisher.subscribe()
+        self.channel.publisher.subscribe()
     }
 
     /// Sends a nonce to each master. Fails if the feed is not subscribed to every master, or a
     /// master reports another slot map.
-    pub(crate) async fn echo(
-        &self,
-        client: &Client,
-        channel: &str,
-        nonce: u64,
-    ) -> Result<(), StoreError> {
+    pub(crate) async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
         self.task.ensure_running();
-        let slot_map = self.subscriptions.slot_map.lock().clone();
+        let (channel, client) = (&self.channel, &self.channel.client);
+        let slot_map = channel.slot_map.lock().clone();
         let slot_map =
             slot_map.ok_or_else(|| unavailable("the feed is not connected to every master"))?;
         let sending = slot_map.masters().map(|master| async {
             let connection = client.connection_to(master).await?;
-            let sent = self.send(client, &connection, &slot_map, master, channel, nonce);
+            let sent = async {
+                // Asked before the nonce is sent, so that a fail-over before this call is noticed.
+                if client.slot_map_at(&connection).await? != *slot_map {
+                    channel.is_outdated.notify_waiters();
+                    return Err(unavailable("another master has taken over"));
+                }
+                let message = Message::nonce(nonce, &master.name);
+                let published = connection.publish(&channel.name, message).await;
+                published.map_err(unavailable)
+            };
             timeout(client.timeout, sent).await.unwrap_or_else(|_| {
                 // The connection may be lost without either end noticing.
                 connection.retire();
@@ -100,77 +96,43 @@ impl FeedListener {
         });
         try_join_all(sending).await.map(drop)
     }
-
-    async fn send(
-        &self,
-        client: &Client,
-        connection: &Connection,
-        slot_map: &SlotMap,
-        master: &Master,
-        channel: &str,
-        nonce: u64,
-    ) -> Result<(), StoreError> {
-        // Asked before the nonce is sent, so that a fail-over before this call is noticed.
-        if client.slot_map_at(connection).await? != *slot_map {
-            self.subscriptions.is_outdated.notify_waiters();
-            return Err(unavailable("another master has taken over"));
-        }
-        let message = Message::nonce(nonce, &master.name);
-        let sent = connection.publish(channel, message).await;
-        sent.map(drop).map_err(unavailable)
-    }
 }
 
 /// Publishes messages, and connects again whenever that ends.
-async fn follow(
-    mut listener: Option<Listener>,
-    client: Arc<Client>,
-    channel: String,
-    subscriptions: Arc<Subscriptions>,
-    publisher: FeedPublisher,
-) {
+async fn follow(channel: Arc<Channel>, mut listener: Option<Listener>) {
     loop {
         if let Some(listener) = listener {
-            listener.listen(&client, &subscriptions, &publisher).await;
+            listener.listen(&channel).await;
         }
-        *subscriptions.slot_map.lock() = None;
+        *channel.slot_map.lock() = None;
         // Makes caches drop their copies while nothing is received.
-        publisher.send(FeedItem::Gap);
+        channel.publisher.send(FeedItem::Gap);
         listener = loop {
-            match Listener::open(&client, &channel, &subscriptions).await {
+            match Listener::open(&channel).await {
                 Ok(again) => break Some(again),
                 Err(_) => sleep(RETRY_PAUSE).await,
             }
         };
         // Stands for the messages that were missed.
-        publisher.send(FeedItem::Gap);
+        channel.publisher.send(FeedItem::Gap);
     }
 }
 
 /// The connections to the masters of a slot map. Some may be missing.
 struct Listener {
     slot_map: Arc<SlotMap>,
-    connections: Vec<Subscription>,
+    connections: Vec<(Master, PubSub)>,
     is_complete: bool,
 }
 
-struct Subscription {
-    master: Master,
-    pubsub: PubSub,
-}
-
 impl Listener {
-    async fn open(
-        client: &Client,
-        channel: &str,
-        subscriptions: &Subscriptions,
-    ) -> Result<Self, StoreError> {
+    async fn open(channel: &Channel) -> Result<Self, StoreError> {
+        let client = &channel.client;
         let opening = async {
             let slot_map = Arc::new(client.slot_map().await?);
             let opening = slot_map.masters().map(|master| async {
-                let pubsub = client.connector.listen(&master.address, channel).await?;
-                let master = master.clone();
-                Ok(Subscription { master, pubsub })
+                let listening = client.connector.listen(&master.address, &channel.name);
+                Ok((master.clone(), listening.await?))
             });
             let (mut connections, mut is_complete) = (Vec::new(), true);
             let mut last = unavailable("no server is known");
@@ -192,23 +154,18 @@ impl Listener {
         let listener = timeout(client.timeout, opening).await;
         let listener = listener.map_err(|_| timed_out())??;
         if listener.is_complete {
-            *subscriptions.slot_map.lock() = Some(Arc::clone(&listener.slot_map));
+            *channel.slot_map.lock() = Some(Arc::clone(&listener.slot_map));
         }
         Ok(listener)
     }
 
     /// Publishes messages until a connection is lost or another master has taken over.
-    async fn listen(
-        self,
-        client: &Client,
-        subscriptions: &Subscriptions,
-        publisher: &FeedPublisher,
-    ) {
+    async fn listen(self, channel: &Channel) {
         // The messages of all connections arrive in one stream, each with the number of its
         // connection. `None` is the end of one, and so of the whole.
         let (mut sinks, mut messages) = (Vec::new(), SelectAll::new());
         let mut masters = Vec::new();
-        for (index, Subscription { master, pubsub }) in self.connections.into_iter().enumerate() {
+        for (index, (master, pubsub)) in self.connections.into_iter().enumerate() {
             let (sink, stream) = pubsub.split();
             masters.push(master);
             sinks.push(sink);
@@ -227,14 +184,14 @@ impl Listener {
                     None => None,
                 };
                 if let Some(item) = item {
-                    publisher.send(item);
+                    channel.publisher.send(item);
                 }
             }
         };
         // A lost connection and an idle one look alike, so they are pinged.
         let checking = async {
             if self.is_complete {
-                check_servers(client, &self.slot_map, sinks).await;
+                check_servers(&channel.client, &self.slot_map, sinks).await;
             } else {
                 sleep(PARTIAL_RETRY_PAUSE).await;
             }
@@ -242,7 +199,7 @@ impl Listener {
         tokio::select! {
             () = receiving => {}
             () = checking => {}
-            () = subscriptions.is_outdated.notified() => {}
+            () = channel.is_outdated.notified() => {}
         }
     }
 }
