@@ -30,7 +30,7 @@ impl Scan for RedisStore {
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let store = &*self.0;
-        let list = |after| Listed::after(after, &store.client, &store.keys);
+        let list = |after| Listed::after(after, store);
         let mut sessions = Vec::new();
         let mut after = after;
         let kept = store.pending_scan.lock().take();
@@ -68,7 +68,7 @@ impl Scan for RedisStore {
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let store = &*self.0;
         let mut sessions = BTreeMap::new();
-        let mut scanner = KeyScanner::new(&store.client, &store.keys).await?;
+        let mut scanner = KeyScanner::new(store).await?;
         while sessions.len() < limit
             && let Some(found) = scanner.next().await?
         {

@@ -8,9 +8,9 @@ use session_core::store::{SessionId, StoreError};
 
 use crate::redis::connection::Connection;
 use crate::redis::error::unavailable;
-use crate::redis::protocol::keys::{Keys, id_of};
-use crate::redis::routing::client::Client;
+use crate::redis::protocol::keys::id_of;
 use crate::redis::routing::node::Node;
+use crate::shared::Shared;
 
 /// Some ids of sessions, in order.
 ///
@@ -34,12 +34,11 @@ impl Listed {
     /// Lists the ids after `after`, at most as many as are kept.
     pub(crate) async fn after(
         after: Option<SessionId>,
-        client: &Client,
-        keys: &Keys,
+        store: &Shared,
     ) -> Result<Self, StoreError> {
         let mut ids = BTreeSet::new();
         let mut is_truncated = false;
-        let mut scanner = KeyScanner::new(client, keys).await?;
+        let mut scanner = KeyScanner::new(store).await?;
         while let Some(found) = scanner.next().await? {
             ids.extend(found.into_iter().filter(|id| Some(*id) > after));
             while ids.len() > MAX_IDS {
@@ -59,52 +58,37 @@ impl Listed {
 /// Finds the ids of all sessions, on one master after the other, in no particular order. It may
 /// find one twice.
 pub(crate) struct KeyScanner<'a> {
-    client: &'a Client,
-    keys: &'a Keys,
+    store: &'a Shared,
     masters: std::vec::IntoIter<Arc<Node>>,
     /// The master whose keys are being listed, and the cursor of the next ones.
     at: Option<(Arc<Connection>, u64)>,
 }
 
 impl<'a> KeyScanner<'a> {
-    pub(crate) async fn new(client: &'a Client, keys: &'a Keys) -> Result<Self, StoreError> {
-        let masters = client.masters().await?.into_iter();
+    pub(crate) async fn new(store: &'a Shared) -> Result<Self, StoreError> {
         Ok(Self {
-            client,
-            keys,
-            masters,
+            store,
+            masters: store.client.masters().await?.into_iter(),
             at: None,
         })
     }
 
     /// Returns further ids, perhaps none, or `None` if there are no more.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<SessionId>>, StoreError> {
+        let Shared { client, keys, .. } = self.store;
         let (connection, cursor) = match self.at.take() {
             Some(at) => at,
             None => match self.masters.next() {
-                Some(master) => (master.connection(&self.client.connector).await?, 0),
+                Some(master) => (master.connection(&client.connector).await?, 0),
                 None => return Ok(None),
             },
         };
-        let (next, found) = scan_step(self.client, self.keys, &connection, cursor).await?;
+        let mut scan = redis::cmd("SCAN");
+        scan.arg(cursor).arg("MATCH").arg(keys.all_sessions());
+        scan.arg("COUNT").arg(SCAN_COUNT);
+        let reply = client.await_reply(connection.query(&scan)).await?;
+        let (next, found) = <(u64, Vec<Vec<u8>>)>::from_redis_value(reply).map_err(unavailable)?;
         self.at = (next != 0).then_some((connection, next));
         Ok(Some(found.iter().filter_map(|key| id_of(key)).collect()))
     }
-}
-
-/// Checks some keys of a server, and returns the cursor of the next ones.
-async fn scan_step(
-    client: &Client,
-    keys: &Keys,
-    connection: &Connection,
-    cursor: u64,
-) -> Result<(u64, Vec<Vec<u8>>), StoreError> {
-    let mut scan = redis::cmd("SCAN");
-    scan.arg(cursor)
-        .arg("MATCH")
-        .arg(keys.all_sessions())
-        .arg("COUNT")
-        .arg(SCAN_COUNT);
-    let value = client.await_reply(connection.query(&scan)).await?;
-    <_>::from_redis_value(value).map_err(unavailable)
 }

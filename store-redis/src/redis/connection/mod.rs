@@ -82,11 +82,7 @@ impl Connector {
     /// Connects to a server that will keep sessions, and checks its configuration.
     pub(crate) async fn connect(&self, address: &Address) -> Result<Connection, StoreError> {
         let connecting = async {
-            let mut connection = Connection::new(
-                self.batcher(self.socket(address).await?),
-                address,
-                &self.in_use,
-            );
+            let mut connection = Connection::new(self, address, self.socket(address).await?);
             let info = (connection.clock).timed(connection.info(None), |info| {
                 ServerInfo::new(info.as_ref().ok()?).time()
             });
@@ -122,7 +118,7 @@ impl Connector {
     /// Connects to a server without checking its configuration.
     pub(crate) async fn open(&self, address: &Address) -> Result<Connection, StoreError> {
         let socket = self.with_timeout(self.socket(address)).await?;
-        Ok(Connection::new(self.batcher(socket), address, &self.in_use))
+        Ok(Connection::new(self, address, socket))
     }
 
     /// Connects and subscribes to a channel.
@@ -255,11 +251,11 @@ impl Ifeq {
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 impl Connection {
-    fn new(reads: Batcher<PipelineSender>, address: &Address, in_use: &Arc<InUse>) -> Self {
+    fn new(connector: &Connector, address: &Address, socket: Socket) -> Self {
         Self {
-            in_use: Arc::clone(in_use),
+            in_use: Arc::clone(&connector.in_use),
             address: address.clone(),
-            reads,
+            reads: connector.batcher(socket),
             writes: None,
             ifeq: Mutex::default(),
             clock: ServerClock::new(ClockSource::Server),
@@ -392,12 +388,9 @@ impl Connection {
     /// Publishes a message to the subscribers on this server.
     pub(crate) async fn publish(&self, channel: &str, message: String) -> RedisResult<Value> {
         let mut publish = redis::cmd("PUBLISH");
+        publish.arg(channel).arg(message);
         let batcher = self.writes.as_ref().unwrap_or(&self.reads);
-        batcher
-            .sender()
-            .socket
-            .query(publish.arg(channel).arg(message))
-            .await
+        batcher.sender().socket.query(&publish).await
     }
 }
 

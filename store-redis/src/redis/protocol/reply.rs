@@ -87,11 +87,6 @@ pub(crate) fn time_in(value: &Value) -> Option<Timestamp> {
     }
 }
 
-/// Reads a stored record.
-pub(crate) fn record(bytes: Vec<u8>) -> Result<Record, StoreError> {
-    Record::from_bytes(bytes).map_err(|reason| StoreError::corrupt(NAME, reason))
-}
-
 /// The first byte of the tombstone of an ended session. A record begins with its version instead.
 const ENDED: u8 = 0;
 
@@ -104,7 +99,7 @@ pub(crate) fn loaded(value: Value, now: Option<Timestamp>) -> Result<LoadOutcome
         _ => return Err(unexpected(false)),
     };
     let Some((&ENDED, rest)) = bytes.split_first() else {
-        let record = record(bytes)?;
+        let record = Record::from_bytes(bytes).map_err(|why| StoreError::corrupt(NAME, why))?;
         return Ok(match now {
             Some(now) if !record.is_live(now) => LoadOutcome::Absent,
             _ => LoadOutcome::Live(record),
@@ -127,9 +122,6 @@ fn ended(bytes: &[u8]) -> Option<Ended> {
     };
     Some(Ended {
         at: Timestamp::from_millis(u64::from_be_bytes(*at)),
-        secrets: hashes
-            .iter()
-            .map(|hash| SecretHash::from_bytes(*hash))
-            .collect(),
+        secrets: hashes.iter().copied().map(SecretHash::from_bytes).collect(),
     })
 }

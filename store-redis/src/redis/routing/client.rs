@@ -262,7 +262,11 @@ impl Client {
     pub(crate) async fn masters(&self) -> Result<Vec<Arc<Node>>, StoreError> {
         match &self.servers {
             Servers::One(node) => Ok(vec![Arc::clone(node)]),
-            Servers::Cluster(cluster) => cluster.masters(&self.connector).await,
+            Servers::Cluster(cluster) => {
+                let slot_map = cluster.slot_map(&self.connector).await?;
+                let addresses = slot_map.masters().map(|master| master.address.clone());
+                Ok(addresses.map(|address| cluster.node_at(address)).collect())
+            }
         }
     }
 

@@ -12,7 +12,7 @@ use crate::redis::error::unavailable;
 use crate::redis::protocol::keys::SLOTS;
 use crate::redis::routing::node::{Locator, Node};
 use crate::redis::routing::single_flight::SingleFlight;
-use crate::redis::routing::slot_map::{Range, SlotMap};
+use crate::redis::routing::slot_map::SlotMap;
 
 /// The known nodes of a cluster.
 #[derive(Debug)]
@@ -87,16 +87,6 @@ impl Cluster {
         Ok(self.map.read().slot_map.clone())
     }
 
-    /// Asks for all masters that serve slots.
-    pub(crate) async fn masters(
-        &self,
-        connector: &Connector,
-    ) -> Result<Vec<Arc<Node>>, StoreError> {
-        let slot_map = self.slot_map(connector).await?;
-        let addresses = slot_map.masters().map(|master| master.address.clone());
-        Ok(addresses.map(|address| self.node_at(address)).collect())
-    }
-
     pub(crate) fn known_master_of(&self, slot: u16) -> Option<Arc<Node>> {
         self.map.read().masters.get(usize::from(slot))?.clone()
     }
@@ -137,14 +127,9 @@ impl Map {
     /// Replaces the map. Nodes that still serve slots keep their connections.
     fn replace(&mut self, slot_map: SlotMap) {
         let mut masters = vec![None; usize::from(SLOTS)];
-        for Range {
-            first,
-            last,
-            master,
-        } in slot_map.ranges()
-        {
-            let node = self.node_at(master.address.clone());
-            for slot in *first..=*last {
+        for range in slot_map.ranges() {
+            let node = self.node_at(range.master.address.clone());
+            for slot in range.first..=range.last {
                 if let Some(master) = masters.get_mut(usize::from(slot)) {
                     *master = Some(Arc::clone(&node));
                 }

@@ -135,10 +135,6 @@ impl Current {
     }
 
     fn open(&self) -> Option<Arc<Connection>> {
-        self.0
-            .lock()
-            .as_ref()
-            .filter(|connection| connection.is_ready())
-            .map(Arc::clone)
+        self.0.lock().as_ref().filter(|it| it.is_ready()).cloned()
     }
 }

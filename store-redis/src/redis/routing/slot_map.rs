@@ -70,11 +70,8 @@ impl SlotMap {
         let Value::Array(ranges) = reply else {
             return None;
         };
-        let ranges: Option<Vec<_>> = ranges
-            .iter()
-            .map(|range| Range::read(range, source))
-            .collect();
-        let mut ranges = ranges?;
+        let ranges = ranges.iter().map(|range| Range::read(range, source));
+        let mut ranges: Vec<_> = ranges.collect::<Option<_>>()?;
         ranges.sort_unstable_by_key(|range| range.first);
         Some(Self { ranges })
     }
@@ -86,10 +83,8 @@ impl SlotMap {
     /// Each master once, sorted by its first slot.
     pub(crate) fn masters(&self) -> impl Iterator<Item = &Master> {
         self.ranges.iter().enumerate().filter_map(|(at, range)| {
-            let before = self.ranges.iter().take(at);
-            let is_first = before
-                .map(|range| &range.master)
-                .all(|known| *known != range.master);
+            let mut before = self.ranges.iter().take(at);
+            let is_first = before.all(|known| known.master != range.master);
             is_first.then_some(&range.master)
         })
     }
@@ -194,19 +189,8 @@ mod tests {
         let names: Vec<_> = slot_map.masters().map(|master| &*master.name).collect();
         assert_eq!(names, ["a", "b"]);
         let of = |slot| slot_map.master_of(slot).map(|master| &*master.name);
-        assert_eq!(
-            [9, 10, 19, 20, 29, 30, 40, 49, 50].map(of),
-            [
-                None,
-                Some("a"),
-                Some("a"),
-                Some("b"),
-                Some("b"),
-                None,
-                Some("a"),
-                Some("a"),
-                None
-            ]
-        );
+        assert_eq!([10, 19, 40, 49].map(of), [Some("a"); 4]);
+        assert_eq!([20, 29].map(of), [Some("b"); 2]);
+        assert_eq!([9, 30, 50].map(of), [None; 3]);
     }
 }
