@@ -1,7 +1,7 @@
 //! Connections with TLS.
 
+use std::io;
 use std::sync::Arc;
-use std::{fmt, io};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
@@ -35,28 +35,11 @@ impl Certificates {
     }
 }
 
-impl fmt::Debug for Certificates {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Certificates")
-            .field("roots", &self.roots.is_some())
-            .field("identity", &self.identity.is_some())
-            .field("server_name", &self.server_name)
-            .field("is_unverified", &self.is_unverified)
-            .finish()
-    }
-}
-
 /// Opens TLS connections.
 #[derive(Clone)]
 pub(crate) struct Tls {
     connector: TlsConnector,
     server_name: Option<Box<str>>,
-}
-
-impl fmt::Debug for Tls {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Tls")
-    }
 }
 
 impl Tls {

@@ -8,7 +8,6 @@ use session_core::store::Shard;
 use crate::redis::protocol::keys::slot_of_shard;
 
 /// A command, and the slot on which it is executed.
-#[derive(Debug)]
 pub(crate) struct Command {
     words: Cmd,
     /// The script that it runs, unless it is a command of Redis itself.
@@ -148,12 +147,6 @@ impl Script {
     fn new(text: &'static str) -> Self {
         let hash = redis::Script::new(text).get_hash().into();
         Self { text, hash }
-    }
-}
-
-impl std::fmt::Debug for Script {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Script").field(&self.hash).finish()
     }
 }
 
