@@ -111,10 +111,7 @@ mod tests {
     }
 
     fn masters(names: &[&str]) -> Vec<Master> {
-        let address = Address {
-            host: "h".into(),
-            port: 1,
-        };
+        let address = Address::new("h", 1);
         let masters = names.iter().map(|name| Master {
             name: (*name).into(),
             address: address.clone(),

@@ -83,60 +83,28 @@ impl Location {
         }
         // What is before the first slash: a user, and one or several servers.
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let (user, hosts) = match authority.rsplit_once('@') {
-            Some((user, hosts)) => (Some(user), hosts),
-            None => (None, authority),
-        };
-        let (username, password) = match user.map(|user| user.split_once(':').unwrap_or((user, "")))
-        {
-            Some((name, password)) => (decoded(name)?, decoded(password)?),
-            None => (None, None),
-        };
-        if scheme == "unix" {
-            let path = decoded(path)?.filter(|_| hosts.is_empty());
-            let host = format!("/{}", path.ok_or("it has no path to a socket")?);
-            let address = Address {
-                host: host.into(),
-                port: 0,
-            };
-            return Ok(Self {
-                topology: Topology::Single(address),
-                tls,
-                username,
-                password,
-                database: None,
-            });
-        }
-        let port = if scheme == "sentinel" {
-            SENTINEL_PORT
-        } else {
-            PORT
-        };
-        let mut addresses = hosts
-            .split(',')
-            .map(
-                |host| match host.starts_with('[') || host.matches(':').count() < 2 {
-                    true => Address::parse(host, port),
-                    false => Err("an IPv6 address needs brackets, such as [::1]".to_owned()),
-                },
-            )
-            .collect::<Result<Vec<_>, _>>()?;
+        let (user, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+        let (username, password) = user.split_once(':').unwrap_or((user, ""));
+        let (username, password) = (decoded(username)?, decoded(password)?);
         // What is after it: the database, and before that the name of the sentinels' master.
-        let (topology, database) = match (scheme, path) {
-            ("sentinel", path) => {
+        let (topology, database) = match scheme {
+            "unix" => {
+                let path = decoded(path)?.filter(|_| hosts.is_empty());
+                let path = format!("/{}", path.ok_or("it has no path to a socket")?);
+                (Topology::Single(Address::new(&path, 0)), "")
+            }
+            "sentinel" => {
+                let sentinels = addresses(hosts, SENTINEL_PORT)?;
                 let (name, database) = path.split_once('/').unwrap_or((path, ""));
                 let name = decoded(name)?.ok_or("it does not name the master")?;
-                (Topology::Sentinel(addresses, name), database)
+                (Topology::Sentinel(sentinels, name), database)
             }
-            ("cluster", database) => (Topology::Cluster(addresses), database),
-            (_, database) => match (addresses.pop(), addresses.is_empty()) {
-                (Some(address), true) => (Topology::Single(address), database),
-                _ => {
-                    return Err(
-                        "it has several servers: use redis-cluster or redis-sentinel".to_owned(),
-                    );
-                }
-            },
+            "cluster" => (Topology::Cluster(addresses(hosts, PORT)?), path),
+            _ => {
+                let several = "it has several servers: use redis-cluster or redis-sentinel";
+                let [address] = addresses(hosts, PORT)?.try_into().map_err(|_| several)?;
+                (Topology::Single(address), path)
+            }
         };
         let database = match database {
             "" => None,
@@ -165,6 +133,13 @@ impl fmt::Debug for Location {
 }
 
 impl Address {
+    pub(crate) fn new(host: &str, port: u16) -> Self {
+        Self {
+            host: host.into(),
+            port,
+        }
+    }
+
     /// Returns whether it is the path of a socket in the file system.
     pub(crate) fn is_socket(&self) -> bool {
         self.host.starts_with('/')
@@ -192,10 +167,7 @@ impl Address {
             return Err("a host has a character that is not allowed".to_owned());
         }
         let port = port.map_or(Ok(default_port), str::parse);
-        Ok(Self {
-            host: host.into(),
-            port: port.map_err(|_| "a port is not a number")?,
-        })
+        Ok(Self::new(host, port.map_err(|_| "a port is not a number")?))
     }
 }
 
@@ -209,6 +181,15 @@ impl fmt::Display for Address {
             write!(f, "{}:{}", self.host, self.port)
         }
     }
+}
+
+/// Parses the servers of a URL, which are separated by commas.
+fn addresses(hosts: &str, default_port: u16) -> Result<Vec<Address>, String> {
+    let parse = |host: &str| match host.starts_with('[') || host.matches(':').count() < 2 {
+        true => Address::parse(host, default_port),
+        false => Err("an IPv6 address needs brackets, such as [::1]".to_owned()),
+    };
+    hosts.split(',').map(parse).collect()
 }
 
 /// Decodes a percent-encoded part of a URL (RFC 3986, 2.1). Returns `None` if it is empty.
@@ -234,26 +215,19 @@ fn decoded(part: &str) -> Result<Option<Box<str>>, String> {
 mod tests {
     use super::*;
 
-    fn address(host: &str, port: u16) -> Address {
-        Address {
-            host: host.into(),
-            port,
-        }
-    }
-
     #[test]
     fn a_url_names_a_server() {
         let location = Location::parse("rediss://app:p%40ss%2f@db.example:6400/3").unwrap();
         assert_eq!(
             location.topology,
-            Topology::Single(address("db.example", 6400))
+            Topology::Single(Address::new("db.example", 6400))
         );
         assert!(location.tls);
         assert_eq!(location.username.as_deref(), Some("app"));
         assert_eq!(location.password.as_deref(), Some("p@ss/"));
         assert_eq!(location.database, Some(3));
         let short = Location::parse("redis://[::1]").unwrap();
-        assert_eq!(short.topology, Topology::Single(address("::1", 6379)));
+        assert_eq!(short.topology, Topology::Single(Address::new("::1", 6379)));
         assert_eq!(
             Location::parse("redis://:secret@a/").unwrap().username,
             None
@@ -277,10 +251,10 @@ mod tests {
 
     #[test]
     fn a_url_names_a_cluster_or_sentinels() {
-        let nodes = vec![address("a", 1), address("b", 6379)];
+        let nodes = vec![Address::new("a", 1), Address::new("b", 6379)];
         let cluster = Location::parse("redis-cluster://a:1,b").unwrap();
         assert_eq!(cluster.topology, Topology::Cluster(nodes));
-        let sentinels = vec![address("a", 26379), address("b", 2)];
+        let sentinels = vec![Address::new("a", 26379), Address::new("b", 2)];
         let sentinel = Location::parse("redis-sentinel://a,b:2/main/1").unwrap();
         assert_eq!(
             sentinel.topology,

@@ -42,10 +42,7 @@ impl Redirect {
     pub(crate) fn seen_from(&self, node: &Address) -> Option<Address> {
         let port = self.0.strip_prefix(':').and_then(|port| port.parse().ok());
         match port {
-            Some(port) => Some(Address {
-                host: node.host.clone(),
-                port,
-            }),
+            Some(port) => Some(Address::new(&node.host, port)),
             None => Address::parse(&self.0, node.port).ok(),
         }
     }

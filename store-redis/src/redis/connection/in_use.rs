@@ -93,10 +93,7 @@ mod tests {
         let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
         let _guard = tracing::subscriber::set_default(subscriber.finish());
         let in_use = InUse::default();
-        let [one, other] = [1, 2].map(|port| Address {
-            host: "here".into(),
-            port,
-        });
+        let [one, other] = [1, 2].map(|port| Address::new("here", port));
         let check_eviction = |server, policy| {
             let info = format!("maxmemory_policy:{policy}\r\n");
             in_use.check_eviction(server, &ServerInfo::new(&info))

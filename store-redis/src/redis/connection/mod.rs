@@ -420,10 +420,7 @@ mod tests {
             timeout: Duration::from_secs(10),
             acknowledged: None,
         };
-        let address = Address {
-            host: "127.0.0.1".into(),
-            port: server.port(),
-        };
+        let address = Address::new("127.0.0.1", server.port());
         (connector, address)
     }
 

@@ -80,9 +80,6 @@ impl Sentinels {
             return Err(config("the sentinels know no master of this name"));
         }
         let (host, port) = <(String, u16)>::from_redis_value(reply).map_err(unavailable)?;
-        Ok(Address {
-            host: host.into(),
-            port,
-        })
+        Ok(Address::new(&host, port))
     }
 }

@@ -121,20 +121,16 @@ impl Range {
             return None;
         };
         let host = match host {
-            Value::BulkString(host) if !host.is_empty() => str::from_utf8(host).ok()?.into(),
+            Value::BulkString(host) if !host.is_empty() => str::from_utf8(host).ok()?,
             // An empty host means the node that was asked.
-            _ => source.host.clone(),
-        };
-        let address = Address {
-            host,
-            port: u16::try_from(*port).ok()?,
+            _ => &source.host,
         };
         Some(Self {
             first: u16::try_from(*first).ok()?,
             last: u16::try_from(*last).ok()?,
             master: Master {
                 name: str::from_utf8(name).ok()?.into(),
-                address,
+                address: Address::new(host, u16::try_from(*port).ok()?),
             },
         })
     }
@@ -155,10 +151,7 @@ mod tests {
     }
 
     fn slot_map(ranges: Vec<Value>) -> SlotMap {
-        let source = Address {
-            host: "asked".into(),
-            port: 1,
-        };
+        let source = Address::new("asked", 1);
         SlotMap::read(&Value::Array(ranges), &source).unwrap()
     }
 
