@@ -67,30 +67,14 @@ impl InUse {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{self, Write};
-    use std::sync::Arc;
+    use std::fs;
 
     use super::*;
 
-    /// What was logged.
-    #[derive(Clone, Default)]
-    struct Log(Arc<Mutex<Vec<u8>>>);
-
-    impl Write for Log {
-        fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-            self.0.lock().write(line)
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
     #[test]
     fn the_start_and_the_end_of_eviction_are_each_logged_once() {
-        let log = Log::default();
-        let writer = log.clone();
-        let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone());
+        let (file, log) = tempfile::NamedTempFile::new().unwrap().into_parts();
+        let subscriber = tracing_subscriber::fmt().with_writer(file);
         let _guard = tracing::subscriber::set_default(subscriber.finish());
         let in_use = InUse::default();
         let [one, other] = [1, 2].map(|port| Address::new("here", port));
@@ -98,14 +82,11 @@ mod tests {
             let info = format!("maxmemory_policy:{policy}\r\n");
             in_use.check_eviction(server, &ServerInfo::new(&info))
         };
-        let lines = || log.0.lock().iter().filter(|byte| **byte == b'\n').count();
+        let lines = || fs::read_to_string(&log).unwrap().lines().count();
         assert_eq!((check_eviction(&one, "noeviction"), lines()), (None, 0));
         for _ in 0..3 {
-            assert!(
-                check_eviction(&one, "allkeys-lru")
-                    .unwrap()
-                    .contains("use noeviction")
-            );
+            let warning = check_eviction(&one, "allkeys-lru").unwrap();
+            assert!(warning.contains("use noeviction"));
             assert_eq!((check_eviction(&other, "noeviction"), lines()), (None, 1));
         }
         for _ in 0..3 {
