@@ -17,7 +17,7 @@ use crate::feed::FeedListener;
 use crate::sql::batched::{Batched, Operation};
 use crate::sql::call::Connections;
 use crate::sql::driver::{PostgresDriver, STANDBY};
-use crate::sql::migrate;
+use crate::sql::migrate::{self, ADDITIONS};
 use crate::sql::names::Names;
 use crate::sql::pooler::{self, Pooling};
 use crate::sql::server::PostgresServer;
@@ -272,14 +272,9 @@ impl PostgresStoreBuilder {
     ///
     /// `Config` if the name of the schema or the prefix of the tables is invalid.
     pub fn migration(&self) -> Result<String, StoreError> {
-        let (names, sharding) = (self.names()?, &self.facts.sharding);
-        let additions = migrate::ADDITIONS;
-        Ok(migrate::script(
-            &names,
-            sharding,
-            self.is_unlogged,
-            additions,
-        ))
+        let names = Names::new(&self.schema, &self.table_prefix)?;
+        let (sharding, is_unlogged) = (&self.facts.sharding, self.is_unlogged);
+        Ok(migrate::script(&names, sharding, is_unlogged, ADDITIONS))
     }
 
     /// Connects, and checks the tables.
@@ -292,7 +287,7 @@ impl PostgresStoreBuilder {
     /// [`through_transaction_pooler`](Self::through_transaction_pooler) was not called.
     /// `Unavailable`.
     pub async fn connect(mut self) -> Result<PostgresStore, StoreError> {
-        let names = self.names()?;
+        let names = Names::new(&self.schema, &self.table_prefix)?;
         self.check_feed()?;
         if let Some(server) = &mut self.listen_server
             && server.is_url_without_password()
@@ -309,7 +304,7 @@ impl PostgresStoreBuilder {
             // another client's prepared statement, whose rows make sqlx panic.
             connection.execute("BEGIN").await.map_err(unapplied)?;
             let sharding = &self.facts.sharding;
-            migrate::check(&mut connection, &names, sharding, migrate::ADDITIONS).await?;
+            migrate::check(&mut connection, &names, sharding, ADDITIONS).await?;
             check_server(&mut connection, &names, self.prepares_sessions).await?;
             connection.execute("ROLLBACK").await.map_err(unapplied)
         };
@@ -382,10 +377,6 @@ impl PostgresStoreBuilder {
 
     async fn direct(&self) -> Result<PgConnection, StoreError> {
         self.server.connect().await.map_err(unapplied)
-    }
-
-    fn names(&self) -> Result<Names, StoreError> {
-        Names::new(&self.schema, &self.table_prefix).map_err(refused)
     }
 }
 

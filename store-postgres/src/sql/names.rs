@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use session_core::store::REMEMBERED;
+use session_core::store::{REMEMBERED, StoreError};
 use sqlx::{AssertSqlSafe, SqlSafeStr, SqlStr};
+
+use crate::error::refused;
 
 /// The longest name of a schema. Together with the prefix it names a channel, which may have 63
 /// bytes.
@@ -28,20 +30,8 @@ pub(crate) struct Names {
     prefix: String,
 }
 
-/// The error for a name that is not allowed in a statement.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{what} {name:?} is not 1 to {max} lowercase letters, digits and underscores that begin with a \
-     letter or an underscore"
-)]
-pub(crate) struct InvalidIdentifier {
-    what: &'static str,
-    name: String,
-    max: usize,
-}
-
 impl Names {
-    pub(crate) fn new(schema: &str, prefix: &str) -> Result<Self, InvalidIdentifier> {
+    pub(crate) fn new(schema: &str, prefix: &str) -> Result<Self, StoreError> {
         check("the schema", schema, MAX_SCHEMA)?;
         check("the table prefix", prefix, MAX_PREFIX)?;
         Ok(Self {
@@ -72,34 +62,18 @@ impl Names {
 
     /// Replaces the names in braces by checked names and constants.
     pub(crate) fn text(&self, template: &str) -> String {
-        let mut text = template.to_owned();
-        // Fragments come first, because they can contain names that the second loop replaces.
-        for (name, meaning) in [
-            (
-                "lock_owner",
-                include_str!("version_1/lock_owner.sql").to_owned(),
-            ),
-            ("columns", COLUMNS.to_owned()),
-            (
-                "until",
-                format!(
-                    "CASE WHEN ended_at IS NULL THEN {EXPIRY} ELSE ended_at + {} END",
-                    REMEMBERED.as_millis()
-                ),
-            ),
-            ("mark", MARK.to_owned()),
-            ("expiry", EXPIRY.to_owned()),
-            (
-                "end",
-                format!(
-                    "ended_at = instant, entries = '', due_at = instant + {}",
-                    REMEMBERED.as_millis()
-                ),
-            ),
-            ("schema", format!("\"{}\"", self.schema)),
-        ] {
-            text = text.replace(&format!("{{{name}}}"), &meaning);
-        }
+        let kept = REMEMBERED.as_millis();
+        let until = format!("CASE WHEN ended_at IS NULL THEN {EXPIRY} ELSE ended_at + {kept} END");
+        let end = format!("ended_at = instant, entries = '', due_at = instant + {kept}");
+        // Fragments come first, because they can contain names that the loop replaces.
+        let mut text = template
+            .replace("{lock_owner}", include_str!("version_1/lock_owner.sql"))
+            .replace("{columns}", COLUMNS)
+            .replace("{until}", &until)
+            .replace("{mark}", MARK)
+            .replace("{expiry}", EXPIRY)
+            .replace("{end}", &end)
+            .replace("{schema}", &format!("\"{}\"", self.schema));
         for name in [
             "records",
             "fences",
@@ -120,17 +94,16 @@ impl Names {
     }
 }
 
-fn check(what: &'static str, name: &str, max: usize) -> Result<(), InvalidIdentifier> {
+fn check(what: &'static str, name: &str, max: usize) -> Result<(), StoreError> {
     let begins_well = name.starts_with(|first: char| first.is_ascii_lowercase() || first == '_');
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
     if begins_well && name.len() <= max && name.chars().all(is_plain) {
         Ok(())
     } else {
-        Err(InvalidIdentifier {
-            what,
-            name: name.to_owned(),
-            max,
-        })
+        Err(refused(format!(
+            "{what} {name:?} is not 1 to {max} lowercase letters, digits and underscores that \
+             begin with a letter or an underscore"
+        )))
     }
 }
 
