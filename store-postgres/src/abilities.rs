@@ -53,15 +53,14 @@ impl PostgresStore {
         &self,
         step: usize,
     ) -> Result<(usize, Vec<(SessionId, Record)>), StoreError> {
-        let shared = self.shared();
-        let memory = shared.facts.ticket_life.saturating_add(MARGIN);
-        let query = sqlx::query(shared.statements.purge.clone())
+        let memory = self.0.facts.ticket_life.saturating_add(MARGIN);
+        let query = sqlx::query(self.0.statements.purge.clone())
             .bind(self.test_now())
             .bind(i64::try_from(step).unwrap_or(i64::MAX))
             .bind(STEP_BYTES)
             .bind(row::duration_millis(memory));
-        let deadline = shared.pool.deadline();
-        let rows = shared.pool.rows(query, Purpose::Change, deadline).await?;
+        let deadline = self.0.pool.deadline();
+        let rows = self.0.pool.rows(query, Purpose::Change, deadline).await?;
         let Some((last, rows)) = rows.split_last() else {
             return Ok((0, Vec::new()));
         };
@@ -92,16 +91,15 @@ impl Scan for PostgresStore {
         after: Option<SessionId>,
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let shared = self.shared();
         let (mut after, mut sessions) = (after, Vec::new());
         while sessions.len() < limit {
             let wanted = limit - sessions.len();
-            let query = sqlx::query(shared.statements.scan.clone())
+            let query = sqlx::query(self.0.statements.scan.clone())
                 .bind(after.as_ref().map_or(&[][..], |id| id.as_bytes()))
                 .bind(i64::try_from(wanted).unwrap_or(i64::MAX))
                 .bind(self.test_now());
-            let deadline = shared.pool.deadline();
-            let rows = shared.pool.rows(query, Purpose::Read, deadline).await?;
+            let deadline = self.0.pool.deadline();
+            let rows = self.0.pool.rows(query, Purpose::Read, deadline).await?;
             for row in &rows {
                 sessions.extend(begun(row)?);
             }
@@ -116,7 +114,7 @@ impl Scan for PostgresStore {
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
-        let statements = &self.shared().statements;
+        let statements = &self.0.statements;
         let pages = self.number(sqlx::query(statements.pages.clone())).await?;
         let (mut count, mut first) = (0, 0);
         while first <= pages {
@@ -132,7 +130,7 @@ impl Scan for PostgresStore {
 impl PostgresStore {
     /// Asks for one number.
     async fn number(&self, query: Statement) -> Result<i64, StoreError> {
-        let pool = &self.shared().pool;
+        let pool = &self.0.pool;
         let rows = pool.rows(query, Purpose::Read, pool.deadline()).await?;
         rows.first().map_or(Ok(0), |row| row::get(row, 0))
     }
@@ -144,23 +142,19 @@ impl PostgresStore {
 #[async_trait]
 impl Watch for PostgresStore {
     fn watch(&self) -> Feed {
-        self.shared().feed.subscribe()
+        self.0.feed.subscribe()
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        let shared = self.shared();
-        let Some(channel) = &shared.channel else {
+        let Some(channel) = &self.0.channel else {
             return Err(refused("the store has no feed"));
         };
-        shared.feed.ensure_running();
+        self.0.feed.ensure_running();
         let query = sqlx::query("SELECT pg_notify($1, $2)")
             .bind(channel)
             .bind(nonce_payload(nonce));
-        let deadline = shared.pool.deadline();
-        shared
-            .pool
-            .rows(query, Purpose::Maintenance, deadline)
-            .await?;
-        Ok(())
+        let deadline = self.0.pool.deadline();
+        let notifying = self.0.pool.rows(query, Purpose::Maintenance, deadline);
+        notifying.await.map(drop)
     }
 }

@@ -18,15 +18,15 @@ const ENDED_AT_ONCE: usize = 20_000;
 
 impl Server for PostgresStore {
     fn facts(&self) -> &StoreFacts {
-        &self.shared().facts
+        &self.0.facts
     }
 
     fn clock(&self) -> &ServerClock {
-        &self.shared().clock
+        &self.0.clock
     }
 
     fn turns(&self) -> &Turns<SessionId> {
-        &self.shared().turns
+        &self.0.turns
     }
 
     /// The parts need not be from one instant, because a commit compares all of them.
@@ -63,12 +63,11 @@ impl Server for PostgresStore {
         decision: Decision,
         deadline: Deadline,
     ) -> Result<Committed, StoreError> {
-        let shared = self.shared();
         let (id, is_new) = (decision.id, decision.before.is_none());
         let call = async {
             match is_new {
                 true => self.insert(decision, deadline).await,
-                false => shared.replacing.call(Replace(decision), deadline).await,
+                false => self.0.replacing.call(Replace(decision), deadline).await,
             }
         };
         let reply = self.clock().timed(call, |reply| {
@@ -108,9 +107,8 @@ impl PostgresStore {
         mut decision: Decision,
         deadline: Deadline,
     ) -> Result<Option<Arc<PgRow>>, StoreError> {
-        let shared = self.shared();
         let Some(ticket) = decision.ticket.take() else {
-            return shared.creating.call(Insert(decision), deadline).await;
+            return self.0.creating.call(Insert(decision), deadline).await;
         };
         // So that no statement takes too long, the first of very many end in advance. That changes
         // the mark, so the rules will decide again.
@@ -118,13 +116,13 @@ impl PostgresStore {
             self.end(first, Remember::Id, deadline).await?;
         }
         let (mark, leaving) = (decision.mark.take(), bytes_of(&decision.leaving));
-        let statement = shared.statements.sign_in.clone();
-        let query = filled(statement, &shared.clock, &[Insert(decision)])
+        let statement = self.0.statements.sign_in.clone();
+        let query = filled(statement, &self.0.clock, &[Insert(decision)])
             .bind(ticket.fence().to_u64().map(u64::cast_signed))
             .bind(mark)
             .bind(leaving);
-        let row = shared.pool.row(query, Purpose::Change, deadline).await?;
-        Ok(row.map(Arc::new))
+        let rows = self.0.pool.rows(query, Purpose::Change, deadline).await?;
+        Ok(rows.into_iter().next().map(Arc::new))
     }
 
     /// Ends sessions, and returns the number of those that were live.
@@ -134,26 +132,21 @@ impl PostgresStore {
         remember: Remember,
         deadline: Deadline,
     ) -> Result<usize, StoreError> {
-        let shared = self.shared();
-        let query = sqlx::query(shared.statements.end.clone())
+        let query = sqlx::query(self.0.statements.end.clone())
             .bind(bytes_of(ids))
             .bind(self.test_now())
             .bind(remember == Remember::Secrets);
-        let rows = shared.pool.rows(query, Purpose::Change, deadline).await?;
+        let rows = self.0.pool.rows(query, Purpose::Change, deadline).await?;
         Ok(rows.len())
     }
 
     /// Removes the row of an expired session, so that its id is free.
     async fn remove_expired(&self, id: SessionId, deadline: Deadline) -> Result<(), StoreError> {
-        let shared = self.shared();
-        let query = sqlx::query(shared.statements.remove_expired.clone())
+        let query = sqlx::query(self.0.statements.remove_expired.clone())
             .bind(*id.as_bytes())
             .bind(self.test_now());
-        shared
-            .pool
-            .rows(query, Purpose::Maintenance, deadline)
-            .await?;
-        Ok(())
+        let removing = self.0.pool.rows(query, Purpose::Maintenance, deadline);
+        removing.await.map(drop)
     }
 }
 

@@ -78,12 +78,6 @@ impl From<StoreError> for Failure {
     }
 }
 
-impl From<Failure> for StoreError {
-    fn from(failure: Failure) -> Self {
-        failure.error
-    }
-}
-
 /// Returns whether a server or a pooler refused a connection because it has too many.
 pub(crate) fn is_too_many_connections(error: &sqlx::Error) -> bool {
     let Some(error) = error.as_database_error() else {

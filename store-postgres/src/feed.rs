@@ -100,8 +100,7 @@ impl Channel {
             Ok(listener)
         };
         match tokio::time::timeout(self.timeout, opening).await {
-            Ok(Ok(listener)) => Ok(listener),
-            Ok(Err(error)) => Err(unapplied(error)),
+            Ok(opened) => opened.map_err(unapplied),
             Err(_) => Err(Failure::timed_out(Applied::No)),
         }
     }
@@ -134,10 +133,9 @@ impl Channel {
     async fn receive(&self, listener: &mut PgListener, publisher: &FeedPublisher) {
         loop {
             match tokio::time::timeout(SILENCE, listener.try_recv()).await {
-                Ok(Ok(Some(notification))) => match item(notification.payload()) {
-                    Some(item) => publisher.send(item),
-                    None => publisher.send(FeedItem::Gap),
-                },
+                Ok(Ok(Some(notification))) => {
+                    publisher.send(item(notification.payload()).unwrap_or(FeedItem::Gap));
+                }
                 Ok(Ok(None) | Err(_)) => return,
                 Err(_) => {
                     let reply = tokio::time::timeout(self.timeout, listener.fetch_one(ROLE));

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use session_core::store::batch::{Batcher, Batching};
+use session_core::store::batch::Batching;
 use session_core::store::commit::ServerClock;
 use session_core::store::login::{LoginProvider, LookupError};
 use session_core::store::pool::Pool;
 use session_core::store::wait::Turns;
 use session_core::store::{Applied, ClockSource, StoreError, StoreFacts};
-use sqlx::{Executor as _, PgConnection, SqlStr};
+use sqlx::{Executor as _, PgConnection};
 use tokio::sync::Semaphore;
 
 use crate::error::{Failure, NAME, refused, unapplied};
 use crate::feed::FeedListener;
-use crate::sql::batched::{Batched, Operation};
+use crate::sql::batched::batcher;
 use crate::sql::call::Connections;
 use crate::sql::driver::{PostgresDriver, STANDBY};
 use crate::sql::migrate::{self, ADDITIONS};
@@ -246,7 +246,7 @@ impl PostgresStoreBuilder {
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let script = self.migration()?;
         let migration = async {
-            let mut connection = self.direct().await?;
+            let mut connection = self.server.connect().await.map_err(unapplied)?;
             migrate::migrate(&mut connection, &script).await
         };
         tokio::time::timeout(migrate::TIMEOUT, migration)
@@ -299,7 +299,7 @@ impl PostgresStoreBuilder {
         let check = async {
             self.prepares_sessions =
                 pooler::check(&self.server, self.prepares_sessions, timeout).await?;
-            let mut connection = self.direct().await?;
+            let mut connection = self.server.connect().await.map_err(unapplied)?;
             // A busy pooler may have passed by chance. Outside a transaction, it could execute
             // another client's prepared statement, whose rows make sqlx panic.
             connection.execute("BEGIN").await.map_err(unapplied)?;
@@ -374,20 +374,6 @@ impl PostgresStoreBuilder {
         }
         matches!(pooling, Ok(Ok(Pooling::Session)))
     }
-
-    async fn direct(&self) -> Result<PgConnection, StoreError> {
-        self.server.connect().await.map_err(unapplied)
-    }
-}
-
-fn batcher<P: Operation>(
-    statement: &SqlStr,
-    connections: &Connections,
-    clock: &Arc<ServerClock>,
-    limits: Batching,
-) -> Batcher<Batched<P>> {
-    let sender = Batched::new(statement.clone(), connections.clone(), Arc::clone(clock));
-    Batcher::new(sender, limits)
 }
 
 /// Refuses a standby, a role that may not call the store's functions, and one that would see no

@@ -18,9 +18,9 @@ impl PostgresStore {
         id: SessionId,
         deadline: Deadline,
     ) -> Result<Snapshot, StoreError> {
-        let row = self.shared().loading.call(Load(id), deadline).await?;
+        let row = self.0.loading.call(Load(id), deadline).await?;
         Ok(match row {
-            Some(row) => self.settled(id, row::stored(&row)?, deadline).await?.into(),
+            Some(row) => self.settled(id, row::stored(&row)?, deadline).await?,
             None => Snapshot::new(self.clock().estimate()),
         })
     }
@@ -31,11 +31,10 @@ impl PostgresStore {
         subject: &Subject,
         deadline: Deadline,
     ) -> Result<Snapshot, StoreError> {
-        let shared = self.shared();
-        let query = sqlx::query(shared.statements.sessions_of.clone())
+        let query = sqlx::query(self.0.statements.sessions_of.clone())
             .bind(subject.as_str())
             .bind(self.test_now());
-        let rows = shared.pool.rows(query, Purpose::Read, deadline).await?;
+        let rows = self.0.pool.rows(query, Purpose::Read, deadline).await?;
         let mut found = Snapshot::new(Timestamp::MIN);
         for row in rows {
             // Each row has the time, the mark and the fence as well. If there are no sessions, one
@@ -47,26 +46,17 @@ impl PostgresStore {
                 break;
             };
             let session = match row::summary(&row) {
-                Ok(Some(stored)) => self
-                    .settled(id, stored, deadline)
-                    .await
-                    .map(Stored::outcome),
+                Ok(Some(stored)) => self.settled(id, stored, deadline).await,
                 // A list reads only the start of a record, and its device labels are longer.
-                Ok(None) => self
-                    .session(id, deadline)
-                    .await
-                    .and_then(|found| found.session),
+                Ok(None) => self.session(id, deadline).await,
                 Err(error) => Err(error),
             };
-            match session {
-                Ok(LoadOutcome::Live(record)) => {
-                    found.sessions.insert(id, Ok(record.summary()));
-                }
-                Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => {}
-                Err(error) => {
-                    found.sessions.insert(id, Err(error));
-                }
-            }
+            let summary = match session.and_then(|it| it.session) {
+                Ok(LoadOutcome::Live(record)) => Ok(record.summary()),
+                Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => continue,
+                Err(error) => Err(error),
+            };
+            found.sessions.insert(id, summary);
         }
         Ok(found)
     }
@@ -77,13 +67,12 @@ impl PostgresStore {
         subject: &Subject,
         deadline: Deadline,
     ) -> Result<(Timestamp, Fence), StoreError> {
-        let shared = self.shared();
-        let query = sqlx::query(shared.statements.fence.clone())
+        let query = sqlx::query(self.0.statements.fence.clone())
             .bind(subject.as_str())
             .bind(self.test_now());
-        let row = shared.pool.row(query, Purpose::Read, deadline).await?;
-        let row = row.ok_or_else(unexpected_reply)?;
-        Ok((row::instant(row::get(&row, 0)?), row::fence(&row, 1)?))
+        let rows = self.0.pool.rows(query, Purpose::Read, deadline).await?;
+        let row = rows.first().ok_or_else(unexpected_reply)?;
+        Ok((row::instant(row::get(row, 0)?), row::fence(row, 1)?))
     }
 
     /// Waits for a touch that found an expired session live, and may be about to commit.
@@ -92,18 +81,18 @@ impl PostgresStore {
         id: SessionId,
         stored: Stored,
         deadline: Deadline,
-    ) -> Result<Stored, StoreError> {
+    ) -> Result<Snapshot, StoreError> {
         // No step takes longer than the timeout.
-        let longest = self.shared().facts.time_limit.saturating_mul(2);
+        let longest = self.0.facts.time_limit.saturating_mul(2);
         let may_be_touched = |record: &Record| {
             let until = record.deadline().min(record.expires_at() + longest);
             !record.is_live(stored.now) && stored.now < until
         };
         match &stored.state {
             State::Begun(record) if may_be_touched(record) => {
-                Ok(self.held(id, deadline).await?.unwrap_or(stored))
+                Ok(self.held(id, deadline).await?.unwrap_or(stored).into())
             }
-            State::Begun(_) | State::Ended(_) => Ok(stored),
+            State::Begun(_) | State::Ended(_) => Ok(stored.into()),
         }
     }
 
@@ -113,21 +102,11 @@ impl PostgresStore {
         id: SessionId,
         deadline: Deadline,
     ) -> Result<Option<Stored>, StoreError> {
-        let shared = self.shared();
-        let query = sqlx::query(shared.statements.hold.clone())
+        let query = sqlx::query(self.0.statements.hold.clone())
             .bind(*id.as_bytes())
             .bind(self.test_now());
         // A lock on a row is written, and committed.
-        let row = shared
-            .pool
-            .row(query, Purpose::Maintenance, deadline)
-            .await?;
-        row.map(|row| row::stored(&row)).transpose()
-    }
-}
-
-impl From<Stored> for Snapshot {
-    fn from(stored: Stored) -> Self {
-        Self::new(stored.now).with_session(Ok(stored.outcome()))
+        let rows = self.0.pool.rows(query, Purpose::Maintenance, deadline);
+        rows.await?.first().map(row::stored).transpose()
     }
 }

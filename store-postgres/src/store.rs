@@ -49,10 +49,6 @@ pub(crate) struct Shared {
 }
 
 impl PostgresStore {
-    pub(crate) fn shared(&self) -> &Shared {
-        &self.0
-    }
-
     /// The time of the test clock, if there is one. Statements use it instead of the server's
     /// clock.
     pub(crate) fn test_now(&self) -> Option<i64> {
@@ -145,9 +141,9 @@ impl SessionStore for PostgresStore {
             .bind(except.map(|id| id.as_bytes().to_vec()))
             .bind(self.0.channel.as_deref());
         let (pool, deadline) = (&self.0.pool, self.0.pool.deadline());
-        let row = pool.row(query, Purpose::Change, deadline).await?;
-        row.ok_or_else(unexpected_reply)
-            .and_then(|row| row::ids(&row, 0))
+        let rows = pool.rows(query, Purpose::Change, deadline).await?;
+        let row = rows.first().ok_or_else(unexpected_reply);
+        row.and_then(|row| row::ids(row, 0))
             .map_err(StoreError::unknown)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use session_core::store::batch::{BatchFailure, BatchSender};
+use session_core::store::batch::{BatchFailure, BatchSender, Batcher, Batching};
 use session_core::store::commit::{Decision, ServerClock};
 use session_core::store::pool::Purpose;
 use session_core::store::record::{Revision, pack_secrets};
@@ -168,19 +168,19 @@ pub(crate) struct Batched<P> {
     operations: PhantomData<fn(P)>,
 }
 
-impl<P: Operation> Batched<P> {
-    pub(crate) fn new(
-        statement: SqlStr,
-        connections: Connections,
-        clock: Arc<ServerClock>,
-    ) -> Self {
-        Self {
-            statement,
-            connections,
-            clock,
-            operations: PhantomData,
-        }
-    }
+pub(crate) fn batcher<P: Operation>(
+    statement: &SqlStr,
+    connections: &Connections,
+    clock: &Arc<ServerClock>,
+    limits: Batching,
+) -> Batcher<Batched<P>> {
+    let sender = Batched {
+        statement: statement.clone(),
+        connections: connections.clone(),
+        clock: Arc::clone(clock),
+        operations: PhantomData,
+    };
+    Batcher::new(sender, limits)
 }
 
 impl<P: Operation> BatchSender for Batched<P> {

@@ -38,18 +38,7 @@ impl Connections {
         deadline: Deadline,
     ) -> Result<Vec<PgRow>, StoreError> {
         let rows = self.call(purpose, deadline).await?.rows(statement).await;
-        rows.map_err(StoreError::from)
-    }
-
-    /// Like [`Connections::rows`], for a statement that returns at most one row.
-    pub(crate) async fn row(
-        &self,
-        statement: Statement,
-        purpose: Purpose,
-        deadline: Deadline,
-    ) -> Result<Option<PgRow>, StoreError> {
-        let rows = self.rows(statement, purpose, deadline).await?;
-        Ok(rows.into_iter().next())
+        rows.map_err(|failure| failure.error)
     }
 
     /// Waits for a connection.

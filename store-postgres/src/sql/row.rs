@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use session_core::store::record::{Header, Owner, Revision, Slot, unpack_secrets};
+use session_core::store::snapshot::Snapshot;
 use session_core::store::{
     Ended, ErrorKind, Fence, LoadOutcome, REMEMBERED, Record, SessionId, StoreError, Subject,
     Timestamp,
@@ -44,14 +45,14 @@ pub(crate) enum State {
     Ended(Ended),
 }
 
-impl Stored {
-    /// The state of the session at the time at which it was read.
-    pub(crate) fn outcome(self) -> LoadOutcome {
-        match self.state {
-            State::Begun(record) if record.is_live(self.now) => LoadOutcome::Live(record),
-            State::Ended(ended) if self.now < ended.at + REMEMBERED => LoadOutcome::Ended(ended),
+/// The state of the session at the time at which it was read.
+impl From<Stored> for Snapshot {
+    fn from(Stored { state, now }: Stored) -> Self {
+        Self::new(now).with_session(Ok(match state {
+            State::Begun(record) if record.is_live(now) => LoadOutcome::Live(record),
+            State::Ended(ended) if now < ended.at + REMEMBERED => LoadOutcome::Ended(ended),
             State::Begun(_) | State::Ended(_) => LoadOutcome::Absent,
-        }
+        }))
     }
 }
 
@@ -101,7 +102,7 @@ where
 pub(crate) fn id(bytes: &[u8]) -> Result<SessionId, StoreError> {
     let bytes = bytes
         .try_into()
-        .map_err(|_| corrupt(Corrupt("an id is not 16 bytes")))?;
+        .map_err(|_| corrupt("an id is not 16 bytes"))?;
     Ok(SessionId::from_bytes(bytes))
 }
 
@@ -151,10 +152,9 @@ fn owner(row: &PgRow) -> Result<Option<Owner>, StoreError> {
         return Ok(None);
     };
     let (nonce, attempt): (Option<i64>, Option<i64>) = (get(row, 6)?, get(row, 7)?);
-    let bad = || corrupt(Corrupt("its owner is incomplete"));
+    let bad = || corrupt("its owner is incomplete");
     Ok(Some(Owner {
-        subject: Subject::new(subject)
-            .map_err(|_| corrupt(Corrupt("its subject is not a valid name")))?,
+        subject: Subject::new(subject).map_err(|_| corrupt("its subject is not a valid name"))?,
         nonce: nonce.ok_or_else(bad)?.cast_unsigned(),
         attempt: attempt
             .and_then(|attempt| attempt.try_into().ok())
@@ -166,6 +166,6 @@ fn slots(row: &PgRow) -> Result<Vec<Slot>, StoreError> {
     unpack_secrets(get(row, at::SECRETS)?).map_err(|reason| StoreError::corrupt(NAME, reason))
 }
 
-fn corrupt(reason: Corrupt) -> StoreError {
-    StoreError::new(NAME, ErrorKind::Corrupt).because(reason)
+fn corrupt(reason: &'static str) -> StoreError {
+    StoreError::new(NAME, ErrorKind::Corrupt).because(Corrupt(reason))
 }
