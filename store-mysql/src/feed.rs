@@ -15,7 +15,6 @@ use session_core::store::database::within;
 use session_core::store::feed::{Feed, FeedItem, FeedPublisher};
 use session_core::store::pool::Purpose;
 use session_core::store::runtime::Daemon;
-use session_core::store::wait::Deadline;
 use session_core::store::{ErrorKind, SessionId, StoreError, Watch};
 use tokio::sync::{mpsc, watch};
 
@@ -49,7 +48,6 @@ impl Poller {
     pub(crate) async fn start(driver: MySqlDriver, timeout: Duration) -> Result<Self, StoreError> {
         let new_state = move || PollState {
             tables: Tables::new(driver.clone(), 1, timeout),
-            timeout,
             last: 0,
             published: BTreeSet::new(),
         };
@@ -74,14 +72,14 @@ impl Poller {
 
 impl Tables {
     /// Removes notifications that every server has received.
-    pub(crate) async fn purge_notifications(&self, timeout: Duration) -> Result<(), StoreError> {
+    pub(crate) async fn purge_notifications(&self) -> Result<(), StoreError> {
         let old =
             format!("DELETE FROM {{news}} WHERE told_at < {{time}} - {RETENTION} LIMIT 10000");
         let purging = async {
             let mut call = self.acquire(Purpose::Maintenance).await?;
             call.run(&old).await.map(drop)
         };
-        within(NAME, Deadline::after(timeout), purging).await
+        within(NAME, self.deadline(), purging).await
     }
 }
 
@@ -103,7 +101,6 @@ impl Watch for Poller {
 
 struct PollState {
     tables: Tables,
-    timeout: Duration,
     /// The server's time at the last poll, in milliseconds.
     last: i64,
     /// The notifications that were published, within [`COMPLETE`] before that.
@@ -176,7 +173,7 @@ impl PollState {
             "{TIME}; SELECT COUNT(*) FROM {{news}} WHERE told_at > {oldest} AND told_at <= {since};
             SELECT told_at, id, has_ended FROM {{news}} WHERE told_at > {since} ORDER BY told_at"
         );
-        within(NAME, Deadline::after(self.timeout), async {
+        within(NAME, self.tables.deadline(), async {
             let mut call = self.tables.acquire(Purpose::Read).await?;
             let rows = call.run(&query).await?;
             let [time, older, rows @ ..] = rows.as_slice() else {

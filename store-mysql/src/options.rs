@@ -6,7 +6,6 @@ use std::time::Duration;
 use session_core::store::database::{DatabaseStore, Overtaken, within};
 use session_core::store::login::{LoginProvider, LookupError};
 use session_core::store::pool::Purpose;
-use session_core::store::wait::Deadline;
 use session_core::store::{ClockSource, ErrorKind, StoreError, StoreFacts};
 
 use crate::error::{NAME, refused};
@@ -178,7 +177,7 @@ impl MySqlStoreBuilder {
             }
             Err(Overtaken.into())
         };
-        let done = within(NAME, Deadline::after(MIGRATION_TIMEOUT), running).await;
+        let done = within(NAME, tables.deadline(), running).await;
         done.map_err(|error| match error.kind() {
             ErrorKind::Config => error,
             _ => error.unknown(),
@@ -200,7 +199,7 @@ impl MySqlStoreBuilder {
             let mut call = tables.acquire(Purpose::Read).await?;
             migrate::check(&mut call, &self.facts.sharding, ADDITIONS).await
         };
-        within(NAME, Deadline::after(timeout), checking).await?;
+        within(NAME, tables.deadline(), checking).await?;
         let feed = match self.has_feed {
             true => Some(Poller::start(driver, timeout).await?),
             false => None,
@@ -208,7 +207,6 @@ impl MySqlStoreBuilder {
         Ok(MySqlStore {
             sessions: Arc::new(DatabaseStore::new(tables.clone(), self.facts)),
             tables,
-            timeout,
             feed,
         })
     }

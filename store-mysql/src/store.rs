@@ -1,7 +1,6 @@
 //! The store, and its methods.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use session_core::store::database::DatabaseStore;
@@ -19,7 +18,6 @@ use crate::sql::database::Tables;
 pub struct MySqlStore {
     pub(crate) sessions: Arc<DatabaseStore<Tables>>,
     pub(crate) tables: Tables,
-    pub(crate) timeout: Duration,
     /// `None` if it was turned off.
     pub(crate) feed: Option<Poller>,
 }
@@ -92,7 +90,7 @@ impl PurgeExpired for MySqlStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let purged = self.sessions.purge_expired(batch).await?;
         if purged.is_empty() {
-            self.tables.purge_notifications(self.timeout).await?;
+            self.tables.purge_notifications().await?;
         }
         Ok(purged)
     }
@@ -110,6 +108,6 @@ impl Scan for MySqlStore {
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
-        self.tables.count(self.timeout).await
+        self.tables.count().await
     }
 }

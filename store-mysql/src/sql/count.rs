@@ -1,11 +1,8 @@
 //! Counting sessions where they are stored.
 
-use std::time::Duration;
-
 use session_core::StoreError;
 use session_core::store::database::within;
 use session_core::store::pool::Purpose;
-use session_core::store::wait::Deadline;
 
 use crate::error::NAME;
 use crate::sql::database::{Tables, get};
@@ -16,7 +13,7 @@ const IS_SESSION: &str =
 
 impl Tables {
     /// Counts the sessions in parts, by the first byte of their ids, each within the timeout.
-    pub(crate) async fn count(&self, timeout: Duration) -> Result<u64, StoreError> {
+    pub(crate) async fn count(&self) -> Result<u64, StoreError> {
         let mut count = 0;
         for first in 0..=u8::MAX {
             let last = format!("{first:02x}{}", "ff".repeat(15));
@@ -24,7 +21,7 @@ impl Tables {
                 "SELECT COUNT(*) FROM {{records}}
                 WHERE id BETWEEN x'{first:02x}' AND x'{last}' AND expires_at > {{time}} AND {IS_SESSION}"
             );
-            count += within(NAME, Deadline::after(timeout), async {
+            count += within(NAME, self.deadline(), async {
                 let rows = self.acquire(Purpose::Read).await?.run(&part).await?;
                 let count = rows.first().map_or(Ok(0), |row| get::<i64>(row, 0))?;
                 Ok(u64::try_from(count)?)

@@ -13,6 +13,7 @@ use std::time::Duration;
 use session_core::store::database::{Database, Failure, Overtaken, Row, Select, Swap, Transaction};
 use session_core::store::feed::FeedItem;
 use session_core::store::pool::{Lease, Pool, Purpose, Release};
+use session_core::store::wait::Deadline;
 use session_core::store::{Shard, StoreError, Timestamp};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Decode, Execute, Executor as _, MySql, MySqlConnection, Row as _, Type};
@@ -55,6 +56,11 @@ impl Tables {
             lost: Arc::default(),
             pool: Pool::new(driver, connections, timeout),
         }
+    }
+
+    /// The deadline of a call that begins now.
+    pub(crate) fn deadline(&self) -> Deadline {
+        Deadline::after(self.pool.timeout())
     }
 
     pub(crate) async fn acquire(&self, purpose: Purpose) -> Result<Call, Failure> {
