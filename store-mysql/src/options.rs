@@ -220,11 +220,7 @@ impl MySqlStoreBuilder {
     fn driver(&self, timeout: Duration, lock_wait: Duration) -> Result<MySqlDriver, StoreError> {
         let names = Names::new(&self.table_prefix)?;
         // A mistake in the URL is reported at once.
-        self.server.options().map_err(|error| match error {
-            // The driver would repeat what the kind already says.
-            sqlx::Error::Configuration(why) => refused(why.to_string()),
-            error => refused(error.to_string()),
-        })?;
+        self.server.options().map_err(refused)?;
         Ok(MySqlDriver {
             server: self.server.clone(),
             names,

@@ -86,7 +86,8 @@ impl MySqlServer {
 
     /// The options, with the provider's current login.
     pub(crate) async fn login_options(&self) -> Result<MySqlConnectOptions, sqlx::Error> {
-        let mut options = self.options()?;
+        let wrong = |why: String| sqlx::Error::Configuration(why.into());
+        let mut options = self.options().map_err(wrong)?;
         if let Some(logins) = &self.logins {
             let (user, password) = logins.current().await.map_err(io::Error::other)?;
             options = options.password(&password);
@@ -98,16 +99,15 @@ impl MySqlServer {
     }
 
     /// The options for the next connection. Those of a pool may have changed, such as its password.
-    pub(crate) fn options(&self) -> Result<MySqlConnectOptions, sqlx::Error> {
-        let wrong = |why: String| sqlx::Error::Configuration(why.into());
+    pub(crate) fn options(&self) -> Result<MySqlConnectOptions, String> {
         let options = match &self.source {
             Source::Pool(pool) => pool.connect_options().as_ref().clone(),
             Source::Options(options) => options.as_ref().clone(),
-            Source::Url(url) => crate::url::parse(url).map_err(wrong)?,
+            Source::Url(url) => crate::url::parse(url)?,
         };
         match options.get_database() {
             Some(_) => Ok(options),
-            None => Err(wrong(NO_DATABASE.to_owned())),
+            None => Err(NO_DATABASE.to_owned()),
         }
     }
 }
