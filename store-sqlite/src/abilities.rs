@@ -23,15 +23,11 @@ const MARGIN: Duration = Duration::from_secs(60 * 60);
 #[async_trait]
 impl PurgeExpired for SqliteStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let shared = self.shared();
-        let memory = shared.facts.ticket_life.saturating_add(MARGIN);
+        let fence_life = self.0.facts.ticket_life.saturating_add(MARGIN);
         let step = STEP.min(batch);
         for _ in 0..MAX_STEPS {
-            let purge = move |at: &Step<'_>| {
-                at.purge_fences(at.now - memory, step)?;
-                at.purge(step)
-            };
-            let (looked, expired) = shared.writer.run(0, purge).await?;
+            let purge = move |at: &Step<'_>| at.purge(step, fence_life);
+            let (looked, expired) = self.0.writer.run(0, purge).await?;
             if !expired.is_empty() || looked < step.max(1) {
                 return Ok(expired);
             }
@@ -45,11 +41,11 @@ impl PurgeExpired for SqliteStore {
 #[async_trait]
 impl Watch for SqliteStore {
     fn watch(&self) -> Feed {
-        self.shared().feed.watch()
+        self.0.feed.watch()
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        self.shared().feed.echo(nonce).await
+        self.0.feed.echo(nonce).await
     }
 }
 
@@ -60,12 +56,12 @@ impl Scan for SqliteStore {
         after: Option<SessionId>,
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let lister = &self.shared().lister;
+        let lister = &self.0.lister;
         lister.run(0, move |at| at.scan(after, limit)).await
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
-        let lister = &self.shared().lister;
+        let lister = &self.0.lister;
         let (mut count, mut after) = (0, Some(0));
         while let Some(rowid) = after {
             let part;

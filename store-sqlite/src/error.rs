@@ -1,6 +1,7 @@
 //! The conversion of SQLite's errors into errors of a store.
 
 use rusqlite::ErrorCode;
+use session_core::store::record::Corrupt;
 use session_core::store::{ErrorKind, StoreError};
 
 use crate::store::NAME;
@@ -68,6 +69,10 @@ pub(crate) fn uncommitted(error: rusqlite::Error) -> StoreError {
         is_busy(&error) || matches!(error.sqlite_error_code(), Some(ErrorCode::DiskFull));
     let error = rolled_back(error);
     if is_certain { error } else { error.unknown() }
+}
+
+pub(crate) fn corrupt(reason: Corrupt) -> StoreError {
+    StoreError::corrupt(NAME, reason)
 }
 
 pub(crate) fn unavailable(why: &'static str) -> StoreError {

@@ -1,6 +1,7 @@
 //! The settings of a store.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::store::batch::Batching;
@@ -12,6 +13,7 @@ use crate::feed::FeedPublisher;
 use crate::sql::checkpoint::{Checkpointer, is_fragile};
 use crate::sql::connection::{self, Connection, Settings};
 use crate::sql::file::{self, OpenFile};
+use crate::sql::migrate::{ADDITIONS, migrate};
 use crate::sql::step::Step;
 use crate::store::{NAME, Shared, SqliteStore};
 
@@ -157,22 +159,22 @@ impl SqliteStoreBuilder {
             }
         };
         let sharding = self.facts.sharding.clone();
-        let migrate = move |at: &Step<'_>| {
-            at.migrate(&sharding)?;
+        let prepare = move |at: &Step<'_>| {
+            migrate(at.connection, &sharding, ADDITIONS)?;
             at.last_in_feed()
         };
-        let last_in_feed = writer.run(0, migrate).await?;
+        let last_in_feed = writer.run(0, prepare).await?;
         if let Some(checkpointer) = &settings.checkpointer {
             // The tables are in the file from the start.
             checkpointer.start();
         }
         let feed = FeedPublisher::new(lister.clone(), last_in_feed);
-        Ok(SqliteStore::over(Shared {
+        Ok(SqliteStore(Arc::new(Shared {
             facts: self.facts,
             writer,
             loader,
             lister,
             feed,
-        }))
+        })))
     }
 }

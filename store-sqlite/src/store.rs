@@ -22,7 +22,7 @@ pub(crate) const NAME: &str = "sqlite";
 
 /// A store that keeps sessions in a SQLite file. Clones share its connections.
 #[derive(Clone, Debug)]
-pub struct SqliteStore(Arc<Shared>);
+pub struct SqliteStore(pub(crate) Arc<Shared>);
 
 /// The state that clones share.
 #[derive(Debug)]
@@ -54,14 +54,6 @@ impl SqliteStore {
     /// Creates a builder for a store.
     pub fn builder(path: impl Into<PathBuf>) -> SqliteStoreBuilder {
         SqliteStoreBuilder::new(path.into())
-    }
-
-    pub(crate) fn over(shared: Shared) -> Self {
-        Self(Arc::new(shared))
-    }
-
-    pub(crate) fn shared(&self) -> &Shared {
-        &self.0
     }
 }
 

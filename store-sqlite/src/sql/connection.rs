@@ -174,11 +174,7 @@ impl BatchSender for Executor {
             let Some(last) = last.filter(|last| !last.has_passed()) else {
                 return Err(BatchFailure::All(unavailable("no thread was free in time")));
             };
-            if settings
-                .file
-                .as_ref()
-                .is_some_and(|file| !file.is_in_place())
-            {
+            if settings.file.is_some_and(|file| !file.is_in_place()) {
                 return Err(BatchFailure::All(unavailable(
                     "the file was deleted or replaced: put it back, or restart the program",
                 )));

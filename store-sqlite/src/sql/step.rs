@@ -1,16 +1,15 @@
 //! One call on the tables: rows, in one transaction and at one instant.
 
 use std::cell::Cell;
+use std::time::Duration;
 
 use rusqlite::{CachedStatement, OptionalExtension as _, Params, Row};
 use session_core::store::feed::FeedItem;
 use session_core::store::record::skip_corrupt;
-use session_core::store::{Record, SessionId, Sharding, StoreError, Subject, Timestamp};
+use session_core::store::{Record, SessionId, StoreError, Subject, Timestamp};
 
-use crate::error::Failure;
-use crate::sql::migrate::{ADDITIONS, migrate};
+use crate::error::{Failure, corrupt};
 use crate::sql::statements as sql;
-use crate::store::NAME;
 
 /// The maximum number of items in the feed's table. A reader that is further behind gets a gap.
 const FEED_ROWS: i64 = 4096;
@@ -21,7 +20,7 @@ const PURGED_BYTES: usize = 4 << 20;
 /// [`View`](session_core::store::rules::View).
 #[derive(Debug)]
 pub(crate) struct Step<'a> {
-    connection: &'a rusqlite::Connection,
+    pub(crate) connection: &'a rusqlite::Connection,
     /// The time of the step, read after the transaction had begun.
     pub(crate) now: Timestamp,
     /// `true` if nobody else can write until the step is over.
@@ -41,11 +40,6 @@ impl<'a> Step<'a> {
             is_alone,
             is_in_doubt: Cell::new(false),
         }
-    }
-
-    /// Creates the tables, if they do not exist.
-    pub(crate) fn migrate(&self, sharding: &Sharding) -> Result<(), Failure> {
-        migrate(self.connection, sharding, ADDITIONS)
     }
 
     pub(super) fn statement(
@@ -92,8 +86,7 @@ impl<'a> Step<'a> {
         while sessions.len() < limit
             && let Some(row) = rows.next()?
         {
-            let record = Record::from_bytes(row.get_ref(1)?.as_blob()?);
-            let record = record.map_err(|reason| StoreError::corrupt(NAME, reason));
+            let record = Record::from_bytes(row.get_ref(1)?.as_blob()?).map_err(corrupt);
             sessions.extend(skip_corrupt(id(row)?, record.map(Some))?);
         }
         Ok(sessions)
@@ -118,23 +111,18 @@ impl<'a> Step<'a> {
         Ok(fence.unwrap_or_default().cast_unsigned())
     }
 
-    /// Removes fences from before `oldest`, at most `batch` of them.
-    pub(crate) fn purge_fences(&self, oldest: Timestamp, batch: usize) -> Result<(), Failure> {
-        self.execute(
-            sql::PURGE_FENCES,
-            (millis(oldest), i64::try_from(batch).unwrap_or(i64::MAX)),
-        )?;
-        Ok(())
-    }
-
     /// Checks at most `batch` rows that may be due, and removes those that are. Returns the number
-    /// of these rows, and the sessions among them that had expired.
-    pub(crate) fn purge(&self, batch: usize) -> Result<(usize, Vec<(SessionId, Record)>), Failure> {
+    /// of these rows, and the sessions among them that had expired. Also removes at most `batch`
+    /// fences that are older than `fence_life`.
+    pub(crate) fn purge(
+        &self,
+        batch: usize,
+        fence_life: Duration,
+    ) -> Result<(usize, Vec<(SessionId, Record)>), Failure> {
+        let batch = i64::try_from(batch).unwrap_or(i64::MAX);
+        self.execute(sql::PURGE_FENCES, (millis(self.now - fence_life), batch))?;
         let mut query = self.statement(sql::DUE)?;
-        let due = query.query_map(
-            (millis(self.now), i64::try_from(batch).unwrap_or(i64::MAX)),
-            |row| Ok((row.get(0)?, row.get(1)?)),
-        )?;
+        let due = query.query_map((millis(self.now), batch), |row| row.try_into())?;
         let due: Vec<([u8; 16], i64)> = due.collect::<Result<_, _>>()?;
         let looked = due.len();
         let mut remove = self.statement(sql::REMOVE)?;
@@ -143,26 +131,20 @@ impl<'a> Step<'a> {
             let id = SessionId::from_bytes(id);
             if self.now < instant(expires_at) {
                 // The session was used since.
-                self.set_due(id, expires_at)?;
+                self.execute(sql::SET_DUE, (id.as_bytes(), expires_at))?;
                 continue;
             }
             let stored: Option<Vec<u8>> = remove.query_row([id.as_bytes()], |row| row.get(0))?;
             // An ended session has no record.
             let Some(stored) = stored else { continue };
             bytes += stored.len();
-            let record = Record::from_bytes(stored).map(Some);
-            let record = record.map_err(|reason| StoreError::corrupt(NAME, reason));
+            let record = Record::from_bytes(stored).map(Some).map_err(corrupt);
             expired.extend(skip_corrupt(id, record)?);
             if bytes > PURGED_BYTES {
                 break;
             }
         }
         Ok((looked, expired))
-    }
-
-    pub(super) fn set_due(&self, id: SessionId, due_at: i64) -> Result<(), Failure> {
-        self.execute(sql::SET_DUE, (id.as_bytes(), due_at))?;
-        Ok(())
     }
 
     /// Records that a session ended, or else that it was renewed, for all processes that use the
@@ -206,8 +188,7 @@ pub(super) fn id(row: &Row<'_>) -> Result<SessionId, Failure> {
 /// Returns the summary of the record in the second column.
 pub(super) fn summary(row: &Row<'_>) -> Result<Option<Record>, StoreError> {
     let record = row.get_ref(1).ok().and_then(|value| value.as_blob().ok());
-    Record::summary_of(record.unwrap_or_default())
-        .map_err(|reason| StoreError::corrupt(NAME, reason))
+    Record::summary_of(record.unwrap_or_default()).map_err(corrupt)
 }
 
 pub(super) fn millis(instant: Timestamp) -> i64 {

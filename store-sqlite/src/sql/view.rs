@@ -4,14 +4,12 @@ use session_core::store::feed::is_news;
 use session_core::store::record::{SecretHash, skip_corrupt};
 use session_core::store::rules::View;
 use session_core::store::{
-    Change, Ended, LoadOutcome, REMEMBERED, Record, Remember, SessionId, StoreError, Subject,
-    Ticket, Timestamp,
+    Change, Ended, LoadOutcome, REMEMBERED, Record, Remember, SessionId, Subject, Ticket, Timestamp,
 };
 
-use crate::error::Failure;
+use crate::error::{Failure, corrupt};
 use crate::sql::statements as sql;
 use crate::sql::step::{Step, id, instant, millis, summary};
-use crate::store::NAME;
 
 impl View for &Step<'_> {
     type Error = Failure;
@@ -27,8 +25,7 @@ impl View for &Step<'_> {
             return Ok(LoadOutcome::Absent);
         };
         if let Some(record) = row.get_ref(0)?.as_blob_or_null()? {
-            let record =
-                Record::from_bytes(record).map_err(|reason| StoreError::corrupt(NAME, reason))?;
+            let record = Record::from_bytes(record).map_err(corrupt)?;
             return Ok(if self.is_live(&record) {
                 LoadOutcome::Live(record)
             } else {
@@ -101,7 +98,7 @@ impl View for &Step<'_> {
         let expires_at = millis(after.expires_at());
         self.execute(sql::REPLACE, (id.as_bytes(), after.as_bytes(), expires_at))?;
         if after.expires_at() < before.expires_at() {
-            self.set_due(id, expires_at)?;
+            self.execute(sql::SET_DUE, (id.as_bytes(), expires_at))?;
         }
         if is_news(change, before, after) {
             self.publish(id, false)?;
