@@ -1,6 +1,6 @@
 //! Counters of refused connections and frames.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use parking_lot::Mutex;
 
 use super::handshake::Refusal;
 
@@ -29,16 +29,7 @@ pub struct RefusalCounts {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Counters {
-    certificate: AtomicU64,
-    handshake: AtomicU64,
-    clock: AtomicU64,
-    retired: AtomicU64,
-    over_limit: AtomicU64,
-    oversized: AtomicU64,
-    malformed: AtomicU64,
-    repeated: AtomicU64,
-}
+pub(crate) struct Counters(Mutex<RefusalCounts>);
 
 /// The reason why a frame of a member is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -51,50 +42,38 @@ pub(crate) enum FrameRejected {
 
 impl Counters {
     pub(crate) fn count_unverified_peer(&self) {
-        self.certificate.fetch_add(1, Ordering::Relaxed);
+        self.0.lock().certificate += 1;
     }
 
     pub(crate) fn oversized(&self) {
-        self.oversized.fetch_add(1, Ordering::Relaxed);
+        self.0.lock().oversized += 1;
     }
 
     pub(crate) fn rejected(&self, reason: FrameRejected) {
-        let counter = match reason {
-            FrameRejected::Malformed => &self.malformed,
-            FrameRejected::Repeated => &self.repeated,
-        };
-        counter.fetch_add(1, Ordering::Relaxed);
+        match reason {
+            FrameRejected::Malformed => self.0.lock().malformed += 1,
+            FrameRejected::Repeated => self.0.lock().repeated += 1,
+        }
     }
 
     pub(crate) fn refusal(&self, refusal: Refusal) {
-        let counter = match refusal {
+        match refusal {
             Refusal::Malformed
             | Refusal::Cluster
             | Refusal::Version
             | Refusal::Sharding
             | Refusal::TicketLife
             | Refusal::MaxSkew
-            | Refusal::Later(_) => &self.handshake,
-            Refusal::Clock => &self.clock,
-            Refusal::Retired => &self.retired,
-            Refusal::TooMany => &self.over_limit,
+            | Refusal::Later(_) => self.0.lock().handshake += 1,
+            Refusal::Clock => self.0.lock().clock += 1,
+            Refusal::Retired => self.0.lock().retired += 1,
+            Refusal::TooMany => self.0.lock().over_limit += 1,
             // Expected if a node is among its own seeds.
-            Refusal::SameNode => return,
-        };
-        counter.fetch_add(1, Ordering::Relaxed);
+            Refusal::SameNode => {}
+        }
     }
 
     pub(crate) fn read(&self) -> RefusalCounts {
-        let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        RefusalCounts {
-            certificate: read(&self.certificate),
-            handshake: read(&self.handshake),
-            clock: read(&self.clock),
-            retired: read(&self.retired),
-            over_limit: read(&self.over_limit),
-            oversized: read(&self.oversized),
-            malformed: read(&self.malformed),
-            repeated: read(&self.repeated),
-        }
+        *self.0.lock()
     }
 }
