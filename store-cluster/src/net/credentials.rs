@@ -150,14 +150,6 @@ pub(crate) struct Tls {
     name: ServerName<'static>,
 }
 
-impl fmt::Debug for Tls {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Tls")
-            .field("name", &self.name)
-            .finish_non_exhaustive()
-    }
-}
-
 impl Tls {
     fn new(bundle: &Bundle<Arc<[u8]>>, name: &ServerName<'static>) -> Result<Self, Unusable> {
         let mut roots = RootCertStore::empty();
@@ -256,14 +248,12 @@ fn expiry(
 }
 
 /// The security of connections.
-#[derive(Debug)]
 pub(crate) enum Security {
     Tls(Box<Reloading>),
     Plaintext,
 }
 
 /// Credentials that are reloaded while the node runs.
-#[derive(Debug)]
 pub(crate) struct Reloading {
     credentials: Credentials,
     name: ServerName<'static>,
@@ -273,12 +263,6 @@ pub(crate) struct Reloading {
 struct Present {
     bundle: Bundle<Arc<[u8]>>,
     tls: Tls,
-}
-
-impl fmt::Debug for Present {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(&self.tls, f)
-    }
 }
 
 impl Reloading {

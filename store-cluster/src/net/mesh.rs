@@ -1,7 +1,6 @@
 //! The mesh: all links of a node.
 
 use std::collections::{HashMap, HashSet};
-use std::fmt;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -52,7 +51,6 @@ pub(crate) trait MeshHandler: Send + Sync + 'static {
 }
 
 /// The identity and the configuration of this node, as it presents them to its peers.
-#[derive(Debug)]
 pub(crate) struct LocalNode {
     pub(crate) cluster: Box<str>,
     pub(crate) peer: Peer,
@@ -94,14 +92,6 @@ pub(crate) struct Mesh {
     pub(super) links_changed: Notify,
     /// The links that are open for frames about sessions, by the peers' incarnations.
     open: RwLock<HashMap<u64, Arc<Link>>>,
-}
-
-impl fmt::Debug for Mesh {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Mesh")
-            .field("local", &self.local)
-            .finish_non_exhaustive()
-    }
 }
 
 impl Mesh {

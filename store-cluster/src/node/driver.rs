@@ -3,7 +3,6 @@
 //! The other methods of `Node` are in `start`, `ready` and `status`.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -59,14 +58,6 @@ pub(crate) struct Node {
     pub(super) is_retired: AtomicBool,
     /// True once this node has begun to leave: then the others refuse it, too.
     pub(crate) leaves: AtomicBool,
-}
-
-impl fmt::Debug for Node {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Node")
-            .field("mesh", &self.mesh)
-            .finish_non_exhaustive()
-    }
 }
 
 impl Node {
