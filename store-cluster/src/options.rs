@@ -22,7 +22,6 @@ use crate::node::{Acknowledgements, EVENTS, Node, Start, WriteAck};
 use crate::replica::{Replica, ReplicaOptions};
 use crate::state::Incarnation;
 use crate::store::{ClusterStore, Shared};
-use crate::wire;
 
 /// The maximum size of a session. A session travels in one frame, with its stamps.
 const MAX_SESSION: usize = 6 << 20;
@@ -385,8 +384,6 @@ impl ClusterStoreBuilder {
                 ticket_life: whole_millis(self.facts.ticket_life),
                 max_skew: whole_millis(self.max_skew),
             },
-            versions: wire::OLDEST..=wire::VERSION,
-            level: wire::LEVEL,
             clock,
             security,
         })

@@ -55,7 +55,7 @@ pub(super) async fn serve(
     };
     let slot = guard.slot;
     let (frames, writer) = established.frames.split();
-    let _open = Open::new(&connection, established.protocol);
+    connection.open(established.protocol);
     let end = tokio::select! {
         end = connection.read(frames) => end,
         end = connection.write(writer, slot) => end,
@@ -64,7 +64,7 @@ pub(super) async fn serve(
     connection.log_end(end);
 }
 
-/// A connection and its two ends.
+/// A connection and its two ends. It is reported as closed when it is dropped.
 struct Connection<'a> {
     link: &'a Arc<Link>,
     mesh: &'a Mesh,
@@ -74,6 +74,23 @@ struct Connection<'a> {
 }
 
 impl Connection<'_> {
+    fn open(&self, protocol: Protocol) {
+        let (link, peer) = (self.link, self.peer);
+        tracing::info!(?peer, channel = ?self.channel, "opened a connection");
+        match self.channel {
+            Channel::Control => {
+                *link.clock_warning.lock() = None;
+                link.set_reachability(Reachability::Linked(peer.clone()));
+                link.connect_now(Channel::Data);
+            }
+            Channel::Data => {
+                let link = Arc::clone(link);
+                self.mesh.open.write().insert(peer.incarnation, link);
+                self.handler.link_opened(peer, protocol);
+            }
+        }
+    }
+
     async fn read(&self, mut frames: FrameReader<ReadHalf<Stream>>) -> io::Result<()> {
         let (mut was_apart, mut skew) = (false, Skew::default());
         while let Some(frame) = frames.next().await? {
@@ -93,7 +110,7 @@ impl Connection<'_> {
                 }
                 was_apart = is_apart;
             } else {
-                self.receive(frame)?;
+                self.receive(frame).map_err(invalid)?;
             }
             // Lets other tasks run while a burst is in the buffer.
             tokio::task::consume_budget().await;
@@ -101,23 +118,17 @@ impl Connection<'_> {
         Ok(())
     }
 
-    fn receive(&self, frame: Frame) -> io::Result<()> {
+    fn receive(&self, frame: Frame) -> Result<(), FrameRejected> {
         match (frame.kind, self.channel) {
-            (kind::MEMBERSHIP, Channel::Control) => {
-                self.handler.datagram_received(frame.body);
-                Ok(())
-            }
-            (kind::GOODBYE, Channel::Control) => {
-                self.handler.peer_left(self.peer);
-                Ok(())
-            }
+            (kind::MEMBERSHIP, Channel::Control) => self.handler.datagram_received(frame.body),
+            (kind::GOODBYE, Channel::Control) => self.handler.peer_left(self.peer),
             (kind::FIRST_OF_SESSIONS.., Channel::Data) => {
-                let received = self.handler.frame_received(self.peer, frame);
-                received.map_err(invalid)
+                self.handler.frame_received(self.peer, frame)?;
             }
             // Kinds of a later release are skipped.
-            _ => Ok(()),
+            _ => {}
         }
+        Ok(())
     }
 
     /// Returns true if the clocks differ by too much, as they may by now although they did not at
@@ -215,41 +226,16 @@ fn pings() -> Interval {
     pings
 }
 
-/// Reports a connection as open until it is dropped.
-struct Open<'a>(&'a Connection<'a>);
-
-impl<'a> Open<'a> {
-    fn new(connection: &'a Connection<'a>, protocol: Protocol) -> Self {
-        let peer = connection.peer;
-        tracing::info!(?peer, channel = ?connection.channel, "opened a connection");
-        match connection.channel {
-            Channel::Control => {
-                let link = connection.link;
-                *link.clock_warning.lock() = None;
-                link.set_reachability(Reachability::Linked(peer.clone()));
-                link.connect_now(Channel::Data);
-            }
-            Channel::Data => {
-                let link = Arc::clone(connection.link);
-                connection.mesh.opened(peer.incarnation, link);
-                connection.handler.link_opened(peer, protocol);
-            }
-        }
-        Self(connection)
-    }
-}
-
-impl Drop for Open<'_> {
+impl Drop for Connection<'_> {
     fn drop(&mut self) {
-        let connection = self.0;
-        match connection.channel {
+        match self.channel {
             Channel::Control => {
-                *connection.link.clock_warning.lock() = None;
-                connection.link.set_reachability(Reachability::Unreachable);
+                *self.link.clock_warning.lock() = None;
+                self.link.set_reachability(Reachability::Unreachable);
             }
             Channel::Data => {
-                connection.mesh.closed(connection.peer.incarnation);
-                connection.handler.link_closed(connection.peer);
+                self.mesh.open.write().remove(&self.peer.incarnation);
+                self.handler.link_closed(self.peer);
             }
         }
     }

@@ -147,7 +147,8 @@ pub(crate) struct Tls {
     pub(crate) client: Arc<ClientConfig>,
     /// The instant from which on other nodes refuse the certificate.
     pub(crate) expires_at: Timestamp,
-    name: ServerName<'static>,
+    /// The name for which the certificates of the cluster are issued.
+    pub(crate) name: ServerName<'static>,
 }
 
 impl Tls {
@@ -193,11 +194,6 @@ impl Tls {
             expires_at,
             name: name.clone(),
         })
-    }
-
-    /// The name for which the certificates of the cluster are issued.
-    pub(crate) const fn name(&self) -> &ServerName<'static> {
-        &self.name
     }
 
     /// Returns true if a client's certificate is issued for the cluster's name. rustls has checked
@@ -256,7 +252,6 @@ pub(crate) enum Security {
 /// Credentials that are reloaded while the node runs.
 pub(crate) struct Reloading {
     credentials: Credentials,
-    name: ServerName<'static>,
     present: RwLock<Present>,
 }
 
@@ -274,7 +269,6 @@ impl Reloading {
         let tls = Tls::new(&bundle, &name)?;
         Ok(Self {
             credentials,
-            name,
             present: RwLock::new(Present { bundle, tls }),
         })
     }
@@ -290,7 +284,7 @@ impl Reloading {
         if bundle == self.present.read().bundle {
             return Ok(false);
         }
-        let tls = Tls::new(&bundle, &self.name)?;
+        let tls = Tls::new(&bundle, &self.present().name)?;
         *self.present.write() = Present { bundle, tls };
         Ok(true)
     }

@@ -12,15 +12,14 @@ use super::frame::{self, Frame, FrameReader, kind};
 use super::handshake::{Channel, HANDSHAKE_TIMEOUT, Handshake, Refusal};
 use super::link::{Link, Reachability};
 use super::mesh::{Mesh, MeshHandler};
-use super::peer::Peer;
 use super::stream;
-use crate::wire::Protocol;
 
 /// The shortest and the longest time between two attempts to connect, in milliseconds.
 const REDIAL: std::ops::Range<u64> = 50..500;
 /// The time before connecting again to an address that led to this node itself, or to a node with
 /// another address, or one that refuses this node for ever.
 const REDIAL_OTHER: Duration = Duration::from_secs(10);
+
 impl Link {
     /// Opens the connections that this node has to open, again and again. Where the peer has to
     /// open them, only introduces this node to it.
@@ -46,6 +45,9 @@ impl Link {
                     wait
                 }
                 Err(error) => {
+                    if let ConnectError::RefusedPeer(refusal) = error {
+                        mesh.counters.refusal(refusal);
+                    }
                     if channel == Channel::Control {
                         self.attempted(error.reachability());
                         let is_clock_skew = error.refusal() == Some(Refusal::Clock);
@@ -59,7 +61,7 @@ impl Link {
                         handler.retired();
                     }
                     let reason = error.to_string();
-                    self.set_problem(&reason);
+                    *self.problem.lock() = Some(reason.clone());
                     if !error.refusal().is_some_and(Refusal::is_expected)
                         && logged.as_ref() != Some(&reason)
                     {
@@ -92,22 +94,20 @@ impl Link {
             (Channel::Control, _) => {}
         }
         let established = match timeout(HANDSHAKE_TIMEOUT, self.connect(mesh, channel)).await? {
-            Err(ConnectError::RefusedByPeer(Refusal::SameNode)) => {
+            Err(error) if error.refusal() == Some(Refusal::SameNode) => {
                 self.attempted(Reachability::Elsewhere);
                 return Ok(REDIAL_OTHER);
             }
             established => established?,
         };
-        if let Err(refusal) = handler.admit(&established.peer) {
-            mesh.counters.refusal(refusal);
-            return Err(ConnectError::RefusedPeer(refusal));
-        }
-        handler.peer_found(&established.peer);
-        if established.peer.addr != self.addr {
+        let peer = &established.peer;
+        handler.admit(peer).map_err(ConnectError::RefusedPeer)?;
+        handler.peer_found(peer);
+        if peer.addr != self.addr {
             self.attempted(Reachability::Elsewhere);
             return Ok(REDIAL_OTHER);
         }
-        if mesh.local.dials(&established.peer) {
+        if mesh.local.dials(peer) {
             connection::serve(self, mesh, handler, established).await;
         }
         Ok(redial())
@@ -116,14 +116,9 @@ impl Link {
     /// Connects to the address, and performs the handshake.
     async fn connect(&self, mesh: &Mesh, channel: Channel) -> Result<Established, ConnectError> {
         let connecting = timeout(HANDSHAKE_TIMEOUT / 2, stream::connect(self.addr)).await;
-        let tcp = connecting
-            .unwrap_or_else(|_| {
-                Err(io::Error::new(
-                    io::ErrorKind::TimedOut,
-                    "the connection attempt timed out",
-                ))
-            })
-            .map_err(ConnectError::Connect)?;
+        let late = |_| io::Error::new(io::ErrorKind::TimedOut, "the connection attempt timed out");
+        let tcp = connecting.map_err(late).flatten();
+        let tcp = tcp.map_err(ConnectError::Connect)?;
         if channel == Channel::Control {
             self.attempted(Reachability::Connected);
         }
@@ -134,20 +129,16 @@ impl Link {
         stream.write_all(&out).await?;
         stream.flush().await?;
         let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
-        let reply = frames.next().await?;
+        let theirs = read_reply(frames.next().await?)?;
         let now = mesh.local.clock.now();
         // The peer has read its clock about half-way through the round trip.
         let then = own.wall + now.since(own.wall) / 2;
-        let (peer, protocol) = read_reply(reply, |theirs| own.negotiate(theirs, then))
-            .inspect_err(|error| {
-                if let ConnectError::RefusedPeer(refusal) = error {
-                    mesh.counters.refusal(*refusal);
-                }
-            })?;
+        let negotiated = own.negotiate(&theirs, then);
+        let protocol = negotiated.map_err(ConnectError::RefusedPeer)?;
         frames.allow_large_frames();
         Ok(Established {
             frames,
-            peer,
+            peer: theirs.peer,
             channel,
             protocol,
         })
@@ -217,25 +208,17 @@ impl ConnectError {
     }
 }
 
-/// Reads the reply to a handshake: the peer, and what both sides understand.
-fn read_reply(
-    reply: Option<Frame>,
-    negotiate: impl FnOnce(&Handshake) -> Result<Protocol, Refusal>,
-) -> Result<(Peer, Protocol), ConnectError> {
+/// Reads the reply to a handshake.
+fn read_reply(reply: Option<Frame>) -> Result<Handshake, ConnectError> {
     let reply = reply.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
     if reply.kind == kind::REFUSAL {
         let code = reply.body.first().copied().unwrap_or(u8::MAX);
         return Err(ConnectError::RefusedByPeer(Refusal::from_code(code)));
     }
-    let theirs = Some(reply)
+    Some(reply)
         .filter(|reply| reply.kind == kind::HANDSHAKE)
         .and_then(|reply| Handshake::decode(&reply.body))
-        .ok_or(ConnectError::RefusedPeer(Refusal::Malformed))?;
-    match negotiate(&theirs) {
-        Ok(protocol) => Ok((theirs.peer, protocol)),
-        Err(Refusal::SameNode) => Err(ConnectError::RefusedByPeer(Refusal::SameNode)),
-        Err(refusal) => Err(ConnectError::RefusedPeer(refusal)),
-    }
+        .ok_or(ConnectError::RefusedPeer(Refusal::Malformed))
 }
 
 /// Returns a random time between 50 and 500 ms, so that peers that lost each other do not reconnect

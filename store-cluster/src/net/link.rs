@@ -44,7 +44,7 @@ pub(crate) struct Link {
     written: Notify,
     reachability: Mutex<Reachability>,
     /// The reason why the last attempt to connect has failed.
-    problem: Mutex<Option<String>>,
+    pub(super) problem: Mutex<Option<String>>,
     /// The difference between the peer's clock and this node's, as text, if it is seconds.
     pub(super) clock_warning: Mutex<Option<String>>,
 }
@@ -145,18 +145,6 @@ impl Link {
         if !is_kept {
             *reachability = result;
         }
-    }
-
-    pub(super) fn set_problem(&self, reason: &str) {
-        *self.problem.lock() = Some(reason.to_owned());
-    }
-
-    pub(crate) fn problem(&self) -> Option<String> {
-        self.problem.lock().clone()
-    }
-
-    pub(crate) fn is_linked(&self) -> bool {
-        matches!(*self.reachability.lock(), Reachability::Linked(_))
     }
 
     /// Sends a small frame on the control connection, now or once it is open.

@@ -2,11 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use parking_lot::{Mutex, RwLock};
 use session_core::Clock;
 use tokio::sync::Notify;
@@ -18,7 +18,7 @@ use super::handshake::{Channel, ClusterTerms, Handshake, Refusal};
 use super::link::{Link, Reachability};
 use super::peer::Peer;
 use super::refusal_log::RefusalLog;
-use crate::wire::Protocol;
+use crate::wire::{LEVEL, OLDEST, Protocol, VERSION};
 
 /// The maximum number of nodes in a cluster. Every node is linked to every other.
 pub(crate) const MAX_NODES: usize = 64;
@@ -55,10 +55,6 @@ pub(crate) struct LocalNode {
     pub(crate) cluster: Box<str>,
     pub(crate) peer: Peer,
     pub(crate) terms: ClusterTerms,
-    /// The versions of the wire format that this node supports.
-    pub(crate) versions: RangeInclusive<u8>,
-    /// The [level](crate::wire::LEVEL) of this node.
-    pub(crate) level: u8,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) security: Security,
 }
@@ -69,8 +65,8 @@ impl LocalNode {
             cluster: self.cluster.clone(),
             peer: self.peer.clone(),
             channel,
-            versions: self.versions.clone(),
-            level: self.level,
+            versions: OLDEST..=VERSION,
+            level: LEVEL,
             wall: self.clock.now(),
             terms: self.terms,
         }
@@ -91,7 +87,7 @@ pub(crate) struct Mesh {
     pub(super) links: Mutex<HashMap<SocketAddr, Arc<Link>>>,
     pub(super) links_changed: Notify,
     /// The links that are open for frames about sessions, by the peers' incarnations.
-    open: RwLock<HashMap<u64, Arc<Link>>>,
+    pub(super) open: RwLock<HashMap<u64, Arc<Link>>>,
 }
 
 impl Mesh {
@@ -180,7 +176,7 @@ impl Mesh {
     /// Returns the reason why there is no link to an address. Returns `None` before the first
     /// attempt.
     pub(crate) fn problem(&self, addr: SocketAddr) -> Option<String> {
-        self.links.lock().get(&addr)?.problem()
+        self.links.lock().get(&addr)?.problem.lock().clone()
     }
 
     /// Returns a warning for each node whose clock is seconds away from this node's.
@@ -198,26 +194,14 @@ impl Mesh {
         links.values().map(|link| link.reachability()).collect()
     }
 
-    pub(super) fn opened(&self, incarnation: u64, link: Arc<Link>) {
-        self.open.write().insert(incarnation, link);
-    }
-
-    pub(super) fn closed(&self, incarnation: u64) {
-        self.open.write().remove(&incarnation);
-    }
-
     /// Tells all peers that this node leaves for good.
     pub(crate) async fn say_goodbye(&self, limit: Duration) {
         let mut links: Vec<_> = self.links.lock().values().cloned().collect();
-        links.retain(|link| link.is_linked());
+        links.retain(|link| matches!(link.reachability(), Reachability::Linked(_)));
         for link in &links {
             link.post(kind::GOODBYE, Bytes::new());
         }
-        let posted = async {
-            for link in links {
-                link.posted().await;
-            }
-        };
+        let posted = join_all(links.iter().map(|link| link.posted()));
         // A peer that does not receive it treats this node as failed.
         let _ = tokio::time::timeout(limit, posted).await;
     }

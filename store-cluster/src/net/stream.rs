@@ -57,9 +57,8 @@ pub(crate) async fn secure(tcp: TcpStream, security: &Security) -> io::Result<St
         Security::Plaintext => Ok(Box::new(tcp)),
         Security::Tls(reloading) => {
             let tls = reloading.present();
-            let connector = TlsConnector::from(Arc::clone(&tls.client));
-            let stream = connector.connect(tls.name().clone(), tcp).await?;
-            Ok(Box::new(stream))
+            let connector = TlsConnector::from(tls.client);
+            Ok(Box::new(connector.connect(tls.name, tcp).await?))
         }
     }
 }

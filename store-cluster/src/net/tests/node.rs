@@ -132,8 +132,6 @@ impl Node {
                 ticket_life: Duration::from_secs(600),
                 max_skew: Duration::from_secs(10),
             },
-            versions: crate::wire::OLDEST..=crate::wire::VERSION,
-            level: crate::wire::LEVEL,
             clock: Arc::new(clock.clone()),
             security,
         };
