@@ -23,7 +23,7 @@ impl Watch for ClusterStore {
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
         let node = self.node();
         let flush = node.look_up(|replica, now, effects| Ok(replica.flush(now, effects)));
-        match timeout(self.timeout(), flush).await {
+        match timeout(self.0.facts.time_limit, flush).await {
             Ok(Ok(true)) => {
                 node.feed.send(FeedItem::Echo(nonce));
                 Ok(())

@@ -33,7 +33,31 @@ impl ClusterStore {
     /// the name, it must be a valid host name of at most 64 characters: letters, digits, dots and
     /// hyphens.
     pub fn builder(name: &str) -> ClusterStoreBuilder {
-        ClusterStoreBuilder::new(name)
+        let mut facts = StoreFacts::new(NAME);
+        facts.time_limit = Duration::from_secs(1);
+        facts.consistency = Consistency::Eventual;
+        ClusterStoreBuilder {
+            cluster: name.into(),
+            listen: "0.0.0.0:7001".into(),
+            advertise: None,
+            node: None,
+            seeds: Vec::new(),
+            security: None,
+            certificate_name: None,
+            acknowledgements: Acknowledgements {
+                writes: WriteAck::ONE,
+                ends: WriteAck::AllAlive,
+                touches: WriteAck::Local,
+            },
+            start: Start {
+                wait: Duration::from_secs(5),
+                expected: None,
+            },
+            max_skew: Duration::from_secs(10),
+            max_sessions: usize::MAX,
+            max_bytes: None,
+            facts,
+        }
     }
 }
 
@@ -72,34 +96,6 @@ pub struct ClusterStoreBuilder {
 }
 
 impl ClusterStoreBuilder {
-    fn new(cluster: &str) -> Self {
-        let mut facts = StoreFacts::new(NAME);
-        facts.time_limit = Duration::from_secs(1);
-        facts.consistency = Consistency::Eventual;
-        Self {
-            cluster: cluster.into(),
-            listen: "0.0.0.0:7001".into(),
-            advertise: None,
-            node: None,
-            seeds: Vec::new(),
-            security: None,
-            certificate_name: None,
-            acknowledgements: Acknowledgements {
-                writes: WriteAck::ONE,
-                ends: WriteAck::AllAlive,
-                touches: WriteAck::Local,
-            },
-            start: Start {
-                wait: Duration::from_secs(5),
-                expected: None,
-            },
-            max_skew: Duration::from_secs(10),
-            max_sessions: usize::MAX,
-            max_bytes: None,
-            facts,
-        }
-    }
-
     /// Sets the address and port to listen on. By default port 7001 on all interfaces. Port 0
     /// selects a free port.
     pub fn listen(mut self, address: &str) -> Self {
@@ -275,8 +271,6 @@ impl ClusterStoreBuilder {
         let local = self.local_node(bound).await?;
         let seeds = Seeds::parse(self.seeds.iter().map(|seed| &**seed))
             .ok_or_else(|| config("seeds: each must be an address or a DNS name, with a port"))?;
-        // All nodes hold the same, so without a limit all would run out of memory in the same
-        // minute.
         let of_container = || memory::limit().map_or(usize::MAX, |limit| limit / 2);
         let max_bytes = self.max_bytes.unwrap_or_else(of_container);
         let defaults = ReplicaOptions::new(Incarnation(local.peer.incarnation));
@@ -304,28 +298,25 @@ impl ClusterStoreBuilder {
             events,
             self.start,
         ));
-        let membership = {
-            let observer = Arc::clone(&node);
-            Membership::new(
-                Arc::clone(&mesh),
-                Arc::clone(&node.roster),
-                Arc::clone(&node.seeds),
-                Box::new(move |peer, presence| observer.set_presence(peer, presence)),
-            )
-        };
+        let observer = Arc::clone(&node);
+        let membership = Membership::new(
+            Arc::clone(&mesh),
+            Arc::clone(&node.roster),
+            Arc::clone(&node.seeds),
+            Box::new(move |peer, presence| observer.set_presence(peer, presence)),
+        );
         // They end with the last clone of the store.
         let mut tasks = JoinSet::new();
         let _entered = runtime.enter();
         tasks.spawn(mesh.run(listener, Arc::clone(&node) as Arc<dyn MeshHandler>));
         tasks.spawn(membership.run(queue));
-        let driver = Arc::clone(&node);
-        tasks.spawn(async move { driver.run().await });
-        Ok(ClusterStore::over(Shared {
+        tasks.spawn(Arc::clone(&node).run());
+        Ok(ClusterStore(Arc::new(Shared {
             facts: self.facts,
             node,
             acknowledgements: self.acknowledgements,
             _tasks: tasks,
-        }))
+        })))
     }
 
     /// Checks the options, and returns what the node announces to its peers.

@@ -7,7 +7,6 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use session_core::store::{
@@ -31,7 +30,7 @@ use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaError, Usage, Writt
 /// failed: call [`leave`](Self::leave) before a planned shutdown. The [crate documentation](crate)
 /// says what the store guarantees.
 #[derive(Clone)]
-pub struct ClusterStore(Arc<Shared>);
+pub struct ClusterStore(pub(crate) Arc<Shared>);
 
 pub(crate) struct Shared {
     pub(crate) facts: StoreFacts,
@@ -42,16 +41,8 @@ pub(crate) struct Shared {
 }
 
 impl ClusterStore {
-    pub(crate) fn over(shared: Shared) -> Self {
-        Self(Arc::new(shared))
-    }
-
     pub(crate) fn node(&self) -> &Node {
         &self.0.node
-    }
-
-    pub(crate) fn timeout(&self) -> Duration {
-        self.0.facts.time_limit
     }
 
     /// Returns the address at which other nodes reach this one.
@@ -93,7 +84,7 @@ impl ClusterStore {
     /// signed out.
     #[must_use]
     pub fn started_alone(&self) -> bool {
-        self.0.node.started_alone()
+        self.0.node.started_alone.load(Ordering::Relaxed)
     }
 
     /// Leaves the cluster for good, before a planned shutdown. Waits, within the timeout of

@@ -14,12 +14,12 @@ use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::sleep;
 
 use super::identity::Member;
 use super::roster::{Change, Roster};
 use super::seeds::Seeds;
-use crate::net::{Mesh, NodeName, Peer, Reachability};
+use crate::net::{Mesh, NodeName, Peer, Reachability, ticks};
 use crate::replica::Presence;
 
 /// The interval at which the roster is updated from the protocol's list of members. Its
@@ -100,19 +100,11 @@ impl Membership {
     /// Runs the protocol for as long as the node runs.
     pub(crate) async fn run(mut self, mut events: mpsc::Receiver<Event>) {
         let seeds = Arc::clone(&self.seeds);
-        let resolve = async {
-            seeds.keep_resolving().await;
-            std::future::pending::<()>().await;
-        };
         let drive = async {
-            let mut updates = interval(UPDATE_EVERY);
-            updates.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            let mut updates = ticks(UPDATE_EVERY);
             loop {
                 tokio::select! {
-                    event = events.recv() => match event {
-                        Some(event) => self.handle(event),
-                        None => return,
-                    },
+                    Some(event) = events.recv() => self.handle(event),
                     Some(timer) = self.timers.next() => {
                         log_error(self.foca.handle_timer(timer, &mut self.runtime));
                     }
@@ -127,10 +119,7 @@ impl Membership {
                 self.perform();
             }
         };
-        tokio::select! {
-            () = resolve => {}
-            () = drive => {}
-        }
+        tokio::join!(seeds.keep_resolving(), drive);
     }
 
     fn handle(&mut self, event: Event) {
@@ -181,10 +170,7 @@ impl Membership {
             self.mesh.send(to.peer.addr, datagram);
         }
         while let Some((after, timer)) = self.runtime.to_schedule() {
-            self.timers.push(Box::pin(async move {
-                sleep(after).await;
-                timer
-            }));
+            self.timers.push(sleep(after).map(|()| timer).boxed());
         }
         while let Some(notification) = self.runtime.to_notify() {
             tracing::debug!(?notification, "membership protocol");
@@ -224,8 +210,7 @@ impl Membership {
         }
         self.updates_alone += 1;
         if self.updates_alone.is_multiple_of(CONTACT_WHEN_ALONE) {
-            let roster = Arc::clone(&self.roster);
-            for (peer, _) in roster.lock().present() {
+            for (peer, _) in self.roster.lock().present() {
                 let member = Member::new(peer.clone());
                 log_error(self.foca.announce(member, &mut self.runtime));
             }

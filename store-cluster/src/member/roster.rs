@@ -71,10 +71,7 @@ impl Roster {
     /// Marks a node as gone unless it is up.
     pub(crate) fn forget(&mut self, node: &NodeName) -> Vec<Change> {
         match self.nodes.get(node) {
-            Some((peer, Presence::Down)) => {
-                let peer = peer.clone();
-                self.left(&peer)
-            }
+            Some((peer, Presence::Down)) => self.left(&peer.clone()),
             _ => Vec::new(),
         }
     }
@@ -121,11 +118,8 @@ impl Roster {
                 }
                 return changes;
             }
-            Some((before, Presence::Gone)) => *before = peer.clone(),
-            Some((before, _)) => {
-                changes.push((before.clone(), Presence::Gone));
-            }
-            None => {}
+            Some((_, Presence::Gone)) | None => {}
+            Some((before, _)) => changes.push((before.clone(), Presence::Gone)),
         }
         let presence = presence.unwrap_or(Presence::Down);
         changes.push((peer.clone(), presence));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use session_core::Timestamp;
 use tokio::io::{AsyncWrite, AsyncWriteExt, ReadHalf};
-use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
+use tokio::time::timeout;
 
 use super::counters::FrameRejected;
 use super::frame::{self, Frame, FrameReader, Oversized, kind};
@@ -17,6 +17,7 @@ use super::mesh::{Mesh, MeshHandler};
 use super::peer::Peer;
 use super::skew::Skew;
 use super::stream::Stream;
+use super::uptime::ticks;
 use crate::wire::Protocol;
 
 /// The interval between two pings, a third of [`IDLE_TIMEOUT`].
@@ -156,7 +157,7 @@ impl Connection<'_> {
         mut writer: impl AsyncWrite + Unpin,
         slot: &ConnectionSlot,
     ) -> io::Result<()> {
-        let (mut pings, mut is_due) = (pings(), false);
+        let (mut pings, mut is_due) = (ticks(PING_EVERY), false);
         let mut out = Vec::new();
         loop {
             out.clear();
@@ -218,12 +219,6 @@ pub(super) fn record_peer_error(mesh: &Mesh, error: &io::Error) -> bool {
         return false;
     }
     true
-}
-
-fn pings() -> Interval {
-    let mut pings = interval(PING_EVERY);
-    pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    pings
 }
 
 impl Drop for Connection<'_> {

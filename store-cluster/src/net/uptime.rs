@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
 /// The time since this node has started. It measures waits and rates, never the lifetime of a
 /// session.
 #[derive(Clone, Copy, Debug)]
@@ -19,4 +21,11 @@ impl Uptime {
     pub(crate) fn read(self) -> Duration {
         Instant::now().saturating_duration_since(self.0)
     }
+}
+
+/// Returns an interval that does not make up for missed ticks.
+pub(crate) fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval(period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
 }

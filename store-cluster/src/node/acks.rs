@@ -33,14 +33,6 @@ pub enum WriteAck {
 impl WriteAck {
     /// One other node, so that the failure of a single server loses nothing.
     pub const ONE: Self = Self::Replicas(NonZeroUsize::MIN);
-
-    fn is_met(self, acknowledged: usize, alive: usize) -> bool {
-        match self {
-            Self::Local => true,
-            Self::Replicas(wanted) => acknowledged >= wanted.get().min(alive),
-            Self::AllAlive => acknowledged >= alive,
-        }
-    }
 }
 
 /// The acknowledgements that each kind of call waits for.
@@ -72,7 +64,12 @@ struct Waiting {
 impl State {
     fn is_met(&self, seq: u64, ack: WriteAck) -> bool {
         let has = |peer: &&Incarnation| self.acknowledged.get(peer).copied().unwrap_or(0) >= seq;
-        ack.is_met(self.alive.iter().filter(has).count(), self.alive.len())
+        let needed = match ack {
+            WriteAck::Local => 0,
+            WriteAck::Replicas(wanted) => wanted.get().min(self.alive.len()),
+            WriteAck::AllAlive => self.alive.len(),
+        };
+        self.alive.iter().filter(has).count() >= needed
     }
 
     /// Resumes the calls whose condition is met, and removes those that were dropped.

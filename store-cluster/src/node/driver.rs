@@ -2,24 +2,22 @@
 //!
 //! The other methods of `Node` are in `start`, `ready` and `status`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use session_core::store::Clock;
 use session_core::store::feed::FeedPublisher;
-use tokio::sync::{Notify, mpsc};
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use super::acks::Acks;
 use super::log;
-use super::lookups::LookupResults;
 use super::start::{Obstacle, Start};
 use crate::member::{Event, Roster, Seeds};
-use crate::net::{BATCH, Frame, FrameRejected, Mesh, MeshHandler, Peer, Refusal, Uptime};
+use crate::net::{BATCH, Frame, FrameRejected, Mesh, MeshHandler, Peer, Refusal, Uptime, ticks};
 use crate::replica::{
     Alarm, Effect, Effects, FrameError, LookupId, Now, Presence, Replica, ReplicaError,
 };
@@ -27,7 +25,7 @@ use crate::state::Incarnation;
 use crate::wire::Protocol;
 
 /// The interval at which the replica does its periodic work.
-const TICK: Duration = Duration::from_millis(50);
+pub(super) const TICK: Duration = Duration::from_millis(50);
 /// The interval at which a node that cannot start logs the reasons.
 const WARN_EVERY: Duration = Duration::from_secs(10);
 /// The interval at which a node that is nearly full says so.
@@ -48,13 +46,13 @@ pub(crate) struct Node {
     pub(crate) feed: FeedPublisher,
     pub(crate) events: mpsc::Sender<Event>,
     pub(super) start: Start,
-    clock: Arc<dyn Clock>,
     uptime: Uptime,
     replica: Mutex<Replica>,
-    pub(super) lookups: LookupResults,
-    pub(super) is_ready: OnceLock<()>,
-    pub(super) becomes_ready: Notify,
-    pub(super) started_alone: AtomicBool,
+    /// The calls that wait for the result of a lookup.
+    lookups: Mutex<BTreeMap<LookupId, oneshot::Sender<bool>>>,
+    pub(super) is_ready: watch::Sender<bool>,
+    /// True if this node has looked for others, and found none with sessions.
+    pub(crate) started_alone: AtomicBool,
     pub(super) is_retired: AtomicBool,
     /// True once this node has begun to leave: then the others refuse it, too.
     pub(crate) leaves: AtomicBool,
@@ -69,7 +67,6 @@ impl Node {
         start: Start,
     ) -> Self {
         Self {
-            clock: Arc::clone(&mesh.local.clock),
             mesh,
             roster: Arc::default(),
             seeds: Arc::new(seeds),
@@ -79,9 +76,8 @@ impl Node {
             start,
             uptime: Uptime::start(),
             replica: Mutex::new(replica),
-            lookups: LookupResults::default(),
-            is_ready: OnceLock::new(),
-            becomes_ready: Notify::new(),
+            lookups: Mutex::default(),
+            is_ready: watch::Sender::new(false),
             started_alone: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
             leaves: AtomicBool::new(false),
@@ -94,23 +90,19 @@ impl Node {
         let outcome = {
             let mut replica = self.replica.lock();
             let now = Now {
-                wall: self.clock.now(),
+                wall: self.mesh.local.clock.now(),
                 uptime: self.uptime.read(),
             };
             let outcome = step(&mut replica, now, &mut effects);
             // Performed under the lock: readers of the feed receive a change before any caller sees
             // it, and calls wait for a peer from the moment at which it is ready.
-            effects.retain(|effect| match effect {
-                Effect::Feed(item) => {
-                    self.feed.send(*item);
-                    false
+            for effect in &effects {
+                match effect {
+                    Effect::Feed(item) => self.feed.send(*item),
+                    Effect::MembersChanged => self.acks.set_alive(alive(&replica)),
+                    _ => {}
                 }
-                Effect::MembersChanged => {
-                    self.acks.set_alive(alive(&replica));
-                    false
-                }
-                _ => true,
-            });
+            }
             outcome
         };
         for effect in effects {
@@ -135,7 +127,12 @@ impl Node {
         match effect {
             Effect::Wake(peer) => self.mesh.wake(peer.0),
             Effect::Acknowledged { peer, seq } => self.acks.acknowledged(peer, seq),
-            Effect::LookupDone { lookup, certain } => self.lookups.report(lookup, certain),
+            Effect::LookupDone { lookup, certain } => {
+                if let Some(caller) = self.lookups.lock().remove(&lookup) {
+                    // The caller may have been dropped.
+                    let _ = caller.send(certain);
+                }
+            }
             Effect::EndedByLimit { id, subject } => log::ended_by_limit(id, &subject),
             Effect::Alarm(Alarm::Diverged { peer }) => tracing::error!(
                 ?peer,
@@ -157,19 +154,29 @@ impl Node {
         &self,
         start: impl FnOnce(&mut Replica, Now, &mut Effects) -> Result<LookupId, ReplicaError>,
     ) -> Result<bool, ReplicaError> {
-        let lookup = self.serve(start)?;
-        Ok(self.lookups.wait(lookup).await)
+        let result = self.serve(|replica, now, effects| {
+            start(replica, now, effects).map(|lookup| self.result_of(lookup))
+        })?;
+        Ok(result.await.unwrap_or(false))
+    }
+
+    /// Subscribes to the result of a lookup, which the replica ends within its timeout. Call this
+    /// in the step that starts it, so that the result cannot come first.
+    pub(super) fn result_of(&self, lookup: LookupId) -> oneshot::Receiver<bool> {
+        let (caller, result) = oneshot::channel();
+        self.lookups.lock().insert(lookup, caller);
+        result
     }
 
     /// Drives the node for as long as it runs.
-    pub(crate) async fn run(&self) {
+    pub(crate) async fn run(self: Arc<Self>) {
         tokio::join!(self.keep_ticking(), self.become_ready());
     }
 
     /// Drives the replica's periodic work. Makes it ready if there is no node from which it could
     /// fetch sessions.
     async fn keep_ticking(&self) {
-        let mut ticks = ticks();
+        let mut ticks = ticks(TICK);
         let (mut warn_at, mut warn_full_at) = (WARN_EVERY, Duration::ZERO);
         loop {
             ticks.tick().await;
@@ -227,12 +234,6 @@ fn alive(replica: &Replica) -> BTreeSet<Incarnation> {
         .collect()
 }
 
-pub(super) fn ticks() -> Interval {
-    let mut ticks = interval(TICK);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    ticks
-}
-
 impl MeshHandler for Node {
     fn admit(&self, peer: &Peer) -> Result<(), Refusal> {
         if self.replica.lock().refuses(Incarnation(peer.incarnation)) {
@@ -286,14 +287,10 @@ impl MeshHandler for Node {
     }
 
     fn frame_received(&self, peer: &Peer, frame: Frame) -> Result<(), FrameRejected> {
-        let Frame {
-            kind,
-            version,
-            body,
-        } = frame;
+        let Frame { kind, version, .. } = frame;
         let from = Incarnation(peer.incarnation);
         let received = self.step(|replica, now, effects| {
-            replica.receive(now, from, kind, version, &body, effects)
+            replica.receive(now, from, kind, version, &frame.body, effects)
         });
         received.map_err(|error| {
             tracing::debug!(?peer, %error, kind, version, "refused a frame");

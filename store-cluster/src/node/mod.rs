@@ -3,7 +3,6 @@
 mod acks;
 mod driver;
 mod log;
-mod lookups;
 mod ready;
 mod start;
 mod status;

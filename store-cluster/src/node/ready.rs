@@ -4,8 +4,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::driver::{Node, ticks};
-use crate::net::{Peer, Reachability};
+use super::driver::{Node, TICK};
+use crate::net::{Peer, Reachability, ticks};
 use crate::replica::{Presence, Replica};
 use crate::state::Incarnation;
 
@@ -17,17 +17,13 @@ impl Node {
     /// Waits until this node holds everything that its peers hold, and exchanges sessions with all
     /// of them.
     pub(crate) async fn ready(&self) {
-        loop {
-            let becomes_ready = self.becomes_ready.notified();
-            if self.is_ready() {
-                return;
-            }
-            becomes_ready.await;
-        }
+        let mut is_ready = self.is_ready.subscribe();
+        // The sender is part of the node, so this cannot fail.
+        let _ = is_ready.wait_for(|it| *it && !self.is_retired()).await;
     }
 
     pub(crate) fn is_ready(&self) -> bool {
-        self.is_ready.get().is_some() && !self.is_retired()
+        *self.is_ready.borrow() && !self.is_retired()
     }
 
     pub(super) fn is_retired(&self) -> bool {
@@ -37,7 +33,7 @@ impl Node {
     /// Waits until the replica has fetched all sessions, is linked, and has caught up with the
     /// changes that did not wait for it.
     pub(super) async fn become_ready(&self) {
-        let mut ticks = ticks();
+        let mut ticks = ticks(TICK);
         let mut holds_all_since = None;
         loop {
             ticks.tick().await;
@@ -47,18 +43,16 @@ impl Node {
                 }
                 let since = *holds_all_since.get_or_insert(now.uptime);
                 let is_linked = self.has_all_links(replica) || now.uptime >= since + LINK_WAIT;
-                is_linked.then(|| replica.catch_up(now, effects))
+                is_linked.then(|| self.result_of(replica.catch_up(now, effects)))
             });
             if let Some(lookup) = lookup
-                && self.lookups.wait(lookup).await
+                && lookup.await.unwrap_or(false)
             {
                 break;
             }
         }
-        if self.is_ready.set(()).is_ok() {
-            tracing::info!(node = ?self.mesh.local.peer, "this node is ready");
-            self.becomes_ready.notify_waiters();
-        }
+        self.is_ready.send_replace(true);
+        tracing::info!(node = ?self.mesh.local.peer, "this node is ready");
     }
 
     /// Returns true if this node exchanges sessions with every node that is up or accepts

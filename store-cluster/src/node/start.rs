@@ -147,10 +147,4 @@ impl Node {
         }
         replica.cold_start(effects);
     }
-
-    /// Returns true if this node has looked for others, found none with sessions, and started an
-    /// empty cluster.
-    pub(crate) fn started_alone(&self) -> bool {
-        self.started_alone.load(Ordering::Relaxed)
-    }
 }
