@@ -16,7 +16,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadHalf, WriteHalf};
 use tokio::time::timeout;
 
-use crate::wire::MAX_FRAME;
+use crate::wire::{self, MAX_FRAME};
 
 /// The kinds of frames.
 pub(crate) mod kind {
@@ -58,19 +58,15 @@ pub(crate) struct Oversized(pub(crate) usize);
 
 /// Appends a frame of the mesh.
 pub(crate) fn append(out: &mut Vec<u8>, kind: u8, body: &[u8]) {
-    let Ok(len) = u32::try_from(body.len() + 2) else {
-        return;
-    };
-    out.extend_from_slice(&len.to_be_bytes());
-    out.extend_from_slice(&[kind, VERSION]);
-    out.extend_from_slice(body);
+    wire::append(kind, VERSION, body, out);
 }
 
 /// Takes the first frame from `buffer`, if it is complete.
 pub(crate) fn split(buffer: &mut BytesMut, max: usize) -> Result<Option<Frame>, Oversized> {
-    let Some(len) = claimed(buffer) else {
+    let Some(len) = buffer.first_chunk() else {
         return Ok(None);
     };
+    let len = usize::try_from(u32::from_be_bytes(*len)).unwrap_or(usize::MAX);
     if !(2..=max).contains(&len) {
         return Err(Oversized(len));
     }
@@ -79,17 +75,11 @@ pub(crate) fn split(buffer: &mut BytesMut, max: usize) -> Result<Option<Frame>, 
     }
     buffer.advance(4);
     let mut frame = buffer.split_to(len).freeze();
-    let (kind, version) = (frame.get_u8(), frame.get_u8());
     Ok(Some(Frame {
-        kind,
-        version,
+        kind: frame.get_u8(),
+        version: frame.get_u8(),
         body: frame,
     }))
-}
-
-fn claimed(buffer: &[u8]) -> Option<usize> {
-    let len = u32::from_be_bytes(*buffer.first_chunk()?);
-    Some(usize::try_from(len).unwrap_or(usize::MAX))
 }
 
 /// A reader of frames.

@@ -22,7 +22,7 @@ use std::time::Duration;
 use session_core::Timestamp;
 
 use super::peer::{NodeName, Peer};
-use crate::wire::Protocol;
+use crate::wire::{Protocol, Reader};
 
 const MAGIC: [u8; 4] = *b"sess";
 
@@ -127,12 +127,11 @@ impl Refusal {
     /// an empty cluster. It waits if it is told that the versions differ.
     pub(crate) fn code_for(self, level: u8) -> u8 {
         let is_known = usize::from(self.code()) < Self::ALL.len();
-        let sent = if is_known || level > 0 {
-            self
+        if is_known || level > 0 {
+            self.code()
         } else {
-            Self::Version
-        };
-        sent.code()
+            Self::Version.code()
+        }
     }
 
     pub(crate) fn from_code(code: u8) -> Self {
@@ -167,27 +166,29 @@ impl Handshake {
     }
 
     /// Decodes a handshake. Returns `None` if it is invalid.
-    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
-        let from = &mut bytes;
-        if take(from)? != MAGIC {
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let from = &mut Reader::new(bytes);
+        if from.array().ok()? != MAGIC {
             return None;
         }
-        let [lowest, highest, channel, _] = take(from)?;
+        let [lowest, highest, channel, _] = from.array().ok()?;
         let channel = match channel {
             0 => Channel::Control,
             1 => Channel::Data,
             _ => return None,
         };
-        let incarnation = u64::from_be_bytes(take(from)?);
-        let started_at = Timestamp::from_millis(u64::from_be_bytes(take(from)?));
-        let wall = Timestamp::from_millis(u64::from_be_bytes(take(from)?));
-        let sharding = take(from)?;
-        let ticket_life = Duration::from_millis(u64::from_be_bytes(take(from)?));
-        let max_skew = Duration::from_millis(u64::from_be_bytes(take(from)?));
+        let incarnation = from.fixed().ok()?;
+        let started_at = Timestamp::from_millis(from.fixed().ok()?);
+        let wall = Timestamp::from_millis(from.fixed().ok()?);
+        let terms = ClusterTerms {
+            sharding: from.array().ok()?,
+            ticket_life: Duration::from_millis(from.fixed().ok()?),
+            max_skew: Duration::from_millis(from.fixed().ok()?),
+        };
         let cluster = text(from)?.into();
         let node = NodeName::new(text(from)?)?;
         let addr = text(from)?.parse().ok()?;
-        let level = from.first().copied().unwrap_or_default();
+        let level = from.byte().unwrap_or_default();
         Some(Self {
             cluster,
             peer: Peer::new(node, incarnation, started_at, addr),
@@ -195,11 +196,7 @@ impl Handshake {
             versions: lowest..=highest,
             level,
             wall,
-            terms: ClusterTerms {
-                sharding,
-                ticket_life,
-                max_skew,
-            },
+            terms,
         })
     }
 
@@ -243,17 +240,10 @@ impl Handshake {
     }
 }
 
-fn take<const N: usize>(from: &mut &[u8]) -> Option<[u8; N]> {
-    let (taken, rest) = from.split_first_chunk()?;
-    *from = rest;
-    Some(*taken)
-}
-
-fn text<'a>(from: &mut &'a [u8]) -> Option<&'a str> {
-    let [len] = take(from)?;
-    let (taken, rest) = from.split_at_checked(len.into())?;
-    *from = rest;
-    str::from_utf8(taken).ok()
+/// Reads a text after one byte of length.
+fn text<'a>(from: &mut Reader<'a>) -> Option<&'a str> {
+    let len = from.byte().ok()?;
+    str::from_utf8(from.bytes(len.into()).ok()?).ok()
 }
 
 #[cfg(test)]

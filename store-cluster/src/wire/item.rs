@@ -1,7 +1,5 @@
 //! The encoding of items: sessions and fences.
 
-use std::time::Duration;
-
 use session_core::store::record::{
     EntryName, MAX_NAME_BYTES, Owner, SecretHash, SecretState, Slot,
 };
@@ -45,10 +43,7 @@ pub(crate) fn write_op(items: &[Item], writer: &mut Writer) {
 pub(crate) fn read_op(reader: &mut Reader<'_>) -> Result<Vec<Item>, WireError> {
     let mut items = Vec::new();
     while !reader.is_empty() {
-        let mut item = reader.run()?;
-        items.push(read_item(&mut item)?);
-        item.end()?;
-        reader.after(&item);
+        items.push(reader.run(read_item)?);
     }
     Ok(items)
 }
@@ -64,7 +59,7 @@ fn write_item(item: &Item, writer: &mut Writer) {
             writer.byte(FENCE);
             writer.text(subject.as_str());
             writer.instant(fence.until);
-            write_revokes(&fence.revokes, writer);
+            writer.versions(&fence.revokes.0);
         }
     }
 }
@@ -75,7 +70,7 @@ fn read_item(reader: &mut Reader<'_>) -> Result<Item, WireError> {
         FENCE => {
             let subject = read_subject(reader)?;
             let until = reader.instant()?;
-            let revokes = read_revokes(reader)?;
+            let revokes = Revokes(reader.versions()?);
             Ok(Item::Fence(subject, Fence { revokes, until }))
         }
         _ => Err(WireError::Invalid("an unknown kind of item")),
@@ -111,10 +106,7 @@ pub(crate) fn read_live(reader: &mut Reader<'_>) -> Result<Live, WireError> {
     let mut live = Live::empty(reader.instant()?);
     while !reader.is_empty() {
         let field = reader.byte()?;
-        let mut body = reader.run()?;
-        read_field(&mut live, field, &mut body)?;
-        body.end()?;
-        reader.after(&body);
+        reader.run(|body| read_field(&mut live, field, body))?;
     }
     live.secrets.sort();
     Ok(live)
@@ -148,7 +140,7 @@ pub(crate) fn write_live(live: &Live, writer: &mut Writer) {
         put(field::SETTLED, &|_| {});
     }
     if !live.seen.is_empty() {
-        put(field::REVOKES, &|writer| write_revokes(&live.seen, writer));
+        put(field::REVOKES, &|writer| writer.versions(&live.seen.0));
     }
     // A removed entry is sent, too: it has to win against older values.
     for (name, register) in &live.entries {
@@ -160,9 +152,7 @@ pub(crate) fn write_live(live: &Live, writer: &mut Writer) {
         });
     }
     for secret in &live.secrets.list {
-        put(field::SECRET, &|writer| {
-            write_secret(secret, writer);
-        });
+        put(field::SECRET, &|writer| write_secret(secret, writer));
     }
     let stamps = [
         (field::CLEARED, live.cleared),
@@ -186,7 +176,7 @@ fn read_field(live: &mut Live, field: u8, reader: &mut Reader<'_>) -> Result<(),
         field::DEADLINE => live.deadline = reader.instant()?,
         field::LAST_SEEN => live.last_seen = reader.instant()?,
         field::SETTLED => live.is_settled = true,
-        field::REVOKES => live.seen = read_revokes(reader)?,
+        field::REVOKES => live.seen = Revokes(reader.versions()?),
         field::CLEARED => live.cleared = reader.stamp()?,
         field::ENTRY => {
             let stamp = reader.stamp()?;
@@ -264,20 +254,11 @@ fn read_header(reader: &mut Reader<'_>) -> Result<SessionHeader, WireError> {
     } else {
         None
     };
-    let predecessor = if has(HAS_PREDECESSOR) {
-        Some(reader.id()?)
-    } else {
-        None
-    };
-    let mut duration = |is_there: bool| -> Result<Option<Duration>, WireError> {
-        if !is_there {
-            return Ok(None);
-        }
-        // Durations are encoded as instants, whose range covers every timeout.
-        Ok(Some(reader.instant()?.since(Timestamp::MIN)))
-    };
-    let idle = duration(has(HAS_IDLE))?;
-    let renewal = duration(has(HAS_RENEWAL))?;
+    let predecessor = has(HAS_PREDECESSOR).then(|| reader.id()).transpose()?;
+    // Durations are encoded as instants, whose range covers every timeout.
+    let mut duration = || reader.instant().map(|it| it.since(Timestamp::MIN));
+    let idle = has(HAS_IDLE).then(&mut duration).transpose()?;
+    let renewal = has(HAS_RENEWAL).then(duration).transpose()?;
     Ok(SessionHeader {
         stamp,
         created_at,
@@ -311,35 +292,17 @@ fn write_secret(secret: &Secret, writer: &mut Writer) {
 
 fn read_secret(reader: &mut Reader<'_>) -> Result<Secret, WireError> {
     let issued = reader.stamp()?;
-    let hash = SecretHash::from_bytes(reader.array()?);
-    let issued_at = reader.instant()?;
-    let accepted_until = reader.instant()?;
-    let standing = match reader.byte()? {
-        0 => SecretState::Unpresented,
-        1 => SecretState::Current,
-        2 => SecretState::Former,
-        3 => SecretState::Withdrawn,
-        _ => return Err(WireError::Invalid("an unknown state of a secret")),
-    };
     let slot = Slot {
-        hash,
-        issued_at,
-        accepted_until,
-        state: standing,
+        hash: SecretHash::from_bytes(reader.array()?),
+        issued_at: reader.instant()?,
+        accepted_until: reader.instant()?,
+        state: match reader.byte()? {
+            0 => SecretState::Unpresented,
+            1 => SecretState::Current,
+            2 => SecretState::Former,
+            3 => SecretState::Withdrawn,
+            _ => return Err(WireError::Invalid("an unknown state of a secret")),
+        },
     };
     Ok(Secret { issued, slot })
-}
-
-fn write_revokes(revokes: &Revokes, writer: &mut Writer) {
-    writer.len(revokes.0.len());
-    for (origin, seq) in &revokes.0 {
-        writer.incarnation(*origin);
-        writer.number(*seq);
-    }
-}
-
-fn read_revokes(reader: &mut Reader<'_>) -> Result<Revokes, WireError> {
-    let len = reader.len()?;
-    let pair = |_| Ok((reader.incarnation()?, reader.seq()?));
-    (0..len).map(pair).collect::<Result<_, _>>().map(Revokes)
 }

@@ -121,13 +121,13 @@ impl Message {
                 time,
                 is_ready,
             } => {
-                write_versions(known, writer);
+                writer.versions(known);
                 writer.number(*time);
                 writer.flag(*is_ready);
                 kind::STATUS
             }
             Self::SyncRequest { known } => {
-                write_versions(known, writer);
+                writer.versions(known);
                 kind::SYNC_REQUEST
             }
             Self::SyncData { items } => {
@@ -135,7 +135,7 @@ impl Message {
                 kind::SYNC_DATA
             }
             Self::SyncDone { known } => {
-                write_versions(known, writer);
+                writer.versions(known);
                 kind::SYNC_DONE
             }
             Self::Lookup { lookup, id } => {
@@ -171,7 +171,7 @@ impl Message {
                 first,
                 sums,
             } => {
-                write_versions(known, writer);
+                writer.versions(known);
                 writer.instant(*after);
                 writer.byte(*first);
                 // Digests are random bits, which a variable length would only make longer.
@@ -214,18 +214,18 @@ impl Message {
                 Self::Push { first, ops }
             }
             kind::STATUS => Self::Status {
-                known: read_versions(reader)?,
+                known: reader.versions()?,
                 time: reader.number()?,
                 is_ready: reader.flag()?,
             },
             kind::SYNC_REQUEST => Self::SyncRequest {
-                known: read_versions(reader)?,
+                known: reader.versions()?,
             },
             kind::SYNC_DATA => Self::SyncData {
                 items: read_op(reader)?,
             },
             kind::SYNC_DONE => Self::SyncDone {
-                known: read_versions(reader)?,
+                known: reader.versions()?,
             },
             kind::LOOKUP => Self::Lookup {
                 lookup: reader.number()?,
@@ -255,7 +255,7 @@ impl Message {
                 seq: reader.seq()?,
             },
             kind::DIGESTS => {
-                let (known, after) = (read_versions(reader)?, reader.instant()?);
+                let (known, after) = (reader.versions()?, reader.instant()?);
                 let first = reader.byte()?;
                 let mut sums = Vec::new();
                 while !reader.is_empty() {
@@ -286,24 +286,11 @@ pub(crate) fn append_push(first: u64, ops: &[&[u8]], version: u8, number: u64, o
     append(kind::PUSH, version, &writer.into_bytes(), out);
 }
 
-fn append(kind: u8, version: u8, body: &[u8], out: &mut Vec<u8>) {
+/// Appends a frame with this body.
+pub(crate) fn append(kind: u8, version: u8, body: &[u8], out: &mut Vec<u8>) {
     // Senders split their data into far smaller chunks.
     let len = u32::try_from(body.len() + 2).unwrap_or(u32::MAX);
     out.extend_from_slice(&len.to_be_bytes());
     out.extend_from_slice(&[kind, version]);
     out.extend_from_slice(body);
-}
-
-fn write_versions(versions: &VersionVector, writer: &mut Writer) {
-    writer.len(versions.len());
-    for (origin, seq) in versions {
-        writer.incarnation(*origin);
-        writer.number(*seq);
-    }
-}
-
-fn read_versions(reader: &mut Reader<'_>) -> Result<VersionVector, WireError> {
-    let len = reader.len()?;
-    let pair = |_| Ok((reader.incarnation()?, reader.seq()?));
-    (0..len).map(pair).collect()
 }

@@ -27,7 +27,7 @@ mod reader;
 mod writer;
 
 pub(crate) use self::item::{read_live, write_live, write_op};
-pub(crate) use self::message::{Message, append_push};
+pub(crate) use self::message::{Message, append, append_push};
 pub(crate) use self::reader::{Reader, WireError};
 pub(crate) use self::writer::Writer;
 

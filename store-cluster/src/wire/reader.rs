@@ -2,7 +2,7 @@
 
 use session_core::{SessionId, Timestamp};
 
-use crate::state::{Incarnation, Stamp};
+use crate::state::{Incarnation, Stamp, VersionVector};
 
 /// The greatest number of an operation. It would take 100,000 years at a million operations a
 /// second.
@@ -11,13 +11,10 @@ const MAX_SEQ: u64 = 1 << 62;
 /// The reason why a frame cannot be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WireError {
-    /// The frame ends too early.
     #[error("the frame is truncated")]
     Truncated,
-    /// The frame exceeds the maximum length.
     #[error("a frame of {0} bytes is too long")]
     TooLong(usize),
-    /// The frame contains an invalid value.
     #[error("the frame contains {0}")]
     Invalid(&'static str),
 }
@@ -42,22 +39,18 @@ impl<'a> Reader<'a> {
         self.rest.is_empty()
     }
 
-    /// Returns a reader of the next `len` bytes, which continues from the same stamp.
-    pub(crate) fn part(&mut self, len: usize) -> Result<Self, WireError> {
-        let last = self.last;
-        let rest = self.bytes(len)?;
-        Ok(Self { rest, last })
-    }
-
-    /// Returns a reader of a part that is preceded by its length.
-    pub(crate) fn run(&mut self) -> Result<Self, WireError> {
+    /// Reads the whole of a part that is preceded by its length.
+    pub(crate) fn run<T>(
+        &mut self,
+        read: impl FnOnce(&mut Self) -> Result<T, WireError>,
+    ) -> Result<T, WireError> {
         let len = self.len()?;
-        self.part(len)
-    }
-
-    /// Continues from the last stamp of a part.
-    pub(crate) const fn after(&mut self, part: &Self) {
+        let mut part = Self::new(self.bytes(len)?);
+        part.last = self.last;
+        let value = read(&mut part)?;
+        part.end()?;
         self.last = part.last;
+        Ok(value)
     }
 
     pub(crate) fn rest(&mut self) -> &'a [u8] {
@@ -65,12 +58,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn bytes(&mut self, len: usize) -> Result<&'a [u8], WireError> {
-        let (taken, rest) = self
-            .rest
-            .split_at_checked(len)
-            .ok_or(WireError::Truncated)?;
-        self.rest = rest;
-        Ok(taken)
+        self.rest.split_off(..len).ok_or(WireError::Truncated)
     }
 
     pub(crate) fn array<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
@@ -143,8 +131,10 @@ impl<'a> Reader<'a> {
         self.array().map(SessionId::from_bytes)
     }
 
-    pub(crate) fn incarnation(&mut self) -> Result<Incarnation, WireError> {
-        self.fixed().map(Incarnation)
+    pub(crate) fn versions(&mut self) -> Result<VersionVector, WireError> {
+        let len = self.len()?;
+        let pair = |_| Ok((Incarnation(self.fixed()?), self.seq()?));
+        (0..len).map(pair).collect()
     }
 
     /// Reads a stamp, whose time is encoded as the difference from the previous one.

@@ -2,7 +2,7 @@
 
 use session_core::{SessionId, Timestamp};
 
-use crate::state::{Incarnation, Stamp};
+use crate::state::{Stamp, VersionVector};
 
 /// Encodes a body, for a [`Reader`](super::Reader) to decode.
 #[derive(Debug, Default)]
@@ -59,8 +59,12 @@ impl Writer {
         self.bytes(id.as_bytes());
     }
 
-    pub(crate) fn incarnation(&mut self, incarnation: Incarnation) {
-        self.fixed(incarnation.0);
+    pub(crate) fn versions(&mut self, versions: &VersionVector) {
+        self.len(versions.len());
+        for (origin, seq) in versions {
+            self.fixed(origin.0);
+            self.number(*seq);
+        }
     }
 
     pub(crate) fn stamp(&mut self, stamp: Stamp) {
