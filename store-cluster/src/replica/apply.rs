@@ -8,8 +8,8 @@ use session_core::store::{
 use super::Replica;
 use super::clock::Now;
 use super::effect::{Effects, LookedUp, ReplicaError, Written};
-use super::row::Row;
-use crate::state::{Item, LastChange, Live, Register, Revokes, Secret, SessionHeader, Stamp};
+use super::row::{Row, registers_of};
+use crate::state::{Item, LastChange, Live, Register, Revokes, Stamp};
 
 /// The maximum number of removed entries of a session whose names are kept.
 const MAX_REMOVED: usize = 4096;
@@ -82,38 +82,13 @@ impl Replica {
 impl Live {
     /// The registers of a new session with this record.
     pub(super) fn new(record: &Record, stamp: Stamp, seen: Revokes) -> Self {
-        let header = record.header();
-        let mut live = Self::empty(header.deadline);
-        live.deadline = header.deadline;
-        live.last_seen = header.last_seen_at;
+        let mut live = registers_of(record, stamp, || stamp);
         live.seen = seen;
-        live.secrets.list = header
-            .slots
-            .iter()
-            .map(|slot| Secret {
-                issued: stamp,
-                slot: *slot,
-            })
-            .collect();
-        for (name, value) in record.entries() {
-            if let Ok(name) = name.parse() {
-                let value = Some(value.into());
-                live.entries.insert(name, Register { stamp, value });
-            }
-        }
         live.change = LastChange {
             stamp,
-            revision: header.revision.to_u64(),
+            revision: record.revision().to_u64(),
             content: live.content(),
         };
-        live.header = Some(SessionHeader {
-            stamp,
-            created_at: header.created_at,
-            idle: header.idle,
-            renewal: header.renewal,
-            owner: header.owner,
-            predecessor: header.predecessor,
-        });
         live
     }
 

@@ -89,7 +89,7 @@ impl Replica {
         let Some((newest, packed)) = newest else {
             return Vec::new();
         };
-        let Some(SignInLimit { max, .. }) = packed.unpack().limit() else {
+        let Some(max) = packed.unpack().limit() else {
             return Vec::new();
         };
         // Those that had expired by the clock of its sign-in did not count.

@@ -176,40 +176,11 @@ impl Packed {
 
     pub(crate) fn unpack(&self) -> Live {
         // The stamps are in the order in which `new` has written them.
-        let header = self.record.header();
         let (stamps, rest) = self.extra();
         let mut stamps = stamps.into_iter();
         let mut next = || stamps.next().unwrap_or_default();
-        let mut live = Live::empty(header.deadline);
-        live.deadline = header.deadline;
-        live.last_seen = header.last_seen_at;
-        live.header = Some(SessionHeader {
-            stamp: next(),
-            created_at: header.created_at,
-            idle: header.idle,
-            renewal: header.renewal,
-            owner: header.owner,
-            predecessor: header.predecessor,
-        });
-        let changed = next();
-        live.secrets.list = header
-            .slots
-            .iter()
-            .map(|slot| Secret {
-                issued: next(),
-                slot: *slot,
-            })
-            .collect();
-        for (name, value) in self.record.entries() {
-            let register = Register {
-                stamp: next(),
-                value: Some(value.into()),
-            };
-            // The names in a record are valid.
-            if let Ok(name) = name.parse() {
-                live.entries.insert(name, register);
-            }
-        }
+        let (created, changed) = (next(), next());
+        let mut live = registers_of(&self.record, created, next);
         // Whatever a record cannot hold is stored as a part, and merged like one.
         if !rest.is_empty()
             && let Ok(rest) = read_live(&mut Reader::new(rest))
@@ -221,7 +192,7 @@ impl Packed {
         if live.change == LastChange::default() {
             live.change = LastChange {
                 stamp: changed,
-                revision: header.revision.to_u64(),
+                revision: self.record.revision().to_u64(),
                 content: live.content(),
             };
         }
@@ -245,6 +216,39 @@ impl Packed {
         };
         self.record.as_bytes().len() + extra
     }
+}
+
+/// Returns the registers that a record holds. `next` gives the stamp of each secret, then of each
+/// entry.
+pub(super) fn registers_of(
+    record: &Record,
+    created: Stamp,
+    mut next: impl FnMut() -> Stamp,
+) -> Live {
+    let header = record.header();
+    let mut live = Live::empty(header.deadline);
+    live.deadline = header.deadline;
+    live.last_seen = header.last_seen_at;
+    live.header = Some(SessionHeader {
+        stamp: created,
+        created_at: header.created_at,
+        idle: header.idle,
+        renewal: header.renewal,
+        owner: header.owner,
+        predecessor: header.predecessor,
+    });
+    for slot in record.slots() {
+        let issued = next();
+        live.secrets.list.push(Secret { issued, slot });
+    }
+    for (name, value) in record.entries() {
+        let (stamp, value) = (next(), Some(value.into()));
+        // The names in a record are valid.
+        if let Ok(name) = name.parse() {
+            live.entries.insert(name, Register { stamp, value });
+        }
+    }
+    live
 }
 
 /// Encodes the registers of `live` that its record cannot hold. Empty if there are none.

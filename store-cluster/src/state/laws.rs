@@ -119,9 +119,16 @@ fn state() -> impl Strategy<Value = State> {
 }
 
 fn merged(left: &State, right: &State) -> State {
-    let mut merged = left.clone();
-    merged.merge(right);
-    merged
+    match (left.clone(), right.clone()) {
+        (State::Live(mut left), State::Live(right)) => {
+            left.merge(&right);
+            State::Live(left)
+        }
+        (State::Dead(left), State::Dead(right)) => State::Dead(left.merged(right)),
+        (State::Dead(dead), live) | (live, State::Dead(dead)) => {
+            State::Dead(dead.merged(Dead::until(live.until())))
+        }
+    }
 }
 
 proptest! {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use session_core::LimitPolicy;
@@ -125,26 +126,6 @@ impl Dead {
 }
 
 impl State {
-    /// Returns the end that this state contributes when it is merged with an ended session.
-    #[cfg(test)]
-    const fn end(&self) -> Dead {
-        match self {
-            Self::Dead(dead) => *dead,
-            Self::Live(live) => Dead::until(live.until),
-        }
-    }
-
-    #[cfg(test)]
-    pub(crate) fn merge(&mut self, other: &Self) {
-        match (&mut *self, other) {
-            (Self::Dead(dead), other) => *dead = dead.merged(other.end()),
-            (Self::Live(live), Self::Dead(dead)) => {
-                *self = Self::Dead(dead.merged(Dead::until(live.until)));
-            }
-            (Self::Live(live), Self::Live(other)) => live.merge(other),
-        }
-    }
-
     pub(crate) const fn until(&self) -> Timestamp {
         match self {
             Self::Dead(dead) => dead.until,
@@ -186,12 +167,8 @@ impl Live {
         self.seen.merge(&other.seen);
         self.cleared = self.cleared.max(other.cleared);
         for (name, register) in &other.entries {
-            match self.entries.get_mut(name) {
-                Some(known) if *known < *register => known.clone_from(register),
-                Some(_) => {}
-                None => {
-                    self.entries.insert(name.clone(), register.clone());
-                }
+            if self.entries.get(name).is_none_or(|known| known < register) {
+                self.entries.insert(name.clone(), register.clone());
             }
         }
         let cleared = self.cleared;
@@ -304,20 +281,12 @@ impl Live {
             .max(self.secrets.latest())
     }
 
-    /// Returns the limit under which the session was signed in.
-    pub(crate) fn limit(&self) -> Option<SignInLimit> {
-        let [a, b, c, d, policy] = **self.opaque.get(&LIMIT)? else {
+    /// Returns the maximum number of sessions under which this one was signed in.
+    pub(crate) fn limit(&self) -> Option<NonZeroUsize> {
+        let [a, b, c, d, _policy] = **self.opaque.get(&LIMIT)? else {
             return None;
         };
-        let max = usize::try_from(u32::from_be_bytes([a, b, c, d])).ok()?;
-        Some(SignInLimit {
-            max: std::num::NonZeroUsize::new(max)?,
-            policy: if policy == 0 {
-                LimitPolicy::EndOldest
-            } else {
-                LimitPolicy::Refuse
-            },
-        })
+        NonZeroUsize::new(usize::try_from(u32::from_be_bytes([a, b, c, d])).ok()?)
     }
 
     pub(crate) fn set_limit(&mut self, limit: SignInLimit) {
