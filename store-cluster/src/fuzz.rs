@@ -83,7 +83,7 @@ pub fn replica(input: &[u8]) {
     };
     let (peer, effects) = (Incarnation(2), &mut Effects::new());
     let mut node = Replica::new(ReplicaOptions::new(Incarnation(1)));
-    node.cold_start(effects);
+    node.become_ready(effects);
     node.linked(peer, Protocol::OURS, effects);
     // Fixed, simple ids, so that the fuzzer can find frames that refer to these sessions.
     let [lives, ended] = [1, 2].map(|number| SessionId::from_bytes([number; 16]));

@@ -145,6 +145,6 @@ impl Node {
         if self.seeds.may_grow() && self.start.expected.is_none() {
             replica.unsure_until = now.uptime + UNSURE;
         }
-        replica.cold_start(effects);
+        replica.become_ready(effects);
     }
 }

@@ -1,9 +1,7 @@
 //! Applying a change: the contract decides on the record, and the registers that the change touches
 //! become an operation.
 
-use session_core::store::{
-    ApplyOutcome, Change, LoadOutcome, Record, Refusal, SessionId, Timestamp,
-};
+use session_core::store::{ApplyOutcome, Change, LoadOutcome, Record, Refusal, SessionId};
 
 use super::Replica;
 use super::clock::Now;
@@ -42,7 +40,10 @@ impl Replica {
         // There are many touches, and only the last counts: they are replicated together.
         if change.is_pure_touch() {
             if record.last_seen_at() > previous.last_seen_at() {
-                self.touch(now, id, record.last_seen_at(), effects);
+                let mut part = Live::empty(previous.deadline());
+                part.last_seen = record.last_seen_at();
+                self.touched.insert(id, part.last_seen);
+                self.merge(now, None, Item::live(id, part), effects);
             }
             let outcome = ApplyOutcome::Applied { previous, record };
             return Ok(Written::nothing(outcome));
@@ -64,18 +65,6 @@ impl Replica {
         let record = self.committed(id)?;
         let outcome = ApplyOutcome::Applied { previous, record };
         Ok(Written::as_op(outcome, seq))
-    }
-
-    /// Updates the last use on this node at once. Other nodes receive it with the next batch of
-    /// touches.
-    fn touch(&mut self, now: Now, id: SessionId, at: Timestamp, effects: &mut Effects) {
-        let Some(record) = self.table.record(id) else {
-            return;
-        };
-        let mut part = Live::empty(record.deadline());
-        part.last_seen = at;
-        self.touched.insert(id, at);
-        self.merge(now, None, Item::live(id, part), effects);
     }
 }
 

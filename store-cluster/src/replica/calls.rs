@@ -127,8 +127,7 @@ impl Replica {
         };
         let is_free = is_over && self.members.is_empty() && self.gone.is_empty();
         if is_free {
-            self.table.remove(id);
-            self.touched.remove(&id);
+            self.remove(id);
         }
         !is_free
     }

@@ -5,7 +5,7 @@ use session_core::store::SessionId;
 
 use super::Replica;
 use super::clock::Now;
-use super::effect::Effects;
+use super::effect::{Effect, Effects};
 use super::log::Key;
 use crate::state::{Item, Live};
 use crate::wire::{Writer, write_op};
@@ -31,15 +31,13 @@ impl Replica {
         let mut writer = Writer::default();
         write_op(&items, &mut writer);
         self.ring.push(Bytes::from(writer.into_bytes()));
-        for item in &items {
-            self.logs.record(me, seq, Key::of(item));
-        }
         self.known.insert(me, seq);
         let mut ended = Vec::new();
         for item in items {
+            self.logs.record(me, seq, Key::of(&item));
             ended.extend(self.merge(now, None, item, effects));
         }
-        self.wake_all(effects);
+        effects.extend(self.links().map(|(peer, _)| Effect::Wake(peer)));
         (seq, ended)
     }
 

@@ -189,8 +189,7 @@ impl Replica {
     }
 
     pub(super) fn status(&mut self, now: Now) -> Message {
-        let known = self.known.clone();
-        self.status_of(now, known)
+        self.status_of(now, self.known.clone())
     }
 
     /// Returns the status without the operations of third nodes, whose number grows with every
@@ -198,8 +197,7 @@ impl Replica {
     fn ack(&mut self, now: Now, peer: Incarnation) -> Message {
         let both = [self.me(), peer].into_iter();
         let known = both.filter_map(|origin| Some((origin, *self.known.get(&origin)?)));
-        let known = known.collect();
-        self.status_of(now, known)
+        self.status_of(now, known.collect())
     }
 
     fn status_of(&mut self, now: Now, known: VersionVector) -> Message {

@@ -60,7 +60,7 @@ impl Replica {
         }
     }
 
-    fn remove(&mut self, id: SessionId) {
+    pub(super) fn remove(&mut self, id: SessionId) {
         self.touched.remove(&id);
         self.table.remove(id);
     }
@@ -104,11 +104,9 @@ impl Replica {
 
     /// Returns true if three quarters of the capacity are used.
     pub(crate) fn is_nearly_full(&self) -> bool {
-        let Usage {
-            sessions, bytes, ..
-        } = self.usage();
+        let used = self.usage();
         let of = |max: usize| max - max / 4;
-        sessions >= of(self.options.max_sessions) || bytes >= of(self.options.max_bytes)
+        used.sessions >= of(self.options.max_sessions) || used.bytes >= of(self.options.max_bytes)
     }
 
     /// Visitors' sessions may use four fifths of the capacity, so that they cannot prevent

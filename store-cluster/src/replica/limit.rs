@@ -24,7 +24,6 @@ use session_core::store::{
 use super::Replica;
 use super::clock::Now;
 use super::effect::{Effect, Effects};
-use super::link::Link;
 use super::row::{Packed, Row};
 use crate::state::Dead;
 
@@ -67,8 +66,7 @@ impl Replica {
                 continue;
             }
             // A sync is in no order: the rest of it may end one of the sessions.
-            let mut links = self.members.values().filter_map(|it| it.link.as_ref());
-            if !self.is_ready || links.any(Link::is_receiving_sync) {
+            if !self.is_ready || self.links().any(|(_, link)| link.is_receiving_sync()) {
                 self.arrived.insert(subject);
                 continue;
             }

@@ -21,9 +21,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 impl Replica {
     /// Returns an error unless this node can answer now that a session does not exist.
     pub(crate) fn check_certain(&self, now: Now, looked_up: LookedUp) -> Result<(), ReplicaError> {
-        if !self.is_ready {
-            return Err(ReplicaError::Unavailable);
-        }
+        self.check_ready()?;
         let is_alone = self.members.is_empty();
         match looked_up {
             LookedUp::No if !is_alone => Err(ReplicaError::Uncertain),
@@ -44,9 +42,7 @@ impl Replica {
         id: SessionId,
         effects: &mut Effects,
     ) -> Result<LookupId, ReplicaError> {
-        if !self.is_ready {
-            return Err(ReplicaError::Unavailable);
-        }
+        self.check_ready()?;
         if !self.lookups.take_tokens(now) {
             return Err(ReplicaError::Uncertain);
         }
@@ -83,10 +79,8 @@ impl Replica {
         // A peer must know that this node is ready before it answers. What it does later waits for
         // this node.
         let status = self.status(now);
-        for member in self.members.values_mut() {
-            if let Some(link) = &mut member.link {
-                link.send(status.clone());
-            }
+        for (_, link) in self.links() {
+            link.send(status.clone());
         }
         let request = |LookupId(lookup)| Message::HeadRequest { lookup };
         self.query_peers(until, is_certain, request, effects)
@@ -102,12 +96,10 @@ impl Replica {
     ) -> LookupId {
         let lookup = self.lookups.next_id();
         let mut peers = BTreeSet::new();
-        for (peer, member) in &mut self.members {
-            if let Some(link) = &mut member.link {
-                link.send(request(lookup));
-                peers.insert(*peer);
-                effects.push(Effect::Wake(*peer));
-            }
+        for (peer, link) in self.links() {
+            link.send(request(lookup));
+            peers.insert(peer);
+            effects.push(Effect::Wake(peer));
         }
         if peers.is_empty() {
             effects.push(Effect::LookupDone {

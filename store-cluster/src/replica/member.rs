@@ -7,9 +7,10 @@ use super::link::Link;
 use crate::state::VersionVector;
 
 /// The state of a peer according to the membership protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Presence {
     /// The peer answers.
+    #[default]
     Up,
     /// The peer does not answer. It may return with sessions that nobody else has.
     Down,
@@ -19,7 +20,7 @@ pub(crate) enum Presence {
 }
 
 /// A peer that may hold sessions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Member {
     pub(crate) presence: Presence,
     pub(crate) link: Option<Link>,
@@ -36,19 +37,6 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    pub(crate) fn new() -> Self {
-        Self {
-            presence: Presence::Up,
-            link: None,
-            sent: 0,
-            received: 0,
-            acked: VersionVector::new(),
-            is_ready: false,
-            reports: Reports::default(),
-            differed: BTreeSet::new(),
-        }
-    }
-
     /// Returns true if the peer has said that it is still fetching sessions. It acknowledges
     /// nothing before it has all of them.
     pub(crate) fn is_fetching(&self) -> bool {
@@ -89,7 +77,7 @@ impl Reports {
 #[derive(Debug, Default)]
 pub(crate) struct Stability {
     waiting: VecDeque<(Duration, u64)>,
-    settled: u64,
+    pub(crate) settled: u64,
 }
 
 impl Stability {
@@ -104,9 +92,5 @@ impl Stability {
         {
             self.settled = self.settled.max(time);
         }
-    }
-
-    pub(crate) const fn settled(&self) -> u64 {
-        self.settled
     }
 }

@@ -63,6 +63,11 @@ pub(crate) use self::options::BUCKETS;
 pub(crate) use self::options::ReplicaOptions;
 pub use self::table::Usage;
 
+/// The interval at which nodes exchange their version vectors.
+const GOSSIP_EVERY: Duration = Duration::from_millis(500);
+/// The interval at which touches are replicated.
+const TOUCHES_EVERY: Duration = Duration::from_secs(1);
+
 /// The sessions of one node, and its knowledge about the others.
 #[derive(Debug)]
 pub(crate) struct Replica {
@@ -123,7 +128,7 @@ impl Replica {
             gone: BTreeSet::new(),
             own_reports: Reports::default(),
             stability: Stability::default(),
-            lookups: Lookups::new(options.lookups_per_second),
+            lookups: Lookups::default(),
             is_ready: false,
             unsure_until: Duration::ZERO,
             timers: Timers::default(),
@@ -152,20 +157,13 @@ impl Replica {
         peer == self.me() || self.gone.contains(&peer)
     }
 
-    /// Makes the replica ready although it has learned from nobody: no other node holds any
-    /// session.
-    pub(crate) fn cold_start(&mut self, effects: &mut Effects) {
-        self.become_ready(effects);
-    }
-
-    pub(super) fn become_ready(&mut self, effects: &mut Effects) {
+    /// Makes the replica ready: it has fetched all sessions, or no other node holds any.
+    pub(crate) fn become_ready(&mut self, effects: &mut Effects) {
         if !self.is_ready {
             self.is_ready = true;
-            for (peer, member) in &mut self.members {
-                if let Some(link) = &mut member.link {
-                    link.status_due = true;
-                    effects.push(Effect::Wake(*peer));
-                }
+            for (peer, link) in self.links() {
+                link.status_due = true;
+                effects.push(Effect::Wake(peer));
             }
         }
     }
@@ -175,7 +173,7 @@ impl Replica {
         if self.refuses(peer) {
             return;
         }
-        let member = self.members.entry(peer).or_insert_with(Member::new);
+        let member = self.members.entry(peer).or_default();
         member.presence = Presence::Up;
         member.link = Some(Link::new(protocol));
         effects.push(Effect::MembersChanged);
@@ -208,8 +206,7 @@ impl Replica {
             self.gone.insert(peer);
             return;
         }
-        let member = self.members.entry(peer).or_insert_with(Member::new);
-        member.presence = presence;
+        self.members.entry(peer).or_default().presence = presence;
     }
 
     /// Does the periodic work. To be called about every 50 ms.
@@ -217,11 +214,11 @@ impl Replica {
         self.lookups.tick(now, effects);
         self.enforce_limits(now, effects);
         self.collect_garbage(now);
-        if now.uptime >= self.timers.touches + self.options.touches_every {
+        if now.uptime >= self.timers.touches + TOUCHES_EVERY {
             self.timers.touches = now.uptime;
             self.replicate_touches(now, effects);
         }
-        if now.uptime >= self.timers.gossip + self.options.gossip_every {
+        if now.uptime >= self.timers.gossip + GOSSIP_EVERY {
             self.timers.gossip = now.uptime;
             self.update_stability(now);
             self.gossip(now, effects);
@@ -233,14 +230,11 @@ impl Replica {
     }
 
     /// Returns the linked peer whose turn it is.
-    pub(super) fn next_peer(&self) -> Option<Incarnation> {
-        let linked = || {
-            let members = self.members.iter();
-            members.filter_map(|(peer, member)| member.link.as_ref().map(|_| *peer))
-        };
-        linked()
-            .find(|peer| self.timers.last_peer.is_none_or(|last| *peer > last))
-            .or_else(|| linked().next())
+    pub(super) fn next_peer(&mut self) -> Option<Incarnation> {
+        let last = self.timers.last_peer;
+        let mut peers = self.links().map(|(peer, _)| peer).peekable();
+        let first = peers.peek().copied();
+        peers.find(|peer| Some(*peer) > last).or(first)
     }
 
     /// Finds the time up to which all operations have reached every node, and drops everything that
@@ -297,15 +291,13 @@ impl Replica {
         if self.members.is_empty() && self.is_ready {
             u64::MAX
         } else {
-            self.stability.settled()
+            self.stability.settled
         }
     }
 
     /// Queues a message for a peer, unless its link has closed.
     pub(super) fn send(&mut self, peer: Incarnation, message: Message, effects: &mut Effects) {
-        if let Some(member) = self.members.get_mut(&peer)
-            && let Some(link) = &mut member.link
-        {
+        if let Some(link) = self.link(peer) {
             link.send(message);
             effects.push(Effect::Wake(peer));
         }
@@ -313,19 +305,18 @@ impl Replica {
 
     /// Sends a peer this node's status with the next frames.
     pub(super) fn send_status(&mut self, peer: Incarnation, effects: &mut Effects) {
-        if let Some(member) = self.members.get_mut(&peer)
-            && let Some(link) = &mut member.link
-        {
+        if let Some(link) = self.link(peer) {
             link.status_due = true;
             effects.push(Effect::Wake(peer));
         }
     }
 
-    pub(super) fn wake_all(&self, effects: &mut Effects) {
-        let linked = self
-            .members
-            .iter()
-            .filter(|(_, member)| member.link.is_some());
-        effects.extend(linked.map(|(peer, _)| Effect::Wake(*peer)));
+    fn link(&mut self, peer: Incarnation) -> Option<&mut Link> {
+        self.members.get_mut(&peer)?.link.as_mut()
+    }
+
+    fn links(&mut self) -> impl Iterator<Item = (Incarnation, &mut Link)> {
+        let members = self.members.iter_mut();
+        members.filter_map(|(peer, member)| Some((*peer, member.link.as_mut()?)))
     }
 }

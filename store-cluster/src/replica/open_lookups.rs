@@ -8,13 +8,12 @@ use super::effect::{Effect, Effects, LookupId};
 use crate::state::{Incarnation, VersionVector};
 
 /// The lookups in progress, and a token bucket that limits them.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Lookups {
     last: u64,
     pending: BTreeMap<LookupId, Pending>,
-    per_second: u32,
-    /// The tokens that are left. One second refills the bucket.
-    tokens: u64,
+    /// The tokens that are missing from the bucket. One second refills it.
+    spent: u128,
     refilled_at: Duration,
 }
 
@@ -28,33 +27,21 @@ struct Pending {
 }
 
 /// The size of the bucket, one token for each microsecond.
-const FULL: u64 = 1_000_000;
+const FULL: u128 = 1_000_000;
+/// The tokens for one lookup: at most 10,000 are made in a second, and at once.
+const PRICE: u128 = FULL / 10_000;
 
 impl Lookups {
-    pub(crate) const fn new(per_second: u32) -> Self {
-        Self {
-            last: 0,
-            pending: BTreeMap::new(),
-            per_second,
-            tokens: FULL,
-            refilled_at: Duration::ZERO,
-        }
-    }
-
     /// Takes the tokens for one lookup. Returns false if too few are left.
     pub(crate) fn take_tokens(&mut self, now: Now) -> bool {
         let gained = now.uptime.saturating_sub(self.refilled_at).as_micros();
-        let gained = u64::try_from(gained).unwrap_or(u64::MAX);
-        self.tokens = self.tokens.saturating_add(gained).min(FULL);
+        self.spent = self.spent.saturating_sub(gained);
         self.refilled_at = now.uptime;
-        let price = FULL / u64::from(self.per_second.max(1));
-        match self.tokens.checked_sub(price) {
-            Some(left) => {
-                self.tokens = left;
-                true
-            }
-            None => false,
+        if self.spent + PRICE > FULL {
+            return false;
         }
+        self.spent += PRICE;
+        true
     }
 
     pub(crate) const fn next_id(&mut self) -> LookupId {

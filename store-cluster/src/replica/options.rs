@@ -33,14 +33,8 @@ pub(crate) struct ReplicaOptions {
     pub(crate) log_len: usize,
     /// The maximum number of sessions in one frame of a sync.
     pub(crate) chunk_items: usize,
-    /// The interval at which nodes exchange their version vectors.
-    pub(crate) gossip_every: Duration,
-    /// The interval at which touches are replicated.
-    pub(crate) touches_every: Duration,
     /// The timeout of a lookup.
     pub(crate) lookup_timeout: Duration,
-    /// The maximum number of lookups in a second, and at once.
-    pub(crate) lookups_per_second: u32,
     /// The time between the last acknowledgement of an end and the removal of its tombstone.
     pub(crate) settle: Duration,
     /// The interval at which nodes compare digests of their sessions.
@@ -63,10 +57,7 @@ impl ReplicaOptions {
             ring_bytes: 32 << 20,
             log_len: 1 << 20,
             chunk_items: 256,
-            gossip_every: Duration::from_millis(500),
-            touches_every: Duration::from_secs(1),
             lookup_timeout: Duration::from_millis(250),
-            lookups_per_second: 10_000,
             settle: Duration::from_secs(60),
             // All buckets within ten minutes. With a million sessions, one takes a few
             // milliseconds.

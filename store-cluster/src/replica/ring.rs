@@ -53,11 +53,6 @@ impl Ring {
         let skip = usize::try_from(seq.checked_sub(self.first)?).ok()?;
         Some(self.ops.iter().skip(skip))
     }
-
-    #[cfg(test)]
-    const fn bytes(&self) -> usize {
-        self.bytes
-    }
 }
 
 #[cfg(test)]
@@ -74,7 +69,7 @@ mod tests {
         assert_eq!(ring.from(3).unwrap().count(), 2);
         assert_eq!(ring.from(5).unwrap().count(), 0);
         ring.drop_until(3);
-        assert_eq!(ring.bytes(), 4);
+        assert_eq!(ring.bytes, 4);
         assert!(ring.from(3).is_none());
     }
 }

@@ -84,10 +84,8 @@ impl Replica {
             if seq <= known {
                 continue;
             }
-            for item in &op {
-                self.logs.record(peer, seq, Key::of(item));
-            }
             for item in op {
+                self.logs.record(peer, seq, Key::of(&item));
                 self.merge(now, Some(peer), item, effects);
             }
             self.known.insert(peer, seq);
@@ -99,7 +97,7 @@ impl Replica {
             self.enforce_limits(now, effects);
         }
         self.lookups.reached(&self.known, effects);
-        if let Some(link) = self.members.get_mut(&peer).and_then(|it| it.link.as_mut()) {
+        if let Some(link) = self.link(peer) {
             link.ack_due = true;
             effects.push(Effect::Wake(peer));
         }
@@ -162,7 +160,7 @@ impl Replica {
         effects: &mut Effects,
     ) {
         let scan = self.scan_since(&known);
-        let Some(link) = self.members.get_mut(&peer).and_then(|it| it.link.as_mut()) else {
+        let Some(link) = self.link(peer) else {
             return;
         };
         if link.scan.is_some() {
@@ -184,8 +182,7 @@ impl Replica {
         items: Vec<Item>,
         effects: &mut Effects,
     ) {
-        let link = self.members.get_mut(&peer).and_then(|it| it.link.as_mut());
-        if let Some(link) = link {
+        if let Some(link) = self.link(peer) {
             if link.sync_requested_at.is_some() {
                 link.sync_requested_at = Some(now.uptime);
             }

@@ -73,10 +73,10 @@ impl Table {
         self.usage = self.usage.replaced(old, new);
     }
 
-    pub(crate) fn remove(&mut self, id: SessionId) -> Option<Row> {
-        let row = self.rows.remove(id)?;
-        self.usage = self.usage.replaced(Usage::of(&row), Usage::default());
-        Some(row)
+    pub(crate) fn remove(&mut self, id: SessionId) {
+        if let Some(row) = self.rows.remove(id) {
+            self.usage = self.usage.replaced(Usage::of(&row), Usage::default());
+        }
     }
 
     pub(crate) const fn usage(&self) -> Usage {

@@ -152,7 +152,7 @@ impl World {
                 readiness: Readiness::Ready,
             });
             world.at(index as u64 * 7, Event::Tick(index));
-            world.act(index, |replica, _, effects| replica.cold_start(effects));
+            world.act(index, |replica, _, effects| replica.become_ready(effects));
         }
         for a in 0..plan.size {
             for b in 0..a {

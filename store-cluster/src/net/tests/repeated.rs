@@ -37,7 +37,7 @@ impl Member {
         })
         .await;
         let mut replica = Replica::new(ReplicaOptions::new(Incarnation(node.incarnation())));
-        replica.cold_start(&mut Effects::new());
+        replica.become_ready(&mut Effects::new());
         node.mesh.set_addrs(&[store.address()].into(), |_| true);
         Self {
             peer: Incarnation(theirs.peer.incarnation),

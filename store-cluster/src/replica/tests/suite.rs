@@ -83,7 +83,7 @@ fn single(
         max_sessions,
         ..ReplicaOptions::new(Incarnation(1))
     });
-    replica.cold_start(&mut Effects::new());
+    replica.become_ready(&mut Effects::new());
     let host = Single {
         clock: clock.clone(),
         replica: Arc::new(Mutex::new(replica)),

@@ -18,7 +18,7 @@ pub(super) const NOW: Now = Now {
 /// Creates a replica without peers, which is ready.
 pub(super) fn replica(name: u64) -> Replica {
     let mut replica = Replica::new(ReplicaOptions::new(Incarnation(name)));
-    replica.cold_start(&mut Effects::new());
+    replica.become_ready(&mut Effects::new());
     replica
 }
 
