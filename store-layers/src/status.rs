@@ -51,7 +51,7 @@ impl<New: SessionStore, Old: SessionStore> Status for Draining<New, Old> {
 #[async_trait]
 impl<S: SessionStore> Status for Cached<S> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
-        let mut status = one(self.source()).await?;
+        let mut status = one(&self.tier.source).await?;
         let usage = self.usage();
         let lease = "1 if the cache may answer from memory";
         status.figures.extend([

@@ -27,7 +27,7 @@ pub(crate) struct CallStart {
 pub(crate) struct Copies {
     held: Cache<SessionId, Snapshot>,
     invalidations: Invalidations,
-    max_age: Duration,
+    pub(crate) max_age: Duration,
 }
 
 /// The approximate number of bytes of a copy besides its subject and its entries.
@@ -52,10 +52,6 @@ impl Copies {
             invalidations: Invalidations::new(),
             max_age,
         }
-    }
-
-    pub(crate) const fn max_age(&self) -> Duration {
-        self.max_age
     }
 
     /// Begins a load.

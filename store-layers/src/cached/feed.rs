@@ -55,7 +55,7 @@ fn drop_all<S>(tier: &Tier<S>) {
 
 /// Sends a nonce every third of the bound. One that hangs does not delay the next.
 async fn send_nonces<S: SessionStore>(tier: Arc<Tier<S>>) {
-    let bound = tier.lease.bound();
+    let bound = tier.lease.bound;
     let mut ticks = interval((bound / NONCES).max(Duration::from_millis(1)));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut sending = JoinSet::new();

@@ -18,7 +18,7 @@ const MAX_PENDING: usize = 16;
 /// acknowledged before that time has been received, and every later one is younger than the bound.
 #[derive(Debug)]
 pub(crate) struct Lease {
-    bound: Duration,
+    pub(crate) bound: Duration,
     /// The end of the lease by each clock, in microseconds and in milliseconds. A reader may see
     /// the old value of one and the new value of the other, which is harmless.
     steady: AtomicU64,
@@ -34,10 +34,6 @@ impl Lease {
             time: AtomicU64::new(0),
             pending: Mutex::default(),
         }
-    }
-
-    pub(crate) const fn bound(&self) -> Duration {
-        self.bound
     }
 
     /// Returns whether copies may be used now.

@@ -66,11 +66,3 @@ impl Drop for Loader {
         }
     }
 }
-
-/// Sends a result to all callers that wait for it.
-pub(crate) fn send_to_all(callers: Vec<Sender<LoadResult>>, result: &LoadResult) {
-    for sender in callers {
-        // Fails only if the caller is gone.
-        let _ = sender.send(result.clone());
-    }
-}

@@ -11,7 +11,6 @@ use super::feed::follow;
 use super::lease::Lease;
 use super::store::Cached;
 use super::tier::Tier;
-use super::time::SteadyClock;
 
 /// Configures a [`Cached`].
 ///
@@ -44,10 +43,16 @@ pub struct CachedBuilder<S> {
 /// The shortest possible bound.
 const SHORTEST: Duration = Duration::from_millis(30);
 
-impl<S: SessionStore> CachedBuilder<S> {
-    pub(crate) fn new(source: S, bound: Duration) -> Self {
+impl<S: SessionStore> Cached<S> {
+    /// Configures a cache in front of `source`.
+    ///
+    /// `bound` is the longest time for which a session that ended on another server may still seem
+    /// live: usually some seconds, and at least 30 ms. Each server publishes three small messages
+    /// within that time. If the feed takes longer than two thirds of the bound, the cache reads
+    /// from the source instead.
+    pub fn builder(source: S, bound: Duration) -> CachedBuilder<S> {
         let bound = bound.max(SHORTEST);
-        Self {
+        CachedBuilder {
             source,
             bound,
             max_age: bound,
@@ -55,7 +60,9 @@ impl<S: SessionStore> CachedBuilder<S> {
             max_bytes: 256 << 20,
         }
     }
+}
 
+impl<S: SessionStore> CachedBuilder<S> {
     /// Sets the longest time for which a copy is used, counted from the beginning of its load. The
     /// default is the bound.
     ///
@@ -69,19 +76,15 @@ impl<S: SessionStore> CachedBuilder<S> {
     /// Limits the number of copies, 100,000 by default. Choose the number of sessions that are in
     /// use within the bound. If there are more, some copies are dropped and have to be loaded
     /// again.
-    pub fn max_copies(self, max: usize) -> Self {
-        Self {
-            max_copies: max,
-            ..self
-        }
+    pub fn max_copies(mut self, max: usize) -> Self {
+        self.max_copies = max;
+        self
     }
 
     /// Limits the memory of the copies, 256 MiB by default.
-    pub fn max_bytes(self, max: usize) -> Self {
-        Self {
-            max_bytes: max,
-            ..self
-        }
+    pub fn max_bytes(mut self, max: usize) -> Self {
+        self.max_bytes = max;
+        self
     }
 
     /// Starts the cache. It answers from memory once the first nonce has come back.
@@ -98,14 +101,9 @@ impl<S: SessionStore> CachedBuilder<S> {
         if self.source.abilities().watch.is_none() {
             return Err(refused("a cache needs a store with a feed (Watch)"));
         }
-        let clock = self.source.facts().clock.local();
-        let tier = Arc::new(Tier::new(
-            self.source,
-            SteadyClock::new(clock),
-            Lease::new(self.bound),
-            Copies::new(self.max_copies, self.max_bytes, self.max_age),
-        ));
-        let tasks = follow(Arc::clone(&tier));
-        Ok(Cached::over(tier, tasks))
+        let copies = Copies::new(self.max_copies, self.max_bytes, self.max_age);
+        let tier = Arc::new(Tier::new(self.source, Lease::new(self.bound), copies));
+        let tasks = Arc::new(follow(Arc::clone(&tier)));
+        Ok(Cached { tier, tasks })
     }
 }

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use session_core::store::runtime::Daemon;
@@ -12,7 +11,6 @@ use session_core::store::{
     Ticket,
 };
 
-use super::options::CachedBuilder;
 use super::tier::Tier;
 use super::usage::CachedUsage;
 
@@ -41,9 +39,9 @@ use super::usage::CachedUsage;
 /// # Stale data
 ///
 /// Entries, labels and times of use that *another* server changed may be stale for
-/// [`max_age`](CachedBuilder::max_age), which is the bound by default; or less, if the source
-/// reports [changes](session_core::store::feed::FeedItem::Changed). Changes through this cache are
-/// visible at once, and guarded changes and `update` never depend on a stale copy.
+/// [`max_age`](crate::CachedBuilder::max_age), which is the bound by default; or less, if the
+/// source reports [changes](session_core::store::feed::FeedItem::Changed). Changes through this
+/// cache are visible at once, and guarded changes and `update` never depend on a stale copy.
 ///
 /// If several servers use a session within one `max_age`, each of them may record a touch.
 ///
@@ -83,34 +81,15 @@ use super::usage::CachedUsage;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub struct Cached<S> {
-    tier: Arc<Tier<S>>,
-    tasks: Arc<Daemon>,
+    pub(crate) tier: Arc<Tier<S>>,
+    pub(super) tasks: Arc<Daemon>,
 }
 
 impl<S: SessionStore> Cached<S> {
-    /// Configures a cache in front of `source`.
-    ///
-    /// `bound` is the longest time for which a session that ended on another server may still seem
-    /// live: usually some seconds, and at least 30 ms. Each server publishes three small messages
-    /// within that time. If the feed takes longer than two thirds of the bound, the cache reads
-    /// from the source instead.
-    pub fn builder(source: S, bound: Duration) -> CachedBuilder<S> {
-        CachedBuilder::new(source, bound)
-    }
-
     /// Statistics of the cache.
     #[must_use]
     pub fn usage(&self) -> CachedUsage {
         self.tier.usage()
-    }
-
-    pub(crate) fn source(&self) -> &S {
-        &self.tier.source
-    }
-
-    pub(crate) fn over(tier: Arc<Tier<S>>, tasks: Daemon) -> Self {
-        let tasks = Arc::new(tasks);
-        Self { tier, tasks }
     }
 }
 
@@ -127,7 +106,7 @@ impl<S: fmt::Debug> fmt::Debug for Cached<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Cached")
             .field("source", &self.tier.source)
-            .field("bound", &self.tier.lease.bound())
+            .field("bound", &self.tier.lease.bound)
             .finish_non_exhaustive()
     }
 }
@@ -172,8 +151,10 @@ impl<S: SessionStore> SessionStore for Cached<S> {
         change: &Change,
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
-        let hint = self.tier.hint(id);
-        let write = self.tier.begin_write(id);
+        let now = self.tier.clock.now();
+        // This copy needs no lease, because it is not returned to a caller.
+        let hint = self.tier.copies.get(id, now);
+        let write = self.tier.copies.begin_write(id, now);
         let source = &self.tier.source;
         let applied = source.apply(id, change, hint.as_ref().or(seen)).await?;
         if let ApplyOutcome::Applied { record, .. } = &applied {
@@ -183,7 +164,7 @@ impl<S: SessionStore> SessionStore for Cached<S> {
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
-        let _write = self.tier.begin_write(id);
+        let _write = self.tier.copies.begin_write(id, self.tier.clock.now());
         self.tier.source.delete(id, remember).await
     }
 

@@ -1,17 +1,18 @@
 //! The state of the cache, which its clones and tasks share.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use session_core::store::runtime::Spawner;
 use session_core::store::{
     ErrorKind, Freshness, LoadOutcome, Record, SessionId, SessionStore, StoreError, StoreFacts,
 };
 
-use super::copies::{CallStart, Copies, Write};
+use super::copies::{CallStart, Copies};
 use super::lease::Lease;
-use super::loads::{LoadResult, Loader, Loads, send_to_all};
+use super::loads::{LoadResult, Loader, Loads};
 use super::time::SteadyClock;
-use super::usage::{CachedUsage, Counts};
+use super::usage::CachedUsage;
 
 /// The copies, the lease and the source.
 #[derive(Debug)]
@@ -22,22 +23,26 @@ pub(crate) struct Tier<S> {
     pub(crate) lease: Lease,
     pub(crate) copies: Copies,
     loads: Arc<Loads>,
-    counts: Counts,
+    hits: AtomicU64,
+    misses: AtomicU64,
+    source_loads: AtomicU64,
     spawner: Spawner,
 }
 
 impl<S: SessionStore> Tier<S> {
-    pub(crate) fn new(source: S, clock: SteadyClock, lease: Lease, copies: Copies) -> Self {
+    pub(crate) fn new(source: S, lease: Lease, copies: Copies) -> Self {
         let mut facts = source.facts().clone();
-        facts.copies = facts.copies.max(Some(copies.max_age()));
+        facts.copies = facts.copies.max(Some(copies.max_age));
         Self {
             source,
+            clock: SteadyClock::new(facts.clock.local()),
             facts,
-            clock,
             lease,
             copies,
             loads: Arc::default(),
-            counts: Counts::default(),
+            hits: AtomicU64::new(0),
+            misses: AtomicU64::new(0),
+            source_loads: AtomicU64::new(0),
             spawner: Spawner::default(),
         }
     }
@@ -48,14 +53,14 @@ impl<S: SessionStore> Tier<S> {
         // The lease is checked first: every end that was received before it has been handled.
         let copy = self.lease.holds(now).then(|| self.copies.get(id, now))?;
         if copy.is_some() {
-            Counts::add(&self.counts.hits);
+            self.hits.fetch_add(1, Ordering::Relaxed);
         }
         copy
     }
 
     /// Reads from the source, by a load that begins after this call.
     pub(crate) async fn load_from_source(self: &Arc<Self>, id: SessionId) -> LoadResult {
-        Counts::add(&self.counts.misses);
+        self.misses.fetch_add(1, Ordering::Relaxed);
         self.spawner.note_caller();
         let (result, loader) = self.loads.join(id);
         if let Some(loader) = loader {
@@ -72,7 +77,7 @@ impl<S: SessionStore> Tier<S> {
     /// Loads the session until no caller is waiting.
     async fn load(self: Arc<Self>, id: SessionId, mut loader: Loader) {
         while let Some(callers) = loader.next() {
-            Counts::add(&self.counts.loads);
+            self.source_loads.fetch_add(1, Ordering::Relaxed);
             let began = self.begin();
             let result = self.source.load(id, Freshness::Source).await;
             match &result {
@@ -80,14 +85,11 @@ impl<S: SessionStore> Tier<S> {
                 Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => self.copies.invalidate(id),
                 Err(_) => {}
             }
-            send_to_all(callers, &result);
+            for caller in callers {
+                // Fails only if the caller is gone.
+                let _ = caller.send(result.clone());
+            }
         }
-    }
-
-    /// The best copy from which a change can start. It needs no lease, because it is not returned
-    /// to a caller.
-    pub(crate) fn hint(&self, id: SessionId) -> Option<Record> {
-        self.copies.get(id, self.clock.now())
     }
 
     /// Begins a call to the source.
@@ -95,16 +97,11 @@ impl<S: SessionStore> Tier<S> {
         self.copies.begin(self.clock.now())
     }
 
-    /// Begins a change of a session.
-    pub(crate) fn begin_write(&self, id: SessionId) -> Write<'_> {
-        self.copies.begin_write(id, self.clock.now())
-    }
-
     pub(crate) fn usage(&self) -> CachedUsage {
         CachedUsage {
-            hits: Counts::read(&self.counts.hits),
-            misses: Counts::read(&self.counts.misses),
-            loads: Counts::read(&self.counts.loads),
+            hits: self.hits.load(Ordering::Relaxed),
+            misses: self.misses.load(Ordering::Relaxed),
+            loads: self.source_loads.load(Ordering::Relaxed),
             copies: self.copies.count(),
             holds_lease: self.lease.holds(self.clock.now()),
         }

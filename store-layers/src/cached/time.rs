@@ -39,26 +39,22 @@ pub(crate) struct SteadyClock {
     origin: Instant,
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the length of a lease must not depend on a clock that can be set; tests can pause this one"
+)]
 impl SteadyClock {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         Self {
             clock,
-            origin: steady(),
+            origin: Instant::now(),
         }
     }
 
     pub(crate) fn now(&self) -> SteadyTime {
         SteadyTime {
-            steady: steady().duration_since(self.origin),
+            steady: Instant::now().duration_since(self.origin),
             time: self.clock.now(),
         }
     }
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the length of a lease must not depend on a clock that can be set; tests can pause this one"
-)]
-fn steady() -> Instant {
-    Instant::now()
 }

@@ -1,7 +1,5 @@
 //! Statistics of the cache.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
 /// Statistics of a [`Cached`](crate::Cached) since it was started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -18,22 +16,4 @@ pub struct CachedUsage {
     /// `true` if the cache may answer from memory now. If this stays `false`, the feed of the
     /// source is disconnected, slow or stuck.
     pub holds_lease: bool,
-}
-
-/// The counters.
-#[derive(Debug, Default)]
-pub(crate) struct Counts {
-    pub(crate) hits: AtomicU64,
-    pub(crate) misses: AtomicU64,
-    pub(crate) loads: AtomicU64,
-}
-
-impl Counts {
-    pub(crate) fn add(count: &AtomicU64) {
-        count.fetch_add(1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn read(count: &AtomicU64) -> u64 {
-        count.load(Ordering::Relaxed)
-    }
 }

@@ -221,8 +221,7 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
             Err(error) => Some(error),
         };
         match (call(self.at(first.other())).await, first_error) {
-            (Ok(outcome), first_error) if !is_miss(&outcome) => {
-                drop(first_error);
+            (Ok(outcome), _) if !is_miss(&outcome) => {
                 let is_old = first.other() == Side::Old;
                 self.0.found_in_old.store(is_old, Ordering::Relaxed);
                 Ok(outcome)

@@ -4,20 +4,10 @@ use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
 use session_core::store::{
-    Abilities, PurgeExpired, Record, Scan, SessionId, SessionStore, Status, StoreError, StoreStatus,
+    PurgeExpired, Record, Scan, SessionId, SessionStore, Status, StoreError, StoreStatus,
 };
 
 use super::store::Encrypted;
-
-impl<S: SessionStore> Encrypted<S> {
-    pub(super) fn own_abilities(&self) -> Abilities<'_> {
-        let mut abilities = self.0.source.abilities();
-        abilities.purge = abilities.purge.map(|_| self as _);
-        abilities.scan = abilities.scan.map(|_| self as _);
-        abilities.status = Some(self);
-        abilities
-    }
-}
 
 #[async_trait]
 impl<S: SessionStore> PurgeExpired for Encrypted<S> {

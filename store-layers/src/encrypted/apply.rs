@@ -105,20 +105,12 @@ impl<S: SessionStore> Encrypted<S> {
     }
 }
 
-fn bytes_of(entries: &BTreeMap<&str, usize>) -> usize {
-    entries.iter().map(|(name, value)| name.len() + value).sum()
-}
-
 /// Returns whether a change certainly keeps within the bounds: it only removes entries, or leaves
 /// half of the capacity free.
 fn is_far_from(bounds: &Bounds, change: &Change, seen: Option<&Record>) -> bool {
     let values = change.edits().values().flatten();
-    let mut longest = 0;
-    let added = values
-        .map(|value| value.as_str().len())
-        .inspect(|len| longest = longest.max(*len))
-        .map(|len| len + 255);
-    let added: usize = added.sum();
+    let mut lens = values.map(|value| value.as_str().len());
+    let added: usize = lens.clone().map(|len| len + 255).sum();
     if added == 0 {
         return true;
     }
@@ -128,7 +120,7 @@ fn is_far_from(bounds: &Bounds, change: &Change, seen: Option<&Record>) -> bool 
         .map(|(name, text)| name.len() + text.len())
         .sum();
     let entries = seen.entries().count() + change.edits().len();
-    longest <= bounds.value_bytes
+    lens.all(|len| len <= bounds.value_bytes)
         && present + added <= bounds.session_bytes / 2
         && entries <= bounds.entries / 2
 }
@@ -147,5 +139,6 @@ fn fits(bounds: &Bounds, change: &Change, record: &Record) -> bool {
             None => entries.remove(name.as_str()),
         };
     }
-    entries.len() <= bounds.entries && bytes_of(&entries) <= bounds.session_bytes
+    let bytes: usize = entries.iter().map(|(name, len)| name.len() + len).sum();
+    entries.len() <= bounds.entries && bytes <= bounds.session_bytes
 }

@@ -3,6 +3,8 @@
 use session_core::store::Bounds;
 use session_core::store::encryption::KEY_ID;
 
+use super::store::Encrypted;
+
 /// The quotes around an encrypted value, its prefix, and the id of its key.
 const AROUND: usize = 3 + KEY_ID;
 /// The bytes by which encryption makes a value longer, before it is written as text.
@@ -10,16 +12,27 @@ pub(super) const TAG: usize = 16;
 /// The most that an entry takes up beyond four thirds of its length.
 const ENTRY: usize = 30;
 
-/// The bounds that a store needs to hold encrypted sessions within `bounds`.
-pub(super) const fn stored(bounds: &Bounds) -> Bounds {
-    // One more entry has the user's name.
-    let entries = bounds.entries.saturating_add(1);
-    Bounds {
-        value_bytes: AROUND + four_thirds(bounds.value_bytes.saturating_add(TAG)),
-        session_bytes: four_thirds(bounds.session_bytes)
-            .saturating_add(entries.saturating_mul(ENTRY))
-            .saturating_add(USER),
-        entries,
+impl Encrypted<()> {
+    /// The bounds that a store needs to hold encrypted sessions within `bounds`.
+    ///
+    /// ```
+    /// use session_core::store::Bounds;
+    /// use store_layers::Encrypted;
+    /// use store_memory::MemoryStore;
+    ///
+    /// let store = MemoryStore::builder().bounds(Encrypted::stored(&Bounds::default())).build();
+    /// ```
+    #[must_use]
+    pub const fn stored(bounds: &Bounds) -> Bounds {
+        // One more entry has the user's name.
+        let entries = bounds.entries.saturating_add(1);
+        Bounds {
+            value_bytes: AROUND + four_thirds(bounds.value_bytes.saturating_add(TAG)),
+            session_bytes: four_thirds(bounds.session_bytes)
+                .saturating_add(entries.saturating_mul(ENTRY))
+                .saturating_add(USER),
+            entries,
+        }
     }
 }
 
@@ -56,7 +69,7 @@ mod tests {
                 session_bytes: (4 << 20) + 7 * more,
                 entries: 1024 + more,
             };
-            assert_eq!(plain(&stored(&bounds)), bounds);
+            assert_eq!(plain(&Encrypted::stored(&bounds)), bounds);
         }
     }
 }

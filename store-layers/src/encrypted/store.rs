@@ -1,6 +1,6 @@
 //! The layer as a store.
 //!
-//! The other methods of `Encrypted` are in `apply`, `abilities` and `registry`.
+//! The other methods of `Encrypted` are in `apply`, `abilities`, `registry` and `size`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use futures_util::future::{join_all, try_join_all};
 use session_core::store::encryption::KEYS;
 use session_core::store::record::{RESERVED_PREFIX, skip_corrupt};
 use session_core::store::{
-    Abilities, ApplyOutcome, Bounds, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord,
-    Record, Remember, SessionId, SessionStore, Sharding, SignInLimit, SignInOutcome, StoreError,
+    Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord, Record,
+    Remember, SessionId, SessionStore, Sharding, SignInLimit, SignInOutcome, StoreError,
     StoreFacts, Subject, Ticket,
 };
 
@@ -19,7 +19,6 @@ use super::cipher::{Cipher, Plain};
 use super::key::EncryptionKey;
 use super::options::EncryptedBuilder;
 use super::registry::Registry;
-use super::size;
 
 /// Encrypts the values of all entries before the store behind it sees them, and users' names if you
 /// want. A dump of the database then does not reveal what sessions hold. Clones share everything.
@@ -56,9 +55,9 @@ use super::size;
 ///
 /// # Sizes
 ///
-/// An encrypted value takes up four thirds of its length, and 30 bytes. The [bounds](Bounds) of the
-/// layer follow from those of the store, so by default a value can have 768 KiB.
-/// [`Encrypted::stored`] gives the store's bounds for more.
+/// An encrypted value takes up four thirds of its length, and 30 bytes. The
+/// [bounds](StoreFacts::bounds) of the layer follow from those of the store, so by default a value
+/// can have 768 KiB. [`Encrypted::stored`] gives the store's bounds for more.
 ///
 /// # Switch it on, or replace a key, while people are signed in
 ///
@@ -88,25 +87,7 @@ impl<S: SessionStore> Encrypted<S> {
     pub fn builder(source: S, key: EncryptionKey) -> EncryptedBuilder<S> {
         EncryptedBuilder::new(source, key)
     }
-}
 
-impl Encrypted<()> {
-    /// The bounds that a store needs to hold encrypted sessions within `bounds`.
-    ///
-    /// ```
-    /// use session_core::store::Bounds;
-    /// use store_layers::Encrypted;
-    /// use store_memory::MemoryStore;
-    ///
-    /// let store = MemoryStore::builder().bounds(Encrypted::stored(&Bounds::default())).build();
-    /// ```
-    #[must_use]
-    pub const fn stored(bounds: &Bounds) -> Bounds {
-        size::stored(bounds)
-    }
-}
-
-impl<S: SessionStore> Encrypted<S> {
     pub(super) fn opened(&self, id: SessionId, record: &Record) -> Result<Record, StoreError> {
         self.0.cipher.open_record(id, record)
     }
@@ -150,7 +131,11 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
     }
 
     fn abilities(&self) -> Abilities<'_> {
-        self.own_abilities()
+        let mut abilities = self.0.source.abilities();
+        abilities.purge = abilities.purge.map(|_| self as _);
+        abilities.scan = abilities.scan.map(|_| self as _);
+        abilities.status = Some(self);
+        abilities
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
