@@ -49,11 +49,11 @@ impl Scan for MemoryStore {
 #[async_trait]
 impl Watch for MemoryStore {
     fn watch(&self) -> Feed {
-        self.stripes().context().feed.subscribe()
+        self.stripes().context.feed.subscribe()
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        self.stripes().context().feed.send(FeedItem::Echo(nonce));
+        self.stripes().context.feed.send(FeedItem::Echo(nonce));
         Ok(())
     }
 }
@@ -64,7 +64,7 @@ impl Status for MemoryStore {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
         let mut status = StoreStatus::default();
         status.sessions = u64::try_from(self.usage().sessions).ok();
-        status.fullness = Some(self.stripes().context().capacity.fullness());
+        status.fullness = Some(self.stripes().context.capacity.fullness());
         status.obstacles = Some(Vec::new());
         Ok(status)
     }

@@ -45,7 +45,7 @@ impl MemoryStore {
     /// may be counted or not.
     #[must_use]
     pub fn usage(&self) -> Usage {
-        self.0.used()
+        self.0.context.capacity.used()
     }
 
     pub(crate) fn over(stripes: Stripes) -> Self {
@@ -82,7 +82,7 @@ impl fmt::Debug for MemoryStore {
 #[async_trait]
 impl SessionStore for MemoryStore {
     fn facts(&self) -> &StoreFacts {
-        &self.0.context().facts
+        &self.0.context.facts
     }
 
     fn abilities(&self) -> Abilities<'_> {

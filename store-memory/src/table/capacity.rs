@@ -98,9 +98,13 @@ impl Capacity {
         }
     }
 
+    pub(crate) fn used(&self) -> Usage {
+        *self.used.lock()
+    }
+
     /// The used share of whichever limit is nearer.
     pub(crate) fn fullness(&self) -> f64 {
-        let used = *self.used.lock();
+        let used = self.used();
         let bytes = StoreStatus::share(used.bytes, self.max_bytes);
         bytes.max(StoreStatus::share(used.sessions, self.max_sessions))
     }

@@ -98,9 +98,8 @@ impl View for Step<'_> {
         let Some(record) = self.live(id)? else {
             return Ok(false);
         };
-        let (before, after) = (Usage::of(&record), Usage::TOMBSTONE);
-        self.context.capacity.release(before, after);
-        self.stripe.used = self.stripe.used.minus(before).plus(after);
+        let freed = Usage::of(&record);
+        self.context.capacity.release(freed, Usage::TOMBSTONE);
         self.keep_tombstone(id, &record, remember);
         Ok(true)
     }
@@ -109,7 +108,7 @@ impl View for Step<'_> {
 impl Step<'_> {
     /// Reserves the usage `after` in place of `before`, on behalf of `record`. Its subject may only
     /// use its share.
-    fn reserve(&mut self, record: &Record, before: Usage, after: Usage) -> Result<(), StoreError> {
+    fn reserve(&self, record: &Record, before: Usage, after: Usage) -> Result<(), StoreError> {
         let capacity = &self.context.capacity;
         if after.bytes > before.bytes
             && let Some(subject) = record.subject()
@@ -121,9 +120,7 @@ impl Step<'_> {
                 used.minus(before).plus(after)
             })?;
         }
-        capacity.replace(before, after, record)?;
-        self.stripe.used = self.stripe.used.minus(before).plus(after);
-        Ok(())
+        capacity.replace(before, after, record)
     }
 
     /// Replaces a live session with its tombstone.

@@ -23,7 +23,6 @@ pub(crate) struct Context {
 pub(crate) struct Stripe {
     pub(crate) sessions: Sessions,
     pub(crate) fences: Fences,
-    pub(crate) used: Usage,
 }
 
 impl Stripe {
@@ -108,7 +107,6 @@ impl Stripe {
             State::Live(record) => (Usage::of(&record), Some(record)),
             State::Ended(_) => (Usage::TOMBSTONE, None),
         };
-        self.used = self.used.minus(freed);
         context.capacity.release(freed, Usage::default());
         expired
     }

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 use session_core::store::{Clock, ErrorKind, Record, SessionId, Shard, StoreError, Timestamp};
 
-use crate::table::capacity::Usage;
 use crate::table::step::Step;
 use crate::table::stripe::{Context, Stripe};
 
@@ -23,7 +22,7 @@ const REMOVED_WHEN_FULL: usize = 1_000;
 #[derive(Debug)]
 pub(crate) struct Stripes {
     clock: Arc<dyn Clock>,
-    context: Context,
+    pub(crate) context: Context,
     stripes: Box<[RwLock<Stripe>]>,
     /// For each stripe, the time in milliseconds before which nothing in it expires. Kept outside
     /// the stripes, so that the search for expired sessions reads adjacent numbers and takes no
@@ -41,10 +40,6 @@ impl Stripes {
                 .map(|_| AtomicU64::new(Timestamp::MAX.as_millis()))
                 .collect(),
         }
-    }
-
-    pub(crate) const fn context(&self) -> &Context {
-        &self.context
     }
 
     /// Reads from the stripe of `shard`.
@@ -142,14 +137,6 @@ impl Stripes {
         stripes
             .map(|count| u64::try_from(count).unwrap_or(u64::MAX))
             .sum()
-    }
-
-    /// The usage of all stripes together.
-    pub(crate) fn used(&self) -> Usage {
-        self.stripes
-            .iter()
-            .map(|stripe| stripe.read().used)
-            .fold(Usage::default(), Usage::plus)
     }
 
     #[expect(
