@@ -19,7 +19,7 @@ pub(crate) const FEED_CAPACITY: usize = 1024;
 #[async_trait]
 impl PurgeExpired for MemoryStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        Ok(self.stripes().purge(batch))
+        Ok(self.0.purge(batch))
     }
 }
 
@@ -33,11 +33,11 @@ impl Scan for MemoryStore {
         after: Option<SessionId>,
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        Ok(self.stripes().scan(after, limit))
+        Ok(self.0.scan(after, limit))
     }
 
     async fn count(&self) -> Result<u64, StoreError> {
-        Ok(self.stripes().count())
+        Ok(self.0.count())
     }
 }
 
@@ -49,11 +49,11 @@ impl Scan for MemoryStore {
 #[async_trait]
 impl Watch for MemoryStore {
     fn watch(&self) -> Feed {
-        self.stripes().context.feed.subscribe()
+        self.0.context.feed.subscribe()
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        self.stripes().context.feed.send(FeedItem::Echo(nonce));
+        self.0.context.feed.send(FeedItem::Echo(nonce));
         Ok(())
     }
 }
@@ -64,7 +64,7 @@ impl Status for MemoryStore {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
         let mut status = StoreStatus::default();
         status.sessions = u64::try_from(self.usage().sessions).ok();
-        status.fullness = Some(self.stripes().context.capacity.fullness());
+        status.fullness = Some(self.0.context.capacity.fullness());
         status.obstacles = Some(Vec::new());
         Ok(status)
     }

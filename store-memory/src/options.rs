@@ -1,9 +1,12 @@
 //! The options of the store.
 
+use std::sync::Arc;
+
 use session_core::store::StoreFacts;
 use session_core::store::feed::FeedPublisher;
 
 use crate::abilities::FEED_CAPACITY;
+use crate::duplicates;
 use crate::store::{MemoryStore, NAME};
 use crate::table::capacity::Capacity;
 use crate::table::stripe::Context;
@@ -49,11 +52,9 @@ impl MemoryStoreBuilder {
     /// [`ErrorKind::Full`](session_core::ErrorKind::Full); new sessions of visitors are refused
     /// from four fifths of it. The limit protects against floods: choose several times the number
     /// of sessions that you expect within the longest idle timeout.
-    pub fn max_sessions(self, max: usize) -> Self {
-        Self {
-            max_sessions: Some(max),
-            ..self
-        }
+    pub fn max_sessions(mut self, max: usize) -> Self {
+        self.max_sessions = Some(max);
+        self
     }
 
     /// Limits the memory that sessions take, as [`Usage::bytes`](crate::Usage::bytes) counts it.
@@ -66,11 +67,9 @@ impl MemoryStoreBuilder {
     ///
     /// Once half of either limit is used, one subject may use a sixteenth of it, but always ten
     /// sessions and 64 KiB. So a single account cannot fill the store.
-    pub fn max_bytes(self, max: usize) -> Self {
-        Self {
-            max_bytes: max,
-            ..self
-        }
+    pub fn max_bytes(mut self, max: usize) -> Self {
+        self.max_bytes = max;
+        self
     }
 
     session_core::store::shared_options!();
@@ -78,10 +77,12 @@ impl MemoryStoreBuilder {
     /// Creates the store.
     #[must_use]
     pub fn build(self) -> MemoryStore {
-        MemoryStore::over(Stripes::new(Context {
+        let stripes = Arc::new(Stripes::new(Context {
             capacity: Capacity::new(self.max_sessions, self.max_bytes),
             feed: FeedPublisher::new(FEED_CAPACITY),
             facts: self.facts,
-        }))
+        }));
+        duplicates::note(&stripes);
+        MemoryStore(stripes)
     }
 }

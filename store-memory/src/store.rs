@@ -32,7 +32,7 @@ pub(crate) const NAME: &str = "memory";
 /// assert!(store.abilities().watch.is_some());
 /// ```
 #[derive(Clone)]
-pub struct MemoryStore(Arc<Stripes>);
+pub struct MemoryStore(pub(crate) Arc<Stripes>);
 
 impl MemoryStore {
     /// An empty store that holds at most 256 MiB. [`MemoryStore::builder`] sets other limits.
@@ -46,16 +46,6 @@ impl MemoryStore {
     #[must_use]
     pub fn usage(&self) -> Usage {
         self.0.context.capacity.used()
-    }
-
-    pub(crate) fn over(stripes: Stripes) -> Self {
-        let stripes = Arc::new(stripes);
-        duplicates::note(&stripes);
-        Self(stripes)
-    }
-
-    pub(crate) fn stripes(&self) -> &Stripes {
-        &self.0
     }
 
     fn shard_of(&self, subject: &Subject) -> Shard {

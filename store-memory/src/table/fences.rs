@@ -52,8 +52,16 @@ impl Fences {
 
     /// Raises the fence of `subject`, which makes all its earlier tickets invalid.
     pub(crate) fn raise(&mut self, subject: &Subject, now: Timestamp) {
-        let number = self.remember(now, subject.clone());
-        self.raised.insert(subject.clone(), number);
+        if self.queue.len() == MAX_FENCES {
+            self.prune_first();
+        }
+        self.last += 1;
+        self.queue.push_back(Remembered {
+            number: self.last,
+            since: now,
+            subject: subject.clone(),
+        });
+        self.raised.insert(subject.clone(), self.last);
     }
 
     /// Returns whether `ticket`, which is not stale, was issued since its subject was last revoked.
@@ -100,19 +108,6 @@ impl Fences {
 
     fn fence(&self, subject: &Subject) -> u64 {
         self.raised.get(subject).copied().unwrap_or_default()
-    }
-
-    fn remember(&mut self, since: Timestamp, subject: Subject) -> u64 {
-        if self.queue.len() == MAX_FENCES {
-            self.prune_first();
-        }
-        self.last += 1;
-        self.queue.push_back(Remembered {
-            number: self.last,
-            since,
-            subject,
-        });
-        self.last
     }
 
     fn prune_first(&mut self) {

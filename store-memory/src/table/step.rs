@@ -8,7 +8,6 @@ use session_core::store::{
 };
 
 use crate::table::capacity::{Usage, full};
-use crate::table::sessions::State;
 use crate::table::stripe::{Context, Stripe};
 
 /// A stripe under its lock, at one instant. A write reserves the capacity that it needs before it
@@ -29,13 +28,6 @@ impl View for Step<'_> {
 
     fn load(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
         Ok(self.stripe.load(id, self.now))
-    }
-
-    fn live(&self, id: SessionId) -> Result<Option<Record>, StoreError> {
-        Ok(match self.stripe.sessions.get(id) {
-            Some(State::Live(record)) if record.is_live(self.now) => Some(record.clone()),
-            _ => None,
-        })
     }
 
     fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {

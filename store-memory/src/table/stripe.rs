@@ -64,11 +64,8 @@ impl Stripe {
     pub(crate) fn first_due(&self, context: &Context) -> Timestamp {
         let session = self.sessions.next_due();
         let fence = self.fences.first_due(context.facts.ticket_life);
-        [session, fence]
-            .into_iter()
-            .flatten()
-            .min()
-            .unwrap_or(Timestamp::MAX)
+        let first = session.into_iter().chain(fence).min();
+        first.unwrap_or(Timestamp::MAX)
     }
 
     /// Checks at most `checks` sessions and fences that may have expired, and removes those that
@@ -82,10 +79,8 @@ impl Stripe {
         self.fences.prune(now, context.facts.ticket_life, checks);
         let mut expired = Vec::new();
         for _ in 0..checks {
-            if self.sessions.next_due().is_none_or(|due| now < due) {
-                break;
-            }
-            let Some((_, id, state)) = self.sessions.first_due() else {
+            let first = self.sessions.first_due();
+            let Some((_, id, state)) = first.filter(|(due, ..)| *due <= now) else {
                 break;
             };
             let until = match state {

@@ -90,11 +90,15 @@ impl Stripes {
     /// Removes at most `batch` expired sessions, and other expired data. Returns those sessions.
     pub(crate) fn purge(&self, batch: usize) -> Vec<(SessionId, Record)> {
         let mut removed = Vec::new();
-        for at in self.all_due() {
+        let start = self.clock.now();
+        for at in (0..STRIPES).filter(|at| self.is_due(*at, start)) {
             while removed.len() < batch {
-                let result = self.remove_expired(at, CHECKS_PER_LOCK.min(batch - removed.len()));
-                removed.extend(result.expired);
-                if !result.is_more_due {
+                let checks = CHECKS_PER_LOCK.min(batch - removed.len());
+                let mut stripe = self.stripe(at).write();
+                let now = self.clock.now();
+                removed.extend(stripe.remove_expired(&self.context, now, checks));
+                self.update_due(at, &stripe);
+                if !self.is_due(at, now) {
                     break;
                 }
             }
@@ -134,9 +138,7 @@ impl Stripes {
             let live = stripe.live(self.clock.now());
             live.filter(|(_, record)| !record.is_reserved()).count()
         });
-        stripes
-            .map(|count| u64::try_from(count).unwrap_or(u64::MAX))
-            .sum()
+        u64::try_from(stripes.sum::<usize>()).unwrap_or(u64::MAX)
     }
 
     #[expect(
@@ -162,28 +164,6 @@ impl Stripes {
             .get(at)
             .is_some_and(|due| due.load(Ordering::Acquire) <= now.as_millis())
     }
-
-    fn all_due(&self) -> impl Iterator<Item = usize> {
-        let now = self.clock.now();
-        (0..STRIPES).filter(move |at| self.is_due(*at, now))
-    }
-
-    fn remove_expired(&self, at: usize, checks: usize) -> Removal {
-        let mut stripe = self.stripe(at).write();
-        let now = self.clock.now();
-        let expired = stripe.remove_expired(&self.context, now, checks);
-        self.update_due(at, &stripe);
-        Removal {
-            expired,
-            is_more_due: stripe.first_due(&self.context) <= now,
-        }
-    }
-}
-
-/// The result of a removal of expired sessions.
-struct Removal {
-    expired: Vec<(SessionId, Record)>,
-    is_more_due: bool,
 }
 
 fn index(shard: Shard) -> usize {
