@@ -14,10 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::{Event, Membership, Roster, Seeds};
-use crate::net::{
-    ClusterTerms, Frame, FrameRejected, LocalNode, Mesh, MeshHandler, NodeName, Peer, Refusal,
-    Security, listen,
-};
+use crate::net::tests::node::local_node;
+use crate::net::{Frame, FrameRejected, Mesh, MeshHandler, NodeName, Peer, Refusal, listen};
 use crate::replica::Presence;
 use crate::wire::Protocol;
 
@@ -81,17 +79,7 @@ impl Node {
         let incarnation = Revision::random().to_u64();
         let name = NodeName::new(name).unwrap();
         let peer = Peer::new(name, incarnation, SystemClock.now(), addr);
-        let mesh = Mesh::new(LocalNode {
-            cluster: "shop".into(),
-            peer: peer.clone(),
-            terms: ClusterTerms {
-                sharding: [1; 8],
-                ticket_life: Duration::from_secs(600),
-                max_skew: Duration::from_secs(10),
-            },
-            clock: Arc::new(SystemClock),
-            security: Security::Plaintext,
-        });
+        let mesh = Mesh::new(local_node(peer.clone(), Arc::new(SystemClock)));
         let roster = Arc::new(Mutex::new(Roster::default()));
         let (events, received) = mpsc::channel(1_024);
         let seeds: Vec<_> = seeds.iter().map(ToString::to_string).collect();

@@ -359,26 +359,14 @@ mod tests {
 
     #[test]
     fn a_peer_with_another_configuration_is_refused() {
-        assert_eq!(
-            negotiated(|other| other.cluster = "staging".into()),
-            Err(Refusal::Cluster)
-        );
-        assert_eq!(
-            negotiated(|other| other.terms.sharding = [2; 8]),
-            Err(Refusal::Sharding)
-        );
-        assert_eq!(
-            negotiated(|other| other.terms.ticket_life = Duration::ZERO),
-            Err(Refusal::TicketLife)
-        );
-        assert_eq!(
-            negotiated(|other| other.terms.max_skew *= 2),
-            Err(Refusal::MaxSkew)
-        );
-        assert_eq!(
-            negotiated(|other| other.peer.incarnation = 1),
-            Err(Refusal::SameNode)
-        );
+        let refuses = |reason, change: fn(&mut Handshake)| {
+            assert_eq!(negotiated(change), Err(reason));
+        };
+        refuses(Refusal::Cluster, |it| it.cluster = "staging".into());
+        refuses(Refusal::Sharding, |it| it.terms.sharding = [2; 8]);
+        refuses(Refusal::TicketLife, |it| it.terms.ticket_life /= 2);
+        refuses(Refusal::MaxSkew, |it| it.terms.max_skew *= 2);
+        refuses(Refusal::SameNode, |it| it.peer.incarnation = 1);
     }
 
     #[test]

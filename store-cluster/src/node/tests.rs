@@ -54,11 +54,10 @@ fn linked_node(bare: &Bare, peer: &Peer) -> Node {
 #[tokio::test]
 async fn a_peer_that_goes_down_while_its_link_closes_is_down() {
     let outage = Outage::default();
-    let one = Bare::with(Security::Plaintext, any_port(), |local| {
+    let one = Bare::with(|local| {
         local.clock = Arc::new(outage.clone());
-    })
-    .await;
-    let two = Bare::start(Security::Plaintext).await;
+    });
+    let two = Bare::start(Security::Plaintext);
     let peer = &two.mesh.local.peer;
     let node = linked_node(&one, peer);
     outage.0.set(Arc::clone(&node.roster)).unwrap();
@@ -70,8 +69,8 @@ async fn a_peer_that_goes_down_while_its_link_closes_is_down() {
 
 #[tokio::test]
 async fn a_node_that_lost_the_link_to_a_ready_peer_is_not_the_first_until_the_peer_is_down() {
-    let one = Bare::start(Security::Plaintext).await;
-    let two = Bare::start(Security::Plaintext).await;
+    let one = Bare::start(Security::Plaintext);
+    let two = Bare::start(Security::Plaintext);
     let peer = &two.mesh.local.peer;
     let node = linked_node(&one, peer);
     let incarnation = Incarnation(peer.incarnation);
@@ -98,19 +97,18 @@ fn builder(seed: SocketAddr) -> ClusterStoreBuilder {
 
 /// Starts a peer that nodes with the default options accept, and that sends no frames about
 /// sessions by itself.
-async fn silent_peer() -> Bare {
-    Bare::with(Security::Plaintext, any_port(), |local| {
+fn silent_peer() -> Bare {
+    Bare::with(|local| {
         let facts = StoreFacts::new("facts");
         local.terms.sharding = facts.sharding.fingerprint();
         local.terms.ticket_life = facts.ticket_life;
         local.clock = Arc::new(SystemClock);
     })
-    .await
 }
 
 #[tokio::test]
 async fn a_node_waits_for_the_status_of_its_seed_unless_the_seed_has_ended() {
-    let seed = silent_peer().await;
+    let seed = silent_peer();
     let node = builder(seed.addr).bootstrap_wait(Duration::from_secs(1));
     let node = node.start().await.unwrap();
     let incarnation = node.node().mesh.local.peer.incarnation;
@@ -124,7 +122,7 @@ async fn a_node_waits_for_the_status_of_its_seed_unless_the_seed_has_ended() {
 #[tokio::test]
 async fn a_node_waits_beside_one_that_refuses_it_for_a_reason_that_it_does_not_know() {
     for refusal in [Refusal::Later(200), Refusal::Malformed] {
-        let seed = silent_peer().await;
+        let seed = silent_peer();
         *seed.handler.refuses.lock() = Some(refusal);
         let node = builder(seed.addr).bootstrap_wait(Duration::ZERO);
         let node = node.start().await.unwrap();
@@ -139,7 +137,7 @@ async fn a_node_waits_beside_one_that_refuses_it_for_a_reason_that_it_does_not_k
 
 #[tokio::test]
 async fn a_node_waits_for_an_unreachable_dns_but_not_for_an_unknown_name() {
-    let bare = Bare::start(Security::Plaintext).await;
+    let bare = Bare::start(Security::Plaintext);
     let replica = || Replica::new(ReplicaOptions::new(Incarnation(bare.incarnation())));
     let (events, _) = mpsc::channel(EVENTS);
     let seeds = Seeds::parse(["shop.example:7001"]).unwrap();
@@ -248,7 +246,7 @@ async fn calls_do_not_wait_for_a_node_that_is_still_fetching_sessions() {
     let node = builder(closed).bootstrap_wait(Duration::ZERO);
     let node = node.start().await.unwrap();
     node.ready().await;
-    let peer = silent_peer().await;
+    let peer = silent_peer();
     peer.mesh.set_addrs(&[node.address()].into(), |_| true);
     let incarnation = node.node().mesh.local.peer.incarnation;
     peer.sees(&Seen::Opened(incarnation)).await;

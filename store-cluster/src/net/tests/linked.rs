@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::authority::{Authority, security};
-use super::node::{Node, Seen, any_port, eventually};
+use super::node::{Node, Seen, any_port, eventually, linked};
 use crate::net::frame::{self, FrameReader, kind};
 use crate::net::handshake::Channel;
 use crate::net::{Credentials, Reachability, Security, stream};
@@ -17,12 +17,7 @@ use tokio::net::TcpStream;
 #[tokio::test]
 async fn frames_flow_in_order_in_both_directions_even_if_only_one_side_knows_the_other() {
     let authority = Authority::new();
-    let (one, two) = (
-        Node::start(authority.security().await).await,
-        Node::start(authority.security().await).await,
-    );
-    one.wants(&[&two]);
-    one.is_linked_to(&two).await;
+    let (one, two) = linked(authority.security().await, authority.security().await).await;
     for number in 0..200_u8 {
         one.sends(&two, 16, &[number]);
         two.sends(&one, 17, &[number]);
@@ -41,16 +36,12 @@ async fn frames_flow_in_order_in_both_directions_even_if_only_one_side_knows_the
 
 #[tokio::test]
 async fn datagrams_and_goodbyes_go_beside_the_data() {
-    let (one, two) = (
-        Node::start(Security::Plaintext).await,
-        Node::start(Security::Plaintext).await,
-    );
-    one.mesh.send(two.addr, Bytes::from_static(b"handshake"));
-    two.sees(&Seen::Datagram(Bytes::from_static(b"handshake")))
-        .await;
-    two.mesh.send(one.addr, Bytes::from_static(b"welcome"));
-    one.sees(&Seen::Datagram(Bytes::from_static(b"welcome")))
-        .await;
+    let one = Node::start(Security::Plaintext);
+    let two = Node::start(Security::Plaintext);
+    one.mesh.send(two.addr, "handshake".into());
+    two.sees(&Seen::Datagram("handshake".into())).await;
+    two.mesh.send(one.addr, "welcome".into());
+    one.sees(&Seen::Datagram("welcome".into())).await;
     two.mesh.say_goodbye(Duration::from_secs(10)).await;
     one.sees(&Seen::Left(two.incarnation())).await;
 }
@@ -59,27 +50,21 @@ async fn datagrams_and_goodbyes_go_beside_the_data() {
 /// peer connects.
 #[tokio::test]
 async fn a_peer_that_connects_while_its_address_is_not_yet_wanted_receives_datagrams() {
-    let (one, two) = (
-        Node::with(Security::Plaintext, any_port(), |local| {
-            local.peer.incarnation = u64::MAX;
-        })
-        .await,
-        Node::start(Security::Plaintext).await,
-    );
+    let one = Node::with(|local| local.peer.incarnation = u64::MAX);
+    let two = Node::start(Security::Plaintext);
     let mesh = Arc::clone(&one.mesh);
     *one.handler.on_found.lock() =
         Some(Box::new(move || mesh.set_addrs(&HashSet::new(), |_| true)));
     two.wants(&[&one]);
     one.is_linked_to(&two).await;
     one.wants(&[&two]);
-    one.mesh.send(two.addr, Bytes::from_static(b"welcome"));
-    two.sees(&Seen::Datagram(Bytes::from_static(b"welcome")))
-        .await;
+    one.mesh.send(two.addr, "welcome".into());
+    two.sees(&Seen::Datagram("welcome".into())).await;
 }
 
 #[tokio::test]
 async fn a_link_that_is_removed_and_added_again_at_once_is_opened() {
-    let one = Node::start(Security::Plaintext).await;
+    let one = Node::start(Security::Plaintext);
     let addr = any_port().local_addr().unwrap();
     one.mesh.set_addrs(&[addr].into(), |_| true);
     let is_tried = || one.mesh.reachability(addr) == Reachability::PortClosed;
@@ -87,35 +72,22 @@ async fn a_link_that_is_removed_and_added_again_at_once_is_opened() {
     one.mesh.set_addrs(&HashSet::new(), |_| true);
     one.mesh.set_addrs(&[addr].into(), |_| true);
     let listener = stream::listen(addr).unwrap();
-    let two = Node::with(Security::Plaintext, listener, |_| {}).await;
+    let two = Node::on(listener, |_| {});
     one.is_linked_to(&two).await;
-    one.mesh.send(addr, Bytes::from_static(b"welcome"));
-    two.sees(&Seen::Datagram(Bytes::from_static(b"welcome")))
-        .await;
+    one.mesh.send(addr, "welcome".into());
+    two.sees(&Seen::Datagram("welcome".into())).await;
 }
 
 #[tokio::test]
 async fn a_frame_of_the_largest_size_arrives_whole() {
-    let (one, two) = (
-        Node::start(Security::Plaintext).await,
-        Node::start(Security::Plaintext).await,
-    );
-    one.wants(&[&two]);
-    one.is_linked_to(&two).await;
+    let (one, two) = linked(Security::Plaintext, Security::Plaintext).await;
     let body = vec![7; MAX_FRAME - 2];
-    one.sends(&two, 200, &body);
-    two.sees(&Seen::Frame(one.incarnation(), 200, body.into()))
-        .await;
+    two.sees(&one.sends(&two, 200, &body)).await;
 }
 
 #[tokio::test]
 async fn a_node_that_is_started_again_is_linked_again() {
-    let (one, two) = (
-        Node::start(Security::Plaintext).await,
-        Node::start(Security::Plaintext).await,
-    );
-    one.wants(&[&two]);
-    one.is_linked_to(&two).await;
+    let (one, two) = linked(Security::Plaintext, Security::Plaintext).await;
     let (addr, before) = (two.addr, two.incarnation());
     drop(two);
     one.sees(&Seen::Closed(before)).await;
@@ -125,34 +97,23 @@ async fn a_node_that_is_started_again_is_linked_again() {
     )
     .await;
     let listener = stream::listen(addr).unwrap();
-    let two = Node::with(Security::Plaintext, listener, |_| {}).await;
+    let two = Node::on(listener, |_| {});
     one.is_linked_to(&two).await;
-    one.sends(&two, 16, b"again");
-    two.sees(&Seen::Frame(
-        one.incarnation(),
-        16,
-        Bytes::from_static(b"again"),
-    ))
-    .await;
+    two.sees(&one.sends(&two, 16, b"again")).await;
 }
 
 /// A node to which all others connect, and the recorded handshake of a node with the incarnation 5.
-async fn node_and_hello() -> (Node, Vec<u8>) {
-    let with = async |incarnation| {
-        Node::with(Security::Plaintext, any_port(), |local| {
-            local.peer.incarnation = incarnation;
-        })
-        .await
-    };
+fn node_and_hello() -> (Node, Vec<u8>) {
+    let with = |incarnation| Node::with(|local| local.peer.incarnation = incarnation);
     let mut handshake = Vec::new();
-    let said = with(5).await.mesh.local.handshake(Channel::Data);
+    let said = with(5).mesh.local.handshake(Channel::Data);
     frame::append(&mut handshake, kind::HANDSHAKE, &said.encode());
-    (with(u64::MAX).await, handshake)
+    (with(u64::MAX), handshake)
 }
 
 #[tokio::test]
 async fn a_newer_connection_of_a_peer_replaces_an_older_one() {
-    let (node, handshake) = node_and_hello().await;
+    let (node, handshake) = node_and_hello();
     let mut open = Vec::new();
     for _ in 0..3 {
         let mut tcp = TcpStream::connect(node.addr).await.unwrap();
@@ -169,7 +130,7 @@ async fn a_newer_connection_of_a_peer_replaces_an_older_one() {
 
 #[tokio::test]
 async fn a_connection_without_other_traffic_carries_pings() {
-    let (node, handshake) = node_and_hello().await;
+    let (node, handshake) = node_and_hello();
     let mut tcp = TcpStream::connect(node.addr).await.unwrap();
     tcp.write_all(&handshake).await.unwrap();
     let mut frames = FrameReader::new(tcp, Duration::from_secs(30));
@@ -183,8 +144,8 @@ async fn a_connection_without_other_traffic_carries_pings() {
 
 #[tokio::test]
 async fn a_peer_that_reads_nothing_costs_no_memory_and_delays_nobody() {
-    let (node, handshake) = node_and_hello().await;
-    let quick = Node::start(Security::Plaintext).await;
+    let (node, handshake) = node_and_hello();
+    let quick = Node::start(Security::Plaintext);
     // Sends a handshake, and then neither reads nor writes.
     let mut slow = TcpStream::connect(node.addr).await.unwrap();
     slow.write_all(&handshake).await.unwrap();
@@ -196,9 +157,7 @@ async fn a_peer_that_reads_nothing_costs_no_memory_and_delays_nobody() {
     }
     node.wants(&[&quick]);
     node.is_linked_to(&quick).await;
-    node.sends(&quick, 16, b"on time");
-    let on_time = Seen::Frame(u64::MAX, 16, Bytes::from_static(b"on time"));
-    quick.sees(&on_time).await;
+    quick.sees(&node.sends(&quick, 16, b"on time")).await;
     node.sees(&Seen::Closed(5)).await;
     // Only as many frames were taken as the operating system buffers.
     let taken = *node.handler.filled.lock();
@@ -207,12 +166,8 @@ async fn a_peer_that_reads_nothing_costs_no_memory_and_delays_nobody() {
 
 #[tokio::test]
 async fn new_certificates_are_used_without_a_restart() {
-    let folder = std::env::temp_dir().join(format!(
-        "session-net-{}",
-        session_core::store::record::Revision::random().to_u64()
-    ));
-    std::fs::create_dir(&folder).unwrap();
-    let path = |name: &str| folder.join(name);
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
     let write = |authority: &Authority, name: &str, year| {
         let (chain, key) = authority.0.issue_until(name, year);
         std::fs::write(path("ca.pem"), authority.0.pem()).unwrap();
@@ -222,8 +177,8 @@ async fn new_certificates_are_used_without_a_restart() {
     let (before, after) = (Authority::new(), Authority::new());
     write(&before, "shop", 2040);
     let credentials = Credentials::files(path("ca.pem"), path("node.pem"), path("node.key"));
-    let one = Node::start(security(credentials).await).await;
-    let two = Node::start(after.security().await).await;
+    let one = Node::start(security(credentials).await);
+    let two = Node::start(after.security().await);
     one.wants(&[&two]);
     eventually(
         || two.mesh.counters.read().certificate > 0 || one.mesh.counters.read().certificate > 0,
@@ -242,5 +197,4 @@ async fn new_certificates_are_used_without_a_restart() {
     assert!(tls.reload().await.unwrap());
     assert_eq!(expires_at(), 2_240_611_200_000);
     one.is_linked_to(&two).await;
-    std::fs::remove_dir_all(&folder).unwrap();
 }

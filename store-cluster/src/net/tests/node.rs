@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use session_core::ManualClock;
-use session_core::store::Timestamp;
 use session_core::store::record::Revision;
+use session_core::store::{Clock, Timestamp};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -111,30 +111,22 @@ impl Drop for Node {
 }
 
 impl Node {
-    pub(crate) async fn start(security: Security) -> Self {
-        Self::with(security, any_port(), |_| {}).await
+    pub(crate) fn start(security: Security) -> Self {
+        Self::with(|local| local.security = security)
     }
 
-    pub(crate) async fn with(
-        security: Security,
-        listener: TcpListener,
-        change: impl FnOnce(&mut LocalNode),
-    ) -> Self {
+    /// Starts a node without TLS, unless `change` adds it.
+    pub(crate) fn with(change: impl FnOnce(&mut LocalNode)) -> Self {
+        Self::on(any_port(), change)
+    }
+
+    pub(crate) fn on(listener: TcpListener, change: impl FnOnce(&mut LocalNode)) -> Self {
         let clock = ManualClock::default();
         let addr = listener.local_addr().unwrap();
         let node = NodeName::new(&addr.to_string()).unwrap();
         let started_at = Timestamp::from_millis(1_000);
-        let mut local = LocalNode {
-            cluster: "shop".into(),
-            peer: Peer::new(node, Revision::random().to_u64(), started_at, addr),
-            terms: ClusterTerms {
-                sharding: [1; 8],
-                ticket_life: Duration::from_secs(600),
-                max_skew: Duration::from_secs(10),
-            },
-            clock: Arc::new(clock.clone()),
-            security,
-        };
+        let peer = Peer::new(node, Revision::random().to_u64(), started_at, addr);
+        let mut local = local_node(peer, Arc::new(clock.clone()));
         change(&mut local);
         let (mesh, handler) = (Mesh::new(local), Arc::new(Recorder::default()));
         let receiver = Arc::clone(&handler) as Arc<dyn MeshHandler>;
@@ -157,10 +149,12 @@ impl Node {
         self.mesh.set_addrs(&addrs, |_| true);
     }
 
-    pub(crate) fn sends(&self, to: &Self, kind: u8, body: &[u8]) {
+    /// Sends a frame, and returns it as its receiver sees it.
+    pub(crate) fn sends(&self, to: &Self, kind: u8, body: &[u8]) -> Seen {
         let mut frame = Vec::new();
         crate::net::frame::append(&mut frame, kind, body);
         self.sends_bytes(to.incarnation(), frame);
+        Seen::Frame(self.incarnation(), kind, Bytes::copy_from_slice(body))
     }
 
     pub(crate) fn sends_bytes(&self, to: u64, bytes: Vec<u8>) {
@@ -191,6 +185,29 @@ impl Node {
         self.sees(&Seen::Opened(other.incarnation())).await;
         other.sees(&Seen::Opened(self.incarnation())).await;
     }
+}
+
+/// A node of the cluster `shop`, without TLS.
+pub(crate) fn local_node(peer: Peer, clock: Arc<dyn Clock>) -> LocalNode {
+    LocalNode {
+        cluster: "shop".into(),
+        peer,
+        terms: ClusterTerms {
+            sharding: [1; 8],
+            ticket_life: Duration::from_secs(600),
+            max_skew: Duration::from_secs(10),
+        },
+        clock,
+        security: Security::Plaintext,
+    }
+}
+
+/// Starts two nodes, of which the first knows the second, and waits until they are linked.
+pub(crate) async fn linked(one: Security, two: Security) -> (Node, Node) {
+    let (one, two) = (Node::start(one), Node::start(two));
+    one.wants(&[&two]);
+    one.is_linked_to(&two).await;
+    (one, two)
 }
 
 pub(crate) fn any_port() -> TcpListener {

@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, RootCertStore};
 use session_core::Timestamp;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::authority::Authority;
-use super::node::{Node, Seen, any_port, eventually};
+use super::node::{Node, Seen, eventually, linked};
 use crate::net::frame;
 use crate::net::frame::kind::{FIRST_OF_SESSIONS, HANDSHAKE, PING, REFUSAL};
 use crate::net::handshake::{Channel, Handshake};
@@ -17,9 +20,9 @@ use crate::net::{LocalNode, Refusal, RefusalCounts, Security};
 use crate::wire::MAX_FRAME;
 
 /// A node, and a peer with another configuration that connects to it.
-async fn pair(change: impl FnOnce(&mut LocalNode)) -> (Node, Node) {
-    let node = Node::start(Security::Plaintext).await;
-    let other = Node::with(Security::Plaintext, any_port(), change).await;
+fn pair(change: impl FnOnce(&mut LocalNode)) -> (Node, Node) {
+    let node = Node::start(Security::Plaintext);
+    let other = Node::with(change);
     other.wants(&[&node]);
     (node, other)
 }
@@ -34,8 +37,8 @@ async fn refuses(node: &Node, other: &Node, is_counted: impl Fn(&RefusalCounts) 
 #[tokio::test]
 async fn a_peer_of_another_authority() {
     let (ours, theirs) = (Authority::new(), Authority::new());
-    let node = Node::start(ours.security().await).await;
-    let other = Node::start(theirs.security().await).await;
+    let node = Node::start(ours.security().await);
+    let other = Node::start(theirs.security().await);
     other.wants(&[&node]);
     refuses(&node, &other, |refused| refused.certificate > 0).await;
 }
@@ -43,64 +46,50 @@ async fn a_peer_of_another_authority() {
 #[tokio::test]
 async fn a_peer_whose_certificate_is_made_for_another_name() {
     let authority = Authority::new();
-    let node = Node::start(authority.security().await).await;
+    let node = Node::start(authority.security().await);
     // Our own node would not start with this certificate. Another program may present it.
     let certificate = authority.credentials("another");
     let name = "another".try_into().unwrap();
     let reloading = crate::net::Reloading::new(certificate, name).await.unwrap();
-    let tls = reloading.present();
-    let mut config = (*tls.client).clone();
-    config
-        .dangerous()
-        .set_certificate_verifier(Arc::new(trusting::Anyone));
-    let tcp = TcpStream::connect(node.addr).await.unwrap();
-    let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
-    if let Ok(mut tls) = connector.connect("shop".try_into().unwrap(), tcp).await {
-        let other = Node::start(Security::Plaintext).await;
-        let _ = tls.write_all(&handshake(&other)).await;
-        let mut read = Vec::new();
-        let _ = tls.read_to_end(&mut read).await;
-        assert_eq!(read, b"", "it receives nothing");
-    }
-    eventually(
-        || node.mesh.counters.read().certificate == 1,
-        "it is refused",
-    )
-    .await;
-    assert_eq!(node.seen(), []);
+    refuses_client(&node, reloading.present().client).await;
 }
 
 #[tokio::test]
 async fn a_peer_without_a_certificate() {
     let authority = Authority::new();
-    let node = Node::start(authority.security().await).await;
+    let node = Node::start(authority.security().await);
+    let mut roots = RootCertStore::empty();
+    let root = CertificateDer::from_pem_slice(authority.0.pem().as_bytes());
+    roots.add(root.unwrap()).unwrap();
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = rustls::ClientConfig::builder_with_provider(provider)
+    let config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(trusting::Anyone))
+        .with_root_certificates(roots)
         .with_no_client_auth();
+    refuses_client(&node, Arc::new(config)).await;
+}
+
+/// Checks that a client that trusts the node is refused for its own certificate.
+async fn refuses_client(node: &Node, config: Arc<ClientConfig>) {
     let tcp = TcpStream::connect(node.addr).await.unwrap();
-    let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
-    if let Ok(mut tls) = connector.connect("shop".try_into().unwrap(), tcp).await {
-        let mut read = Vec::new();
-        let _ = tls.read_to_end(&mut read).await;
-        assert_eq!(read, b"");
-    }
-    eventually(
-        || node.mesh.counters.read().certificate == 1,
-        "it is refused",
-    )
-    .await;
-    assert_eq!(node.seen(), []);
+    let connector = tokio_rustls::TlsConnector::from(config);
+    // In TLS 1.3 a client is done before the server has checked it.
+    let connected = connector.connect("shop".try_into().unwrap(), tcp).await;
+    let mut tls = connected.unwrap();
+    let other = Node::start(Security::Plaintext);
+    let _ = tls.write_all(&handshake(&other)).await;
+    let mut read = Vec::new();
+    let _ = tls.read_to_end(&mut read).await;
+    assert_eq!(read, b"", "it receives nothing");
+    refuses(node, &other, |refused| refused.certificate == 1).await;
 }
 
 #[tokio::test]
 async fn a_peer_without_tls_and_one_that_says_nothing() {
     let authority = Authority::new();
-    let node = Node::start(authority.security().await).await;
-    let other = Node::start(Security::Plaintext).await;
+    let node = Node::start(authority.security().await);
+    let other = Node::start(Security::Plaintext);
     other.wants(&[&node]);
     refuses(&node, &other, |refused| refused.certificate > 0).await;
     let before = node.mesh.counters.read().certificate;
@@ -120,13 +109,13 @@ async fn a_node_does_not_start_with_a_certificate_that_the_others_would_refuse()
 
 #[tokio::test]
 async fn a_node_of_another_cluster() {
-    let (node, other) = pair(|local| local.cluster = "staging".into()).await;
+    let (node, other) = pair(|local| local.cluster = "staging".into());
     refuses(&node, &other, |refused| refused.handshake > 0).await;
 }
 
 #[tokio::test]
 async fn a_node_with_another_sharding() {
-    let (node, other) = pair(|local| local.terms.sharding = [9; 8]).await;
+    let (node, other) = pair(|local| local.terms.sharding = [9; 8]);
     refuses(&node, &other, |refused| refused.handshake > 0).await;
 }
 
@@ -134,7 +123,7 @@ async fn a_node_with_another_sharding() {
 async fn a_node_whose_clock_differs_too_much() {
     let skewed = session_core::ManualClock::default();
     skewed.advance(Duration::from_millis(10_001));
-    let (node, other) = pair(|local| local.clock = Arc::new(skewed)).await;
+    let (node, other) = pair(|local| local.clock = Arc::new(skewed));
     refuses(&node, &other, |refused| refused.clock > 0).await;
     let is_named = || other.mesh.clock_warnings().concat().contains("`max_skew`");
     eventually(is_named, "the status says why").await;
@@ -142,7 +131,7 @@ async fn a_node_whose_clock_differs_too_much() {
 
 #[tokio::test]
 async fn a_node_whose_clock_drifts_later() {
-    let (node, other) = pair(|_| {}).await;
+    let (node, other) = pair(|_| {});
     node.is_linked_to(&other).await;
     other.clock.advance(Duration::from_secs(11));
     eventually(
@@ -158,7 +147,7 @@ async fn a_node_whose_clock_drifts_later() {
 
 #[tokio::test]
 async fn a_ping_that_was_on_its_way_while_a_clock_was_set_ends_no_connection() {
-    let (node, other) = pair(|_| {}).await;
+    let (node, other) = pair(|_| {});
     node.is_linked_to(&other).await;
     let (mut late, mut last) = (Vec::new(), Vec::new());
     frame::append(&mut late, PING, &[0; 8]);
@@ -190,7 +179,7 @@ async fn reply_to(node: &Node, bytes: &[u8]) -> Vec<u8> {
 
 #[tokio::test]
 async fn bytes_that_are_no_handshake() {
-    let node = Node::start(Security::Plaintext).await;
+    let node = Node::start(Security::Plaintext);
     let mut http = b"GET / HTTP/1.1\r\n\r\n".to_vec();
     assert_eq!(reply_to(&node, &http).await, b"", "a length out of bounds");
     assert_eq!(node.mesh.counters.read().oversized, 1);
@@ -203,7 +192,7 @@ async fn bytes_that_are_no_handshake() {
 
 #[tokio::test]
 async fn a_handshake_over_the_limit() {
-    let node = Node::start(Security::Plaintext).await;
+    let node = Node::start(Security::Plaintext);
     let mut large = Vec::new();
     frame::append(&mut large, HANDSHAKE, &vec![0; frame::MAX_FIRST_FRAME]);
     assert_eq!(reply_to(&node, &large).await, b"");
@@ -214,12 +203,7 @@ async fn a_handshake_over_the_limit() {
 #[tokio::test]
 async fn a_frame_of_a_member_that_is_too_long_or_cannot_be_decoded() {
     let authority = Authority::new();
-    let (node, other) = (
-        Node::start(authority.security().await).await,
-        Node::start(authority.security().await).await,
-    );
-    other.wants(&[&node]);
-    node.is_linked_to(&other).await;
+    let (other, node) = linked(authority.security().await, authority.security().await).await;
     let mut oversized = u32::try_from(MAX_FRAME + 1).unwrap().to_be_bytes().to_vec();
     oversized.extend_from_slice(&[FIRST_OF_SESSIONS, 1]);
     other.sends_bytes(node.incarnation(), oversized);
@@ -229,12 +213,7 @@ async fn a_frame_of_a_member_that_is_too_long_or_cannot_be_decoded() {
     other.sends(&node, FIRST_OF_SESSIONS, b"malformed");
     eventually(|| node.mesh.counters.read().malformed == 1, "it is refused").await;
     other.has_lost_connections(&node, 2).await;
-    other.sends(&node, FIRST_OF_SESSIONS, b"sound");
-    let sound = Seen::Frame(
-        other.incarnation(),
-        FIRST_OF_SESSIONS,
-        b"sound".as_slice().into(),
-    );
+    let sound = other.sends(&node, FIRST_OF_SESSIONS, b"sound");
     node.sees(&sound).await;
     let frames = node
         .seen()
@@ -248,12 +227,7 @@ async fn a_frame_of_a_member_that_is_too_long_or_cannot_be_decoded() {
 #[tokio::test]
 async fn a_recorded_handshake() {
     let authority = Authority::new();
-    let (node, other) = (
-        Node::start(authority.security().await).await,
-        Node::start(authority.security().await).await,
-    );
-    other.wants(&[&node]);
-    node.is_linked_to(&other).await;
+    let (other, node) = linked(authority.security().await, authority.security().await).await;
     assert_ne!(reply_to(&node, &handshake(&other)).await, handshake(&node));
     eventually(
         || node.mesh.counters.read().certificate == 1,
@@ -261,19 +235,14 @@ async fn a_recorded_handshake() {
     )
     .await;
     other.sends_bytes(node.incarnation(), handshake(&other));
-    other.sends(&node, FIRST_OF_SESSIONS, b"after");
-    let after = Seen::Frame(
-        other.incarnation(),
-        FIRST_OF_SESSIONS,
-        b"after".as_slice().into(),
-    );
+    let after = other.sends(&node, FIRST_OF_SESSIONS, b"after");
     node.sees(&after).await;
     assert_eq!(node.seen(), [Seen::Opened(other.incarnation()), after]);
 }
 
 #[tokio::test]
 async fn a_node_finds_itself_among_its_seeds() {
-    let node = Node::start(Security::Plaintext).await;
+    let node = Node::start(Security::Plaintext);
     let connection = stream::connect(node.addr).await;
     let mut connection = connection.unwrap();
     connection.write_all(&handshake(&node)).await.unwrap();
@@ -282,53 +251,4 @@ async fn a_node_finds_itself_among_its_seeds() {
     assert_eq!(read, [0, 0, 0, 3, REFUSAL, 1, Refusal::SameNode.code()]);
     assert_eq!(node.mesh.counters.read(), RefusalCounts::default());
     assert!(Handshake::decode(&handshake(&node)[6..]).is_some());
-}
-
-mod trusting {
-    //! A client that trusts every server, as an attacker's would.
-
-    use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-    use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-    use rustls::{DigitallySignedStruct, Error, SignatureScheme};
-
-    #[derive(Debug)]
-    pub(super) struct Anyone;
-
-    impl ServerCertVerifier for Anyone {
-        fn verify_server_cert(
-            &self,
-            _: &CertificateDer<'_>,
-            _: &[CertificateDer<'_>],
-            _: &ServerName<'_>,
-            _: &[u8],
-            _: UnixTime,
-        ) -> Result<ServerCertVerified, Error> {
-            Ok(ServerCertVerified::assertion())
-        }
-
-        fn verify_tls12_signature(
-            &self,
-            _: &[u8],
-            _: &CertificateDer<'_>,
-            _: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            Ok(HandshakeSignatureValid::assertion())
-        }
-
-        fn verify_tls13_signature(
-            &self,
-            _: &[u8],
-            _: &CertificateDer<'_>,
-            _: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            Ok(HandshakeSignatureValid::assertion())
-        }
-
-        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            vec![
-                SignatureScheme::ECDSA_NISTP256_SHA256,
-                SignatureScheme::ED25519,
-            ]
-        }
-    }
 }

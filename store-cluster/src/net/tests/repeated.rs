@@ -12,7 +12,7 @@ use session_core::store::{
 use tokio::time::{sleep, timeout};
 
 use super::authority::Authority;
-use super::node::{Node, Seen, any_port, eventually};
+use super::node::{Node, Seen, eventually};
 use crate::ClusterStore;
 use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaOptions};
 use crate::state::Incarnation;
@@ -31,11 +31,12 @@ impl Member {
     /// Joins the cluster of a store.
     async fn join(store: &ClusterStore, authority: &Authority) -> Self {
         let theirs = &store.node().mesh.local;
-        let node = Node::with(authority.security().await, any_port(), |local| {
+        let security = authority.security().await;
+        let node = Node::with(|local| {
+            local.security = security;
             local.terms = theirs.terms;
             local.clock = Arc::clone(&theirs.clock);
-        })
-        .await;
+        });
         let mut replica = Replica::new(ReplicaOptions::new(Incarnation(node.incarnation())));
         replica.become_ready(&mut Effects::new());
         node.mesh.set_addrs(&[store.address()].into(), |_| true);
