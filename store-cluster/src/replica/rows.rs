@@ -102,26 +102,20 @@ mod tests {
 
     #[test]
     fn agrees_with_a_plain_map_under_any_order_of_operations() {
-        let mut numbers = 1_u64;
-        let mut next = |below: u64| {
-            numbers = numbers
-                .wrapping_mul(6_364_136_223_846_793_005)
-                .wrapping_add(1);
-            (numbers >> 33) % below
-        };
+        let mut rng = fastrand::Rng::with_seed(1);
         let id = |number: u64| SessionId::from_bytes((u128::from(number) << 90).to_be_bytes());
         let (mut rows, mut model) = (Rows::default(), BTreeMap::new());
         for step in 0..40_000_u64 {
-            let at = id(next(3_000));
+            let at = id(rng.u64(..3_000));
             // Grows to thousands of rows, then shrinks to few, again and again.
             let insertions = if step / 8_000 % 2 == 0 { 6 } else { 1 };
-            if next(8) < insertions {
+            if rng.u64(..8) < insertions {
                 let before = rows.insert(at, row(step));
                 assert_eq!(before.as_ref().map(time), model.insert(at, step));
             } else {
                 assert_eq!(rows.remove(at).as_ref().map(time), model.remove(&at));
             }
-            let first = id(next(3_000));
+            let first = id(rng.u64(..3_000));
             assert_eq!(rows.get(first).map(time), model.get(&first).copied());
             let found = rows.from(first).map(|(id, row)| (id, time(row)));
             let expected = model.range(first..).map(|(id, time)| (*id, *time));

@@ -191,12 +191,8 @@ fn frames_of_the_golden_file_are_read_as_they_were_meant() {
     assert_eq!(GOLDEN.lines().count(), messages.len());
     for (number, line) in (FIRST..).zip(GOLDEN.lines()) {
         let (name, digits) = line.split_once(' ').unwrap();
-        let (pairs, _) = digits.as_bytes().as_chunks::<2>();
-        let digit = |digit: u8| (digit as char).to_digit(16).unwrap();
-        let frame: Vec<_> = pairs
-            .iter()
-            .map(|[high, low]| u8::try_from(digit(*high) << 4 | digit(*low)).unwrap())
-            .collect();
+        let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
+        let frame: Vec<_> = (0..digits.len()).step_by(2).map(byte).collect();
         assert_eq!(frame[5], VERSION);
         let read = Message::read(frame[4], &frame[6..]);
         assert_eq!(read, Ok(Some((number, messages[name].clone()))), "{name}");
@@ -231,6 +227,8 @@ fn a_register_of_a_later_release_is_stored_merged_and_forwarded() {
     later.opaque.insert(201, Box::new([5]));
     later.opaque.insert(200, Box::new([1, 3]));
     known.merge(&later);
+    assert_eq!(*known.opaque[&200], [1, 3]);
+    assert_eq!(*known.opaque[&201], [5]);
     let message = Message::LookupReply {
         lookup: 1,
         state: Some((id(1), State::Live(known))),
@@ -238,16 +236,5 @@ fn a_register_of_a_later_release_is_stored_merged_and_forwarded() {
     };
     let mut frame = Vec::new();
     message.write(VERSION, 1, &mut frame);
-    let Ok(Some((
-        1,
-        Message::LookupReply {
-            state: Some((_, State::Live(read))),
-            ..
-        },
-    ))) = Message::read(frame[4], &frame[6..])
-    else {
-        panic!("the frame is a reply");
-    };
-    assert_eq!(read.opaque.get(&200).map(|it| &**it), Some(&[1, 3][..]));
-    assert_eq!(read.opaque.get(&201).map(|it| &**it), Some(&[5][..]));
+    assert_eq!(Message::read(frame[4], &frame[6..]), Ok(Some((1, message))));
 }

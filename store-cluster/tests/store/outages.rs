@@ -42,6 +42,16 @@ async fn started(builder: ClusterStoreBuilder) -> ClusterStore {
     node
 }
 
+/// Starts three linked nodes. The second and the third have the first as their seed.
+async fn three_nodes(authority: &Authority) -> [ClusterStore; 3] {
+    let one = started(builder(authority, "one", &[])).await;
+    let two = started(builder(authority, "two", &[&one])).await;
+    let three = started(builder(authority, "three", &[&one])).await;
+    let nodes = [one, two, three];
+    cluster::are_linked(&nodes).await;
+    nodes
+}
+
 async fn created(node: &ClusterStore) -> SessionId {
     let id = SessionId::generate(Shard::random());
     let new = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
@@ -64,10 +74,7 @@ async fn is_live(node: &ClusterStore, id: SessionId) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_crashes_loses_nothing_and_resyncs_after_its_restart() {
     let authority = Authority::new();
-    let one = started(builder(&authority, "one", &[])).await;
-    let two = started(builder(&authority, "two", &[&one])).await;
-    let three = started(builder(&authority, "three", &[&one])).await;
-    cluster::are_linked(&[one.clone(), two.clone(), three.clone()]).await;
+    let [one, two, three] = three_nodes(&authority).await;
 
     let mut lives = Vec::new();
     let mut ended = Vec::new();
@@ -147,10 +154,7 @@ async fn a_node_whose_seed_takes_connections_and_hangs_does_not_take_the_cluster
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_leaves_or_is_forgotten_is_not_waited_for() {
     let authority = Authority::new();
-    let one = started(builder(&authority, "one", &[])).await;
-    let two = started(builder(&authority, "two", &[&one])).await;
-    let three = started(builder(&authority, "three", &[&one])).await;
-    cluster::are_linked(&[one.clone(), two.clone(), three.clone()]).await;
+    let [one, two, three] = three_nodes(&authority).await;
     let id = created(&two).await;
     two.leave().await.unwrap();
     eventually("it is gone", async || one.members().len() == 1).await;
@@ -178,12 +182,7 @@ async fn a_node_that_leaves_or_is_forgotten_is_not_waited_for() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_at_rest_have_equal_version_vectors_and_digests() {
-    let authority = Authority::new();
-    let one = started(builder(&authority, "one", &[])).await;
-    let two = started(builder(&authority, "two", &[&one])).await;
-    let three = started(builder(&authority, "three", &[&one])).await;
-    let nodes = [one, two, three];
-    cluster::are_linked(&nodes).await;
+    let nodes = three_nodes(&Authority::new()).await;
     let none = nodes[0].digest(Timestamp::MIN);
     for node in &nodes {
         created(node).await;
@@ -291,25 +290,16 @@ async fn a_node_that_hangs_leaves_an_end_in_doubt_until_it_is_down_and_catches_u
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_does_not_start_without_tls_or_explicit_plaintext() {
-    let refused = ClusterStore::builder(CLUSTER)
-        .listen("127.0.0.1:0")
-        .start()
-        .await;
-    assert_eq!(refused.unwrap_err().kind(), ErrorKind::Config);
-    let everywhere = ClusterStore::builder(CLUSTER)
-        .listen("0.0.0.0:0")
-        .insecure_plaintext();
-    assert_eq!(
-        everywhere.start().await.unwrap_err().kind(),
-        ErrorKind::Config
-    );
-    let nameless = ClusterStore::builder("no name")
-        .listen("127.0.0.1:0")
-        .insecure_plaintext();
-    assert_eq!(
-        nameless.start().await.unwrap_err().kind(),
-        ErrorKind::Config
-    );
+    let on = |cluster, address| ClusterStore::builder(cluster).listen(address);
+    for builder in [
+        on(CLUSTER, "127.0.0.1:0"),
+        on(CLUSTER, "0.0.0.0:0").insecure_plaintext(),
+        on("no name", "127.0.0.1:0").insecure_plaintext(),
+    ] {
+        let options = format!("{builder:?}");
+        let refused = builder.start().await.expect_err(&options);
+        assert_eq!(refused.kind(), ErrorKind::Config, "{options}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

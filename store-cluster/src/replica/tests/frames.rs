@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use session_core::store::{SessionId, Timestamp};
 
-use super::support::{NOW, create, delete, frames, give, link, replica, talk};
+use super::support::{NOW, create, delete, frames, give, link, pair, replica, talk};
 use crate::replica::{Effects, FrameError, Replica};
 use crate::state::{Incarnation, Item, Live, VersionVector};
 use crate::wire::{Message, VERSION};
@@ -32,8 +32,7 @@ fn receives(at: &mut Replica, from: Incarnation, message: &Message) -> Result<()
 
 #[test]
 fn a_peer_cannot_stop_the_clock_of_a_replica() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     talk(&mut one, &mut other);
     let status = Message::Status {
         known: VersionVector::new(),
@@ -51,8 +50,7 @@ fn a_peer_cannot_stop_the_clock_of_a_replica() {
 
 #[test]
 fn a_peer_cannot_claim_more_operations_than_can_be_counted() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     talk(&mut one, &mut other);
     for seq in [u64::MAX, u64::MAX - 1] {
         let known = VersionVector::from([(other.me(), seq)]);
@@ -65,8 +63,7 @@ fn a_peer_cannot_claim_more_operations_than_can_be_counted() {
 
 #[test]
 fn repeated_frames_are_refused_and_change_nothing() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     let mut said = talk(&mut one, &mut other);
     let gone = create(&mut one, 1);
     create(&mut other, 2);
@@ -83,24 +80,14 @@ fn repeated_frames_are_refused_and_change_nothing() {
     said.extend(talk(&mut one, &mut other));
     other.table.remove(gone);
 
-    let before = (
-        other.known.clone(),
-        other.usage(),
-        other.digest(Timestamp::MIN),
-    );
+    let state = |at: &Replica| (at.known.clone(), at.usage(), at.digest(Timestamp::MIN));
+    let before = state(&other);
     let kinds: BTreeSet<_> = said.iter().map(|frame| frame[4]).collect();
     assert!(kinds.len() >= 4, "{kinds:?}");
     for frame in &said {
         assert_eq!(give(&mut other, one.me(), frame), Err(FrameError::Repeated));
     }
-    assert_eq!(
-        (
-            other.known.clone(),
-            other.usage(),
-            other.digest(Timestamp::MIN)
-        ),
-        before
-    );
+    assert_eq!(state(&other), before);
     assert!(frames(&mut other, &one).is_empty(), "nothing is answered");
     create(&mut one, 4);
     talk(&mut one, &mut other);
@@ -109,8 +96,7 @@ fn repeated_frames_are_refused_and_change_nothing() {
 
 #[test]
 fn an_acknowledgement_does_not_grow_with_every_restart() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     talk(&mut one, &mut other);
     let earlier_runs = (100..1_100).map(|run| (Incarnation(run), 1));
     one.known.extend(earlier_runs);
@@ -128,8 +114,7 @@ fn an_acknowledgement_does_not_grow_with_every_restart() {
 
 #[test]
 fn a_frame_of_a_version_that_was_not_agreed_on_is_refused() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     talk(&mut one, &mut other);
     let mut frame = Vec::new();
     Message::HeadRequest { lookup: 1 }.write(VERSION + 1, 100, &mut frame);

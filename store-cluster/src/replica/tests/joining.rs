@@ -6,7 +6,7 @@ use std::time::Duration;
 use session_core::Timeouts;
 use session_core::store::{LoadOutcome, NewRecord, SessionId};
 
-use super::support::{NOW, create, delete, frames, give, hash, link, replica, talk};
+use super::support::{NOW, create, delete, frames, give, hash, link, pair, replica, talk};
 use crate::replica::{
     Effect, Effects, LookedUp, Now, Presence, Replica, ReplicaError, ReplicaOptions,
 };
@@ -107,8 +107,7 @@ fn a_new_node_fetches_everything_from_one_peer_or_from_another_if_that_one_hangs
 
 #[test]
 fn a_node_that_joins_catches_up_with_ends_that_did_not_wait_for_it() {
-    let (mut donor, mut other) = (replica(1), replica(2));
-    link(&mut donor, &mut other);
+    let (mut donor, mut other) = pair();
     let id = create(&mut donor, 1);
     talk(&mut donor, &mut other);
     let mut new = Replica::new(ReplicaOptions::new(Incarnation(9)));

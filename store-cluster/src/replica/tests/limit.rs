@@ -6,7 +6,7 @@ use std::time::Duration;
 use session_core::store::{Change, NewRecord, SessionId, SignInLimit, SignInOutcome, Subject};
 use session_core::{LimitPolicy, Timeouts};
 
-use super::support::{NOW, change, delete, frames, give, hash, link, replica, talk};
+use super::support::{NOW, change, delete, frames, give, hash, link, pair, replica, talk};
 use crate::replica::{Effect, Effects, Now, Replica, ReplicaOptions};
 use crate::state::Incarnation;
 
@@ -68,8 +68,7 @@ fn replicated_sessions_count_against_the_limit() {
 
 #[test]
 fn a_session_found_by_a_lookup_counts_against_the_limit() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     talk(&mut one, &mut other);
     let first = sign_in(&mut one, NOW, 1, None, up_to(1), HOUR);
     let id = sign_in(&mut other, NOW, 1, None, up_to(1), HOUR);
@@ -124,8 +123,7 @@ fn a_session_counts_as_one_with_its_predecessor_on_a_node_that_joins_later() {
 
 #[test]
 fn a_node_whose_clock_is_behind_counts_no_session_that_had_expired() {
-    let (mut one, mut behind) = (replica(1), replica(2));
-    link(&mut one, &mut behind);
+    let (mut one, mut behind) = pair();
     let ahead = Now {
         wall: NOW.wall + Duration::from_secs(2),
         ..NOW
@@ -168,8 +166,7 @@ fn a_sign_in_that_overtakes_a_shorter_deadline_ends_no_other_session() {
 
 #[test]
 fn the_limit_waits_for_the_rest_of_a_sync() {
-    let (mut one, mut behind) = (replica(1), replica(2));
-    link(&mut one, &mut behind);
+    let (mut one, mut behind) = pair();
     let first = sign_in(&mut one, NOW, 1, None, up_to(2), HOUR);
     let second = sign_in(&mut one, NOW, 3, None, up_to(2), HOUR);
     talk(&mut one, &mut behind);
@@ -194,8 +191,7 @@ fn the_limit_waits_for_the_rest_of_a_sync() {
 
 #[test]
 fn the_oldest_session_is_evicted_despite_clock_skew() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     let off_by = |millis| Now {
         wall: NOW.wall.shifted(millis),
         ..NOW

@@ -3,7 +3,7 @@
 use session_core::store::record::{Renewal, SecretVerdict};
 use session_core::store::{Change, LoadOutcome, Remember};
 
-use super::support::{NOW, change, create, hash, link, replica, talk};
+use super::support::{NOW, change, create, hash, pair, talk};
 use crate::replica::{Effects, LookedUp, Replica};
 
 fn renewal(replaces: u8, issue: u8, soft: bool) -> Change {
@@ -16,8 +16,7 @@ fn renewal(replaces: u8, issue: u8, soft: bool) -> Change {
 
 #[test]
 fn a_secret_that_is_refused_on_one_node_and_first_presented_on_another_is_refused() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     let id = create(&mut one, 1);
     change(&mut one, id, &renewal(1, 2, true));
     talk(&mut one, &mut other);
@@ -44,8 +43,7 @@ fn a_secret_that_is_refused_on_one_node_and_first_presented_on_another_is_refuse
 
 #[test]
 fn a_revocation_refuses_a_secret_that_another_node_issues_without_knowing_of_it() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     let id = create(&mut one, 1);
     talk(&mut one, &mut other);
     change(&mut one, id, &renewal(1, 2, false));
@@ -64,8 +62,7 @@ fn a_revocation_refuses_a_secret_that_another_node_issues_without_knowing_of_it(
 
 #[test]
 fn of_two_ends_the_one_that_mentions_a_newer_cookie_wins() {
-    let (mut one, mut other) = (replica(1), replica(2));
-    link(&mut one, &mut other);
+    let (mut one, mut other) = pair();
     let id = create(&mut one, 1);
     talk(&mut one, &mut other);
     for (replica, remember) in [(&mut one, Remember::Id), (&mut other, Remember::Secrets)] {

@@ -22,6 +22,13 @@ pub(super) fn replica(name: u64) -> Replica {
     replica
 }
 
+/// Creates two replicas that are linked, and have exchanged no frame yet.
+pub(super) fn pair() -> (Replica, Replica) {
+    let (mut one, mut other) = (replica(1), replica(2));
+    link(&mut one, &mut other);
+    (one, other)
+}
+
 pub(super) fn link(one: &mut Replica, other: &mut Replica) {
     one.linked(other.me(), Protocol::OURS, &mut Effects::new());
     other.linked(one.me(), Protocol::OURS, &mut Effects::new());
