@@ -61,15 +61,8 @@ impl World {
         self.network.get(from, to).stuck = true;
         let idle_timeout = 500 + self.rng.u64(..4_000);
         if idle_timeout < lasts {
-            let generation = self.network.generation(from, to);
             let at = if self.rng.bool() { from } else { to };
-            let peer = from + to - at;
-            let event = Event::Break {
-                at,
-                peer,
-                generation,
-            };
-            self.at(idle_timeout, event);
+            self.break_after(idle_timeout, at, from + to - at);
         }
     }
 
@@ -115,28 +108,14 @@ impl World {
                 self.cut(a, b, lasts);
                 self.cut(b, a, lasts);
             }
-            Fault::Break if a != b => {
-                let generation = self.network.generation(a, b);
-                let event = Event::Break {
-                    at: a,
-                    peer: b,
-                    generation,
-                };
-                self.at(0, event);
-            }
+            Fault::Break if a != b => self.break_after(0, a, b),
             Fault::Slow if a != b => self.network.get(a, b).delay = self.rng.u64(..2_000),
             Fault::Pause => {
                 let until = self.now + self.rng.u64(..lasts) + 1;
                 let node = &mut self.nodes[a];
                 node.paused_until = node.paused_until.max(until);
                 for peer in (0..size).filter(|peer| *peer != a) {
-                    let generation = self.network.generation(a, peer);
-                    let event = Event::Break {
-                        at: peer,
-                        peer: a,
-                        generation,
-                    };
-                    self.at(4_000, event);
+                    self.break_after(4_000, peer, a);
                 }
             }
             Fault::Crash => self.crash(a),

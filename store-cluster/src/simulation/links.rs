@@ -166,10 +166,15 @@ impl World {
         });
         // The other side notices later.
         let delay = self.rng.u64(..3_000);
+        self.break_after(delay, peer, at);
+    }
+
+    /// Lets a node notice after `delay` that its present connection to `peer` is broken.
+    pub(super) fn break_after(&mut self, delay: u64, at: usize, peer: usize) {
         let event = Event::Break {
-            at: peer,
-            peer: at,
-            generation,
+            at,
+            peer,
+            generation: self.network.generation(at, peer),
         };
         self.at(delay, event);
     }

@@ -2,8 +2,7 @@
 //!
 //! The other methods of `World` are in `clients`, `links`, `faults` and `checks`.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use session_core::store::feed::FeedItem;
@@ -83,15 +82,14 @@ pub(super) enum Readiness {
 pub(super) struct World {
     pub(super) rng: fastrand::Rng,
     pub(super) now: u64,
-    events: BinaryHeap<Reverse<(u64, u64)>>,
-    bodies: BTreeMap<u64, Event>,
+    /// By their time, then by their number.
+    events: BTreeMap<(u64, u64), Event>,
     last_event: u64,
     pub(super) nodes: Vec<Node>,
     pub(super) network: Network,
     pub(super) ledger: Ledger,
     pub(super) is_quiet: bool,
     pub(super) violation: Option<String>,
-    pub(super) settle: u64,
     /// The maximum difference between two clocks, in milliseconds.
     pub(super) max_skew: u64,
     /// The kinds of faults that are left out.
@@ -117,15 +115,13 @@ impl World {
         let (most, max_skew) = rng.choice(offsets).unwrap();
         let mut world = Self {
             now: 0,
-            events: BinaryHeap::new(),
-            bodies: BTreeMap::new(),
+            events: BTreeMap::new(),
             last_event: 0,
             nodes: Vec::new(),
             network: Network::default(),
             ledger: Ledger::default(),
             is_quiet: false,
             violation: None,
-            settle: 2_000,
             max_skew,
             without: plan.without.clone(),
             repeats_until: 0,
@@ -169,7 +165,7 @@ impl World {
             ring_bytes: 6 << 10,
             log_len: 150,
             chunk_items: 4,
-            settle: Duration::from_millis(self.settle),
+            settle: Duration::from_secs(2),
             verify_every: Duration::from_secs(5),
             verify_buckets: BUCKETS,
             ..ReplicaOptions::new(incarnation)
@@ -180,21 +176,19 @@ impl World {
     pub(super) fn at(&mut self, delay: u64, event: Event) {
         self.last_event += 1;
         self.events
-            .push(Reverse((self.now + delay, self.last_event)));
-        self.bodies.insert(self.last_event, event);
+            .insert((self.now + delay, self.last_event), event);
     }
 
     /// Processes all events up to the instant `until`.
     pub(super) fn run_until(&mut self, until: u64) {
-        while let Some(Reverse((at, number))) = self.events.peek().copied() {
+        while let Some(next) = self.events.first_entry() {
+            let (at, number) = *next.key();
             if at > until || self.violation.is_some() {
                 break;
             }
-            self.events.pop();
+            let event = next.remove();
             self.now = self.now.max(at);
-            if let Some(event) = self.bodies.remove(&number) {
-                self.happen(number, event);
-            }
+            self.happen(number, event);
         }
         self.now = until;
     }
@@ -211,8 +205,7 @@ impl World {
             && self.nodes[node].paused_until > self.now
         {
             let until = self.nodes[node].paused_until;
-            self.events.push(Reverse((until, number)));
-            self.bodies.insert(number, event);
+            self.events.insert((until, number), event);
             return;
         }
         match event {
