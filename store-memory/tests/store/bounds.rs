@@ -5,11 +5,26 @@ use std::num::NonZeroUsize;
 use session_core::LimitPolicy;
 use session_core::store::record::{Renewal, SessionSecret};
 use session_core::store::{
-    Abilities, Bounds, Change, CreateOutcome, ErrorKind, Remember, SessionId, SessionStore, Shard,
-    SignInLimit, SignInOutcome, Subject,
+    Abilities, Bounds, Change, CreateOutcome, ErrorKind, NewRecord, Remember, SessionId,
+    SessionStore, Shard, SignInLimit, SignInOutcome, StoreError, Subject,
 };
+use store_memory::MemoryStore;
 
 use crate::{MINUTE, apply, create, entry, living, load, new_record, set, sign_in, store};
+
+/// Signs alice in under a limit of `max` sessions, which ends her oldest.
+async fn sign_alice_in(
+    store: &MemoryStore,
+    record: &NewRecord,
+    max: usize,
+) -> (SessionId, Result<SignInOutcome, StoreError>) {
+    let alice = Subject::new("alice").unwrap();
+    let id = SessionId::generate(store.facts().sharding.shard_of(&alice));
+    let ticket = store.ticket(&alice).await.unwrap();
+    let policy = LimitPolicy::EndOldest;
+    let limit = NonZeroUsize::new(max).map(|max| SignInLimit { max, policy });
+    (id, store.sign_in(&ticket, id, record, limit).await)
+}
 
 #[tokio::test]
 async fn visitors_are_refused_at_four_fifths_and_users_at_the_bound() {
@@ -126,13 +141,7 @@ async fn other_refusals_use_no_capacity() {
 async fn a_sign_in_that_replaces_a_session_needs_no_more_capacity() {
     let (store, _) = store(|builder| builder.max_sessions(1));
     let first = sign_in(&store, "alice").await.unwrap();
-    let ticket = store.ticket(&Subject::new("alice").unwrap()).await.unwrap();
-    let second = SessionId::generate(first.shard());
-    let limit = Some(SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    });
-    let admission = store.sign_in(&ticket, second, &new_record(), limit).await;
+    let (second, admission) = sign_alice_in(&store, &new_record(), 1).await;
     assert!(matches!(admission, Ok(SignInOutcome::Admitted { ended, .. }) if ended == [first]));
     assert!(load(&store, second).await.is_some());
 }
@@ -150,13 +159,7 @@ async fn a_user_over_the_share_can_still_sign_in_by_using_less() {
         apply(&store, visitor, &set("a", 50_000)).await.unwrap();
     }
     assert_eq!(sign_in(&store, "alice").await, Err(ErrorKind::Full));
-    let ticket = store.ticket(&Subject::new("alice").unwrap()).await.unwrap();
-    let limit = Some(SignInLimit {
-        max: NonZeroUsize::MIN.saturating_add(1),
-        policy: LimitPolicy::EndOldest,
-    });
-    let third = SessionId::generate(first.shard());
-    let admission = store.sign_in(&ticket, third, &new_record(), limit).await;
+    let (_, admission) = sign_alice_in(&store, &new_record(), 2).await;
     assert!(matches!(admission, Ok(SignInOutcome::Admitted { ended, .. }) if ended.len() == 1));
 }
 
@@ -164,14 +167,8 @@ async fn a_user_over_the_share_can_still_sign_in_by_using_less() {
 async fn a_refused_sign_in_ends_nothing() {
     let (store, _) = store(|builder| builder.max_bytes(2_000));
     let first = sign_in(&store, "alice").await.unwrap();
-    let ticket = store.ticket(&Subject::new("alice").unwrap()).await.unwrap();
-    let limit = Some(SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    });
     let large = new_record().with_entries([entry("a", 2_000)]);
-    let second = SessionId::generate(first.shard());
-    let refused = store.sign_in(&ticket, second, &large, limit).await;
+    let (_, refused) = sign_alice_in(&store, &large, 1).await;
     assert_eq!(refused.unwrap_err().kind(), ErrorKind::Full);
     assert!(load(&store, first).await.is_some());
 }
@@ -225,16 +222,7 @@ async fn a_visitor_may_shrink_while_users_hold_the_last_bytes() {
 #[tokio::test]
 async fn evicted_sessions_leave_tombstones_too() {
     let (store, clock) = store(|builder| builder.max_bytes(10_000));
-    let alice = Subject::new("alice").unwrap();
-    let limit = Some(SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    });
-    let sign_in = async || {
-        let ticket = store.ticket(&alice).await.unwrap();
-        let id = SessionId::generate(store.facts().sharding.shard_of(&alice));
-        store.sign_in(&ticket, id, &new_record(), limit).await
-    };
+    let sign_in = async || sign_alice_in(&store, &new_record(), 1).await.1;
     for _ in 0..100 {
         let Err(error) = sign_in().await else {
             assert!(store.usage().bytes <= 10_000);

@@ -22,17 +22,15 @@ async fn one_sessions_items_come_in_the_order_in_which_they_happened() {
         replaces: first.hash,
         soft: false,
     };
-    apply(&store, id, &Change::new().promote(first.hash))
-        .await
-        .unwrap();
-    apply(&store, id, &set("a", 10).touch()).await.unwrap();
-    apply(&store, id, &Change::new().promote(first.hash))
-        .await
-        .unwrap();
-    apply(&store, id, &Change::new().touch()).await.unwrap();
-    apply(&store, id, &set("a", 11).renew(renewal))
-        .await
-        .unwrap();
+    for change in [
+        Change::new().promote(first.hash),
+        set("a", 10).touch(),
+        Change::new().promote(first.hash),
+        Change::new().touch(),
+        set("a", 11).renew(renewal),
+    ] {
+        apply(&store, id, &change).await.unwrap();
+    }
     store.delete(id, Remember::Id).await.unwrap();
     store.delete(id, Remember::Id).await.unwrap();
     let other = create(&store, &new_record()).await.unwrap();

@@ -10,7 +10,7 @@ use session_core::store::{Change, NewRecord, Remember, SessionStore};
 use tokio::time::sleep;
 
 use super::source::FeedState;
-use super::{BOUND, any, cached, create, create_of, feed_delivered, leased};
+use super::{BOUND, any, cached, create, create_of, feed_delivered, leased, with_copy};
 
 const STEP: Duration = Duration::from_millis(100);
 
@@ -37,9 +37,7 @@ async fn it_answers_from_memory_while_the_feed_is_open_or_not_too_slow() {
 #[tokio::test(start_paused = true)]
 async fn it_falls_back_to_the_source_when_the_feed_is_cut_or_stuck_or_slower_than_the_bound() {
     for feed_state in [FeedState::Cut, FeedState::Stuck, FeedState::Slow(BOUND)] {
-        let (source, cache) = cached();
-        let id = create(&cache).await;
-        leased(&cache).await;
+        let (source, cache, id) = with_copy().await;
         source.set_feed_state(feed_state);
         sleep(BOUND).await;
         let loads = source.loads();
@@ -57,9 +55,7 @@ async fn it_falls_back_to_the_source_when_the_feed_is_cut_or_stuck_or_slower_tha
 
 #[tokio::test(start_paused = true)]
 async fn a_session_that_ended_elsewhere_is_refused_once_the_notification_arrives() {
-    let (source, cache) = cached();
-    let id = create(&cache).await;
-    leased(&cache).await;
+    let (source, cache, id) = with_copy().await;
     assert!(any(&cache, id).await.is_some());
     source.delete(id, Remember::Id).await.unwrap();
     feed_delivered().await;
@@ -134,9 +130,7 @@ async fn no_end_is_missed_for_longer_than_the_bound_whatever_becomes_of_the_feed
 
 #[tokio::test(start_paused = true)]
 async fn a_gap_drops_all_copies_and_the_lease() {
-    let (source, cache) = cached();
-    let id = create(&cache).await;
-    leased(&cache).await;
+    let (source, cache, id) = with_copy().await;
     let loads = source.loads();
     assert!(any(&cache, id).await.is_some());
     assert_eq!(source.loads(), loads);

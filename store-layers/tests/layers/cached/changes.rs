@@ -2,13 +2,11 @@
 
 use session_core::store::{ApplyOutcome, Change, Remember, SessionStore};
 
-use super::{any, cached, create, leased, set};
+use super::{any, set, with_copy};
 
 #[tokio::test(start_paused = true)]
 async fn the_result_of_a_change_is_cached() {
-    let (source, cache) = cached();
-    let id = create(&cache).await;
-    leased(&cache).await;
+    let (source, cache, id) = with_copy().await;
     for round in 0..10 {
         let value = round.to_string();
         cache.apply(id, &set("a", &value), None).await.unwrap();
@@ -19,9 +17,7 @@ async fn the_result_of_a_change_is_cached() {
 
 #[tokio::test(start_paused = true)]
 async fn no_change_is_refused_or_guarded_by_a_copy() {
-    let (source, cache) = cached();
-    let id = create(&cache).await;
-    leased(&cache).await;
+    let (source, cache, id) = with_copy().await;
     let copy = any(&cache, id).await.unwrap();
     let elsewhere = source.apply(id, &set("a", "1"), None).await.unwrap();
     let ApplyOutcome::Applied { record, .. } = elsewhere else {
@@ -43,9 +39,7 @@ async fn no_change_is_refused_or_guarded_by_a_copy() {
 /// A change elsewhere to another entry is not undone by one that begins from a stale copy.
 #[tokio::test(start_paused = true)]
 async fn no_change_loses_another_because_of_a_copy() {
-    let (source, cache) = cached();
-    let id = create(&cache).await;
-    leased(&cache).await;
+    let (source, cache, id) = with_copy().await;
     source.apply(id, &set("a", "1"), None).await.unwrap();
     let copy = any(&cache, id).await.unwrap();
     assert_eq!(copy.get("a"), None, "it is stale");

@@ -39,6 +39,14 @@ fn cached_by(
     (source, cache)
 }
 
+/// Like [`cached`], once the cache holds its lease and the copy of a session.
+async fn with_copy() -> (Source, Cached<Source>, SessionId) {
+    let (source, cache) = cached();
+    let id = create(&cache).await;
+    leased(&cache).await;
+    (source, cache, id)
+}
+
 /// Waits until the cache holds its lease: a moment.
 async fn leased(cache: &Cached<Source>) {
     for _ in 0..100 {
@@ -64,7 +72,7 @@ fn set(name: &str, json: &str) -> Change {
     Change::new().set(name, JsonText::parse(json).unwrap())
 }
 
-async fn create(store: &impl SessionStore) -> SessionId {
+pub(crate) async fn create(store: &impl SessionStore) -> SessionId {
     create_of(store, &new_record()).await
 }
 

@@ -8,7 +8,7 @@ use session_core::store::{ApplyOutcome, Freshness, Remember, SessionId, SessionS
 use store_layers::Cached;
 
 use super::source::Source;
-use super::{any, cached, create, feed_delivered, leased, load, new_record, set};
+use super::{any, cached, create, feed_delivered, leased, load, new_record, set, with_copy};
 
 const SEEDS: u64 = 1000;
 
@@ -136,9 +136,7 @@ async fn change_and_read(cache: Cached<Source>, id: SessionId, task: u64, seed: 
 #[tokio::test(start_paused = true)]
 async fn a_dropped_change_leaves_no_copy_of_before() {
     for seed in 0..200 {
-        let (source, cache) = cached();
-        let id = create(&cache).await;
-        leased(&cache).await;
+        let (source, cache, id) = with_copy().await;
         source.yield_by(seed);
         let change = tokio::spawn({
             let cache = cache.clone();

@@ -8,6 +8,7 @@ use session_core::store::{
 use test_intercept::{Fault, Verb};
 
 use super::world::{World, at_most, new_record};
+use crate::cached::create;
 
 const FAULTS: [Fault; 2] = [Fault::Refused, Fault::AnswerLost];
 
@@ -18,17 +19,7 @@ fn fresh_id() -> SessionId {
 /// A world with a visitor in each store.
 async fn visitors() -> (World, [SessionId; 2]) {
     let world = World::new();
-    let visitors = [fresh_id(), fresh_id()];
-    world
-        .reading
-        .create(visitors[0], &new_record())
-        .await
-        .unwrap();
-    world
-        .switched
-        .create(visitors[1], &new_record())
-        .await
-        .unwrap();
+    let visitors = [create(&world.reading).await, create(&world.switched).await];
     (world, visitors)
 }
 

@@ -4,16 +4,13 @@ use session_core::ManualClock;
 use session_core::store::feed::FeedItem;
 use session_core::store::{
     ApplyOutcome, Change, Consistency, CreateOutcome, ErrorKind, Freshness, LoadOutcome, Remember,
-    SessionId, SessionStore, Shard, Sharding, SignInOutcome,
+    SessionId, SessionStore, Sharding, SignInOutcome,
 };
 use store_layers::Draining;
 use store_memory::MemoryStore;
 
 use super::world::{World, ids, new_record};
-
-fn fresh_id() -> SessionId {
-    SessionId::generate(Shard::random())
-}
+use crate::cached::create;
 
 async fn is_live(store: &dyn SessionStore, id: SessionId) -> bool {
     let loaded = store.load(id, Freshness::Source).await.unwrap();
@@ -23,9 +20,7 @@ async fn is_live(store: &dyn SessionStore, id: SessionId) -> bool {
 #[tokio::test]
 async fn sessions_stay_where_they_were_made_and_both_servers_serve_both() {
     let world = World::new();
-    let (before, after) = (fresh_id(), fresh_id());
-    world.reading.create(before, &new_record()).await.unwrap();
-    world.switched.create(after, &new_record()).await.unwrap();
+    let (before, after) = (create(&world.reading).await, create(&world.switched).await);
     assert!(is_live(&world.old, before).await && !is_live(&world.new, before).await);
     assert!(is_live(&world.new, after).await && !is_live(&world.old, after).await);
     for number in 0..2 {
@@ -56,16 +51,12 @@ async fn sessions_stay_where_they_were_made_and_both_servers_serve_both() {
 #[tokio::test]
 async fn it_says_when_the_old_store_is_empty() {
     let world = World::new();
-    let old: Vec<_> = (0..3).map(|_| fresh_id()).collect();
-    for id in &old {
-        world.reading.create(*id, &new_record()).await.unwrap();
+    let mut old = Vec::new();
+    for _ in 0..3 {
+        old.push(create(&world.reading).await);
     }
     world.reading.switch();
-    world
-        .reading
-        .create(fresh_id(), &new_record())
-        .await
-        .unwrap();
+    create(&world.reading).await;
     for left in (1..=3).rev() {
         assert_eq!(world.switched.left(100).await.unwrap(), Some(left));
         assert_eq!(world.switched.left(1).await.unwrap(), Some(1));
@@ -156,10 +147,9 @@ async fn the_feed_covers_both_stores_and_a_scan_walks_both_in_order() {
     let world = World::new();
     let watch = world.switched.abilities().watch.unwrap();
     let mut feed = watch.watch();
-    let mut made: Vec<_> = (0..20).map(|_| fresh_id()).collect();
-    for (number, id) in made.iter().enumerate() {
-        let created = world.server(number).create(*id, &new_record()).await;
-        assert!(matches!(created.unwrap(), CreateOutcome::Created(_)));
+    let mut made = Vec::new();
+    for number in 0..20 {
+        made.push(create(world.server(number)).await);
     }
     made.sort();
     let scan = world.reading.abilities().scan.unwrap();
