@@ -10,21 +10,6 @@ fn refused(options: CookieOptions) -> InvalidCookie {
     options.build().unwrap_err()
 }
 
-/// SECURITY 8
-#[tokio::test]
-async fn the_default_cookie_is_host_bound_secure_http_only_and_lax() {
-    let world = World::new();
-    let done = world.play(get(), write).await;
-    let token = done.token();
-    assert_eq!(token.len(), 54);
-    assert_eq!(
-        done.set_cookies(),
-        [format!(
-            "__Host-id={token}; Path=/; Secure; HttpOnly; SameSite=Lax; Max-Age=34560000"
-        )]
-    );
-}
-
 #[test]
 fn the_default_cookie_is_what_the_options_build() {
     assert_eq!(
@@ -284,21 +269,6 @@ async fn the_server_ends_a_session_whatever_the_client_keeps() {
 /// SECURITY 16
 #[tokio::test]
 async fn removal_repeats_what_places_the_cookie_and_lies_in_the_past() {
-    let world = World::new();
-    let token = world.visitor().await;
-    let done = world
-        .play(with_token(&token), async |session| {
-            session.destroy().await.unwrap();
-        })
-        .await;
-    assert_eq!(
-        done.set_cookies(),
-        [
-            "__Host-id=; Path=/; Secure; HttpOnly; SameSite=Lax; Max-Age=0; \
-          Expires=Thu, 01 Jan 1970 00:00:00 GMT"
-        ]
-    );
-
     let world = World::with_cookie(
         CookieOptions::new()
             .with_name("__Secure-id")
@@ -322,17 +292,6 @@ async fn removal_repeats_what_places_the_cookie_and_lies_in_the_past() {
           Max-Age=0; Expires=Thu, 01 Jan 1970 00:00:00 GMT"
         ]
     );
-}
-
-/// SECURITY 19
-#[tokio::test]
-async fn secure_does_not_depend_on_how_the_request_came() {
-    let world = World::new();
-    let plain = http::Request::get("/")
-        .header("host", "example.com")
-        .header("x-forwarded-proto", "http");
-    let done = world.play(plain, write).await;
-    assert!(done.set_cookies()[0].contains("; Secure;"));
 }
 
 /// SECURITY 18

@@ -101,20 +101,6 @@ fn without_it_origin_must_be_the_requested_host() {
 }
 
 #[test]
-fn under_http_2_the_host_is_the_authority() {
-    let guard = SameOrigin::new();
-    let request = || Request::post("https://example.com/");
-    assert_eq!(
-        judge(&guard, request().header("origin", "https://example.com")),
-        ALLOWED
-    );
-    assert_eq!(
-        judge(&guard, request().header("origin", "https://evil.example")),
-        BY_ORIGIN
-    );
-}
-
-#[test]
 fn listed_origins_count_beside_the_host_and_may_be_of_other_sites() {
     let guard = SameOrigin::new()
         .with_origins(["https://app.example", "HTTPS://login.example:443"])

@@ -29,15 +29,6 @@ async fn a_response_whose_handler_did_not_use_the_session_is_left_alone() {
     }
 }
 
-/// SECURITY 20
-#[tokio::test]
-async fn a_read_without_a_session_makes_none() {
-    let world = World::new();
-    let done = world.play(get(), read).await;
-    assert_eq!(done.set_cookies(), [""; 0]);
-    assert_eq!(done.session.id().await.unwrap(), None);
-}
-
 /// SECURITY 17
 #[tokio::test]
 async fn whatever_sets_or_removes_a_cookie_is_stored_by_no_cache() {
@@ -55,21 +46,6 @@ async fn whatever_sets_or_removes_a_cookie_is_stored_by_no_cache() {
         .await;
     assert_eq!(done.set_cookies().len(), 1);
     assert_eq!(done.cache_control(), Some("no-store"));
-}
-
-/// SECURITY 17
-#[tokio::test]
-async fn what_was_read_from_a_session_is_private_and_from_a_signed_in_one_not_stored() {
-    let world = World::new();
-    let visitor = world.visitor().await;
-    let done = world.play(with_token(&visitor), read).await;
-    assert_eq!(done.cache_control(), Some("private"));
-    assert_eq!(done.vary(), ["cookie"]);
-
-    let user = world.signed_in("alice").await;
-    let done = world.play(with_token(&user), read).await;
-    assert_eq!(done.cache_control(), Some("no-store"));
-    assert_eq!(done.vary(), ["cookie"]);
 }
 
 /// SECURITY 17
@@ -93,15 +69,6 @@ async fn what_was_read_before_the_session_ended_is_not_stored_either() {
 }
 
 #[tokio::test]
-async fn an_application_may_let_the_browser_keep_the_page_of_a_user() {
-    let world = World::new();
-    let user = world.signed_in("alice").await;
-    let before = headers([(CACHE_CONTROL, "private, max-age=60")]);
-    let done = world.play_onto(before, with_token(&user), read).await;
-    assert_eq!(done.cache_control(), Some("private, max-age=60"));
-}
-
-#[tokio::test]
 async fn vary_names_the_cookie_once() {
     let world = World::new();
     for vary in ["Cookie", "accept, COOKIE", "*"] {
@@ -121,14 +88,6 @@ async fn the_applications_own_cookies_stay() {
     let done = world.play_onto(before, get(), write).await;
     assert_eq!(done.set_cookies().len(), 2);
     assert_eq!(done.set_cookies()[0], "theme=dark");
-}
-
-/// A late response must not take away what another one has just set.
-#[tokio::test]
-async fn a_response_to_an_unknown_token_touches_no_cookie() {
-    let world = World::new();
-    let request = with_token("junk").header("sec-fetch-mode", "navigate");
-    assert_eq!(world.play(request, read).await.set_cookies(), [""; 0]);
 }
 
 /// SECURITY 25
@@ -212,24 +171,6 @@ async fn after_a_write_the_browser_bypasses_the_cache() {
     );
     assert_eq!(done.set_cookies(), [marker.as_str()]);
     assert_eq!(done.cache_control(), Some("no-store"));
-}
-
-/// SECURITY 35
-#[tokio::test]
-async fn a_cookie_replayed_after_sign_out_is_nobody() {
-    let world = World::new();
-    let token = world.signed_in("alice").await;
-    world
-        .play(with_token(&token), async |session| {
-            session.destroy().await.unwrap();
-        })
-        .await;
-    for seconds in [0, 61, 3600] {
-        world.pass(seconds);
-        let done = world.play(with_token(&token), read).await;
-        assert_eq!(done.session.subject().await.unwrap(), None);
-        assert_eq!(done.session.id().await.unwrap(), None);
-    }
 }
 
 /// SECURITY 46

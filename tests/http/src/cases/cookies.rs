@@ -259,8 +259,10 @@ async fn caches_keep_no_response_that_sets_a_cookie(given: Given) {
     let (visitor, alice) = (world.visitor().await, world.signed_in("alice").await);
     let read = world.play(with(get("/"), &visitor), read_n).await;
     assert_eq!(read.headers()["cache-control"], "private");
+    assert_eq!(read.headers()["vary"], "cookie");
     let read = world.request(with(get("/me"), &alice)).await;
     assert_eq!(read.headers()["cache-control"], "no-store");
+    assert_eq!(read.headers()["vary"], "cookie");
     let renewed = world.play(with(post("/"), &alice), async |session| {
         session.renew().await?;
         Ok(StatusCode::OK)

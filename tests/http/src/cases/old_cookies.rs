@@ -81,7 +81,7 @@ async fn no_response_removes_a_cookie_that_merely_opens_nothing(given: Given) {
     world
         .request(with(get("/me"), &cookie(&newer).unwrap()))
         .await;
-    for cookie in [FORGED, &replaced] {
+    for cookie in [FORGED, "__Host-id=junk", &replaced] {
         let request = |mode| with(get("/"), cookie).header("sec-fetch-mode", mode);
         let prefetch = request("navigate").header("sec-purpose", "prefetch");
         for request in [request("navigate"), prefetch, request("cors")] {

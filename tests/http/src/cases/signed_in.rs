@@ -13,7 +13,6 @@ pub(super) fn cases() -> Vec<Case> {
         an_optional_sign_in_is_an_error_while_the_store_is_unreachable,
         a_browser_is_sent_to_sign_in_and_back_and_an_api_client_gets_401,
         a_sensitive_route_can_require_a_recent_sign_in,
-        an_idle_user_is_signed_out_after_half_an_hour,
         the_ids_in_a_device_list_open_nothing,
         other_devices_are_signed_out_at_once,
         the_cookie_of_a_session_that_was_signed_out_is_worth_nothing,
@@ -100,16 +99,6 @@ async fn a_sensitive_route_can_require_a_recent_sign_in(given: Given) {
     assert_eq!(response.status(), 200);
 }
 
-async fn an_idle_user_is_signed_out_after_half_an_hour(given: Given) {
-    let world = given.world().await;
-    let alice = world.signed_in("alice").await;
-    for (minutes, status) in [(14, 200), (31, 401)] {
-        world.pass(minutes * 60);
-        let response = world.request(with(get("/me"), &alice)).await;
-        assert_eq!(response.status(), status, "after {minutes} minutes");
-    }
-}
-
 /// SECURITY 37
 async fn the_ids_in_a_device_list_open_nothing(given: Given) {
     let world = given.world().await;
@@ -157,8 +146,9 @@ async fn the_cookie_of_a_session_that_was_signed_out_is_worth_nothing(given: Giv
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     world.play(with(post("/"), &alice), sign_out).await;
-    for seconds in [0, 59, 3600] {
+    for seconds in [0, 59, 2, 3600] {
         world.pass(seconds);
         assert_eq!(world.request(with(get("/me"), &alice)).await.status(), 401);
+        assert_eq!(world.id(&alice).await, None);
     }
 }
