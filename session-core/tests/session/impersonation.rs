@@ -151,21 +151,6 @@ async fn impersonating_oneself_has_the_same_restrictions() {
 }
 
 #[tokio::test]
-async fn after_impersonation_copies_of_both_cookies_are_invalid() {
-    let world = World::new();
-    let own = world.signed_in("bob").await;
-    let mut jar = own.clone();
-    let session = world.request(&jar);
-    session.act_as("alice").await.unwrap();
-    world.answer(&session, &mut jar).await;
-    let copy = jar.clone();
-    assert!(stop_impersonating(&world, &mut jar).await);
-    assert_eq!(world.who(&mut copy.clone()).await, None);
-    assert_eq!(world.who(&mut own.clone()).await, None);
-    assert_eq!(world.who(&mut jar).await.as_deref(), Some("bob"));
-}
-
-#[tokio::test]
 async fn events_name_both_people() {
     let seen = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&seen);

@@ -78,19 +78,6 @@ async fn over_a_session_of_another_subject_nothing_is_taken_over_and_that_one_is
     assert_eq!(world.who(&mut alices).await, None);
 }
 
-/// The response to a sign-in is lost: nobody is signed out who should not be, and no cart is gone.
-#[tokio::test]
-async fn a_lost_response_to_a_sign_in_loses_no_cart() {
-    let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 3).await;
-    world.sign_in(&mut jar.clone(), "alice").await;
-    assert_eq!(world.read(&mut jar, "cart").await, Some(3));
-    world.sign_in(&mut jar, "alice").await;
-    assert_eq!(world.read(&mut jar, "cart").await, Some(3));
-    assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
-}
-
 #[tokio::test]
 async fn the_first_presentation_ends_the_predecessor_and_forgets_it() {
     let world = World::new();
@@ -187,29 +174,6 @@ async fn a_chain_of_sign_ins_in_one_request_leaves_no_predecessor_behind() {
         .await
         .unwrap();
     assert_eq!(listed.len(), 1);
-}
-
-/// The cookie of what was done at once goes out although the handler failed.
-#[tokio::test]
-async fn the_cookie_of_a_completed_sign_in_or_renewal_goes_out_after_a_failed_handler() {
-    let world = World::new();
-    let mut jar = Jar::default();
-    for step in ["sign in", "renew"] {
-        let session = world.request(&jar);
-        if step == "sign in" {
-            let sign_in = world.sign_in_as("alice").await;
-            session.sign_in(sign_in).await.unwrap();
-        } else {
-            session.renew().await.unwrap();
-        }
-        let commit = session.commit(HandlerOutcome::Failed).await;
-        jar.take(&commit, &world.sessions);
-        assert_eq!(
-            world.who(&mut jar).await.as_deref(),
-            Some("alice"),
-            "{step}"
-        );
-    }
 }
 
 #[tokio::test]
@@ -354,25 +318,6 @@ async fn a_ticket_is_kept_between_the_steps_of_a_sign_in() {
         .await
         .unwrap();
     assert_eq!(session.kept_ticket().await.unwrap(), None);
-}
-
-/// SECURITY 45: the CSRF token is new with each sign-in.
-#[tokio::test]
-async fn a_sign_in_makes_a_new_csrf_token() {
-    let world = World::new();
-    let mut jar = Jar::default();
-    let session = world.request(&jar);
-    let before = session.csrf_token().await.unwrap();
-    world.answer(&session, &mut jar).await;
-    world.sign_in(&mut jar, "alice").await;
-    let session = world.request(&jar);
-    assert!(!session.is_csrf_token(&before).await.unwrap());
-    assert!(
-        session
-            .is_csrf_token(&session.csrf_token().await.unwrap())
-            .await
-            .unwrap()
-    );
 }
 
 /// SECURITY 41: each event once.

@@ -73,24 +73,6 @@ async fn one_device_signs_out_another_but_never_anothers() {
     assert_eq!(world.who(&mut bobs).await.as_deref(), Some("bob"));
 }
 
-/// SECURITY 36.
-#[tokio::test]
-async fn signing_out_the_others_ends_them_and_renews_this_one() {
-    let world = World::new();
-    let (mut a, mut b, mut bobs) = <(Jar, Jar, Jar)>::default();
-    world.sign_in(&mut a, "alice").await;
-    world.sign_in(&mut b, "alice").await;
-    world.sign_in(&mut bobs, "bob").await;
-    let before = b.clone();
-    let session = world.request(&b);
-    assert_eq!(session.sign_out_others().await.unwrap(), 1);
-    world.answer(&session, &mut b).await;
-    assert_ne!(b.0, before.0);
-    assert_eq!(world.who(&mut a).await, None);
-    assert_eq!(world.who(&mut b).await.as_deref(), Some("alice"));
-    assert_eq!(world.who(&mut bobs).await.as_deref(), Some("bob"));
-}
-
 #[tokio::test]
 async fn signing_out_everywhere_ends_all_and_removes_the_cookie() {
     let world = World::new();

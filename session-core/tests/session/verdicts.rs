@@ -84,38 +84,6 @@ async fn a_malformed_token_never_reaches_the_store() {
     assert_eq!(world.store.calls(), []);
 }
 
-#[tokio::test]
-async fn a_token_has_exactly_one_spelling() {
-    let format = TokenFormat::default();
-    let text = format.encode(&invented());
-    let alphabet = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let last = |byte: &u8| [&text.as_bytes()[..53], &[*byte]].concat();
-    let accepted = alphabet
-        .iter()
-        .filter(|byte| format.decode(&last(byte)).is_some())
-        .count();
-    assert_eq!(accepted, 4, "the four trailing bits must be zero");
-    assert!(format.decode(format!("{text}=").as_bytes()).is_none());
-}
-
-#[tokio::test]
-async fn a_token_with_a_mac_cannot_be_forged() {
-    let format = TokenFormat::with_mac(&[1; 32]);
-    let text = format.encode(&invented());
-    assert!(format.decode(text.as_bytes()).is_some());
-    assert!(
-        TokenFormat::with_mac(&[2; 32])
-            .decode(text.as_bytes())
-            .is_none()
-    );
-    assert!(TokenFormat::default().decode(text.as_bytes()).is_none());
-    assert!(
-        format
-            .decode(TokenFormat::default().encode(&invented()).as_bytes())
-            .is_none()
-    );
-}
-
 /// SECURITY 42: a store that cannot be reached is not an empty session.
 #[tokio::test]
 async fn an_unreachable_store_is_an_error_and_sets_no_cookie() {

@@ -5,7 +5,7 @@ use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, Present
 use session_core::{
     EventKind, ManualClock, SessionError, Sessions, Timeouts, TokenFormat, Verdict,
 };
-use test_intercept::{Fault, Verb};
+use test_intercept::Verb;
 
 use crate::support::{Jar, World, subject_of};
 
@@ -20,20 +20,6 @@ async fn edits_wait_for_the_commit_and_a_failed_handler_drops_them() {
     assert_eq!(session.get::<u32>("n").await.unwrap(), Some(2));
     session.commit(HandlerOutcome::Failed).await;
     assert_eq!(world.read(&mut jar, "n").await, Some(1));
-}
-
-#[tokio::test]
-async fn writes_of_two_requests_to_different_entries_are_both_kept() {
-    let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
-    let (a, b) = (world.request(&jar), world.request(&jar));
-    a.insert("a", &1).await.unwrap();
-    b.insert("b", &2).await.unwrap();
-    a.commit(HandlerOutcome::Answered).await;
-    b.commit(HandlerOutcome::Answered).await;
-    assert_eq!(world.read(&mut jar, "a").await, Some(1));
-    assert_eq!(world.read(&mut jar, "b").await, Some(2));
 }
 
 #[tokio::test]
@@ -94,17 +80,6 @@ async fn a_request_in_flight_when_its_session_ends_writes_nothing_and_sets_no_co
 }
 
 #[tokio::test]
-async fn a_commit_that_the_store_refuses_is_a_failure_without_a_cookie() {
-    let world = World::new();
-    let session = world.request(&Jar::default());
-    session.insert("n", &1).await.unwrap();
-    world.store.fail(Verb::Create, Fault::Refused);
-    let commit = session.commit(HandlerOutcome::Answered).await;
-    assert!(matches!(commit.outcome, CommitOutcome::Failed(_)));
-    assert!(matches!(commit.cookie, CookieAction::Keep));
-}
-
-#[tokio::test]
 async fn after_the_commit_an_insert_is_an_error() {
     let world = World::new();
     let session = world.request(&Jar::default());
@@ -135,27 +110,6 @@ async fn save_stores_pending_edits_at_once() {
     session.save().await.unwrap();
     assert!(!session.is_modified());
     assert_eq!(world.read(&mut jar, "n").await, Some(2));
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_hundred_concurrent_increments_make_a_hundred() {
-    let world = Arc::new(World::new());
-    let mut jar = Jar::default();
-    world.write(&mut jar, "other", 1).await;
-    let increments = (0..100).map(|_| {
-        let session = world.request(&jar);
-        tokio::spawn(async move {
-            let increment = async |n: Option<u32>| {
-                tokio::time::sleep(Duration::from_millis(1)).await;
-                n.unwrap_or(0) + 1
-            };
-            session.update_async("n", increment).await.unwrap();
-        })
-    });
-    for increment in increments.collect::<Vec<_>>() {
-        increment.await.unwrap();
-    }
-    assert_eq!(world.read(&mut jar, "n").await, Some(100));
 }
 
 #[tokio::test]

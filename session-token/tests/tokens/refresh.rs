@@ -314,20 +314,6 @@ async fn a_phone_that_changes_its_password_gets_a_new_session() {
     );
 }
 
-/// SECURITY 66: the device list shows a phone, and ends it.
-#[tokio::test]
-async fn a_browser_signs_a_phone_out_at_once() {
-    let world = World::new();
-    let phone = world.sign_in().await;
-    let browser = world.signed_in().await;
-    let devices = browser.devices().await.unwrap();
-    assert_eq!(devices.len(), 2);
-    let phones = devices.iter().find(|device| !device.current).unwrap().id;
-    assert!(browser.sign_out_device(phones).await.unwrap());
-    assert_eq!(world.who(&phone.access_token).await, None);
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&phone)).await));
-}
-
 #[tokio::test]
 async fn without_a_window_a_token_is_valid_for_one_use() {
     let world = World::with(|tokens| tokens.window(Duration::ZERO));

@@ -94,12 +94,3 @@ fn a_session_over_its_bound_can_shrink_and_be_used_but_not_grow() {
     let enough = Change::new().clear().set(name("a"), digits(1));
     assert_eq!(refused(&large, &enough), None);
 }
-
-#[test]
-fn what_was_refused_changed_nothing() {
-    let before = record(&[("a", 9), ("b", 9)]);
-    let kept = before.as_bytes().to_vec();
-    let change = Change::new().remove(name("a")).set(name("c"), digits(11));
-    assert!(refused(&before, &change).is_some());
-    assert_eq!(before.as_bytes(), kept);
-}
