@@ -1,36 +1,47 @@
 //! Two people with the same cookie: the owner can always put the thief out.
 
 use session_core::adapter::{HandlerOutcome, Presented};
-use session_core::{ReusePolicy, SessionError, TokenFormat};
+use session_core::{ReusePolicy, SessionError, SessionHandle, TokenFormat};
 
 use crate::support::World;
 
 /// A thief who renewed first must not survive the owner's sign-out, nor the owner's next sign-in.
 #[tokio::test]
 async fn a_replaced_cookie_still_signs_out_and_its_session_is_replaced_by_a_sign_in() {
-    for (ends, wait) in [
-        ("sign out", 0),
-        ("sign in", 0),
-        ("sign out", 120),
-        ("sign in", 120),
+    // The thief's renewals, and the seconds since. Four push the owner's secret out of the session.
+    let thefts = [(1, 0), (1, 120), (3, 0), (4, 0), (5, 0)];
+    for (way, thefts) in [
+        ("sign out", &thefts[..]),
+        ("sign in", &thefts),
+        // The form's CSRF token, or the ticket, begins a session that stands between the two.
+        ("form", &[(1, 120)]),
+        ("two steps", &[(1, 0), (1, 120)]),
     ] {
-        let world = World::new();
-        let mut owner = world.signed_in("alice").await;
-        let mut thief = owner.clone();
-        let session = world.request(&thief);
-        session.renew().await.unwrap();
-        world.answer(&session, &mut thief).await;
-        assert_eq!(world.who(&mut thief).await.as_deref(), Some("alice"));
-        world.pass(wait);
+        for &(renewals, wait) in thefts {
+            let case = format!("{way} after {renewals} renewals and {wait} s");
+            let world = World::new();
+            let mut owner = world.signed_in("alice").await;
+            let mut thief = owner.clone();
+            for _ in 0..renewals {
+                world.renew(&mut thief).await;
+            }
+            assert_eq!(world.who(&mut thief).await.as_deref(), Some("alice"));
+            world.pass(wait);
 
-        if ends == "sign out" {
-            world.sign_out(&mut owner).await;
-            assert_eq!(owner.0, None);
-        } else {
-            world.sign_in(&mut owner, "alice").await;
-            assert_eq!(world.who(&mut owner).await.as_deref(), Some("alice"));
+            if way == "form" {
+                let page = world.handle(&mut owner, SessionHandle::csrf_token);
+                page.await.unwrap();
+            }
+            match way {
+                "sign out" => world.sign_out(&mut owner).await,
+                "two steps" => world.sign_in_by_two_steps(&mut owner, "alice").await,
+                _ => drop(world.sign_in(&mut owner, "alice").await),
+            }
+            let user = (way != "sign out").then_some("alice");
+            assert_eq!(owner.0.is_some(), user.is_some(), "{case}");
+            assert_eq!(world.who(&mut owner).await.as_deref(), user, "{case}");
+            assert_eq!(world.who(&mut thief).await, None, "{case}");
         }
-        assert_eq!(world.who(&mut thief).await, None, "{ends} after {wait} s");
     }
 }
 
@@ -74,65 +85,6 @@ async fn signing_out_all_others_with_a_cookie_that_was_replaced_is_a_conflict() 
     );
     world.request(&new).sign_out_others().await.unwrap();
     assert_eq!(world.who(&mut old.clone()).await, None);
-}
-
-/// Four renewals push the owner's secret out of the session: neither a sign-out nor a sign-in finds
-/// the thief.
-#[tokio::test]
-async fn a_thief_who_renews_often_is_out_once_the_owner_signs_out_or_in() {
-    let mut stayed = Vec::new();
-    for renewals in [1, 3, 4, 5] {
-        for ends in ["sign out", "sign in"] {
-            let world = World::new();
-            let mut owner = world.signed_in("alice").await;
-            let mut thief = owner.clone();
-            for _ in 0..renewals {
-                world.renew(&mut thief).await;
-            }
-            if ends == "sign out" {
-                world.sign_out(&mut owner).await;
-            } else {
-                world.sign_in(&mut owner, "alice").await;
-                world.who(&mut owner).await;
-            }
-            if world.who(&mut thief).await.is_some() {
-                stayed.push((ends, renewals));
-            }
-        }
-    }
-    assert_eq!(stayed, []);
-}
-
-/// The page with the form of the sign-in has a CSRF token, so it begins a session; the next sign-in
-/// replaces that one, and no longer the thief's.
-#[tokio::test]
-async fn a_thief_who_renewed_is_out_once_the_owner_signs_in_by_a_form_with_a_csrf_token() {
-    let world = World::new();
-    let mut owner = world.signed_in("alice").await;
-    let mut thief = owner.clone();
-    world.renew(&mut thief).await;
-    world.pass(120);
-    let page = world.request(&owner);
-    page.csrf_token().await.unwrap();
-    world.answer(&page, &mut owner).await;
-    world.sign_in(&mut owner, "alice").await;
-    assert_eq!(world.who(&mut owner).await.as_deref(), Some("alice"));
-    assert_eq!(world.who(&mut thief).await, None);
-}
-
-/// The same with a second factor: the session that holds the ticket stands between.
-#[tokio::test]
-async fn a_thief_who_renewed_is_out_once_the_owner_signs_in_by_two_steps() {
-    for wait in [0, 120] {
-        let world = World::new();
-        let mut owner = world.signed_in("alice").await;
-        let mut thief = owner.clone();
-        world.renew(&mut thief).await;
-        world.pass(wait);
-        world.sign_in_by_two_steps(&mut owner, "alice").await;
-        assert_eq!(world.who(&mut owner).await.as_deref(), Some("alice"));
-        assert_eq!(world.who(&mut thief).await, None, "after {wait} s");
-    }
 }
 
 /// A thief has a slow request in progress (its body takes minutes); the owner signs out all others;
