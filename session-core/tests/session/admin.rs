@@ -46,7 +46,7 @@ async fn a_session_that_cannot_be_read_can_be_ended() {
     for fault in [Fault::Corrupt, Fault::Newer] {
         let world = World::new();
         let mut jar = world.signed_in("alice").await;
-        let id = world.request(&jar).id().await.unwrap().unwrap();
+        let id = world.id(&jar).await;
         world.store.fail(Verb::Load, fault);
         assert!(world.sessions.end_session(id).await.unwrap());
         assert_eq!(world.who(&mut jar).await, None);
@@ -75,7 +75,7 @@ async fn all_sessions_are_listed_page_by_page() {
 async fn a_notice_is_reported_once_by_one_server_and_does_not_count_as_a_session() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
-    let id = world.request(&jar).id().await.unwrap().unwrap();
+    let id = world.id(&jar).await;
     world.write(&mut Jar::default(), "n", 1).await;
     let alice = Subject::new("alice").unwrap();
     let ended = [(id, Some(alice.clone()))];

@@ -7,12 +7,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use session_core::adapter::CookieAction;
 use session_core::{
-    Adopted, Adoption, EventKind, LimitPolicy, SessionHandle, SessionsBuilder, SignIn, SignInLimit,
-    Timestamp, Verdict,
+    Adopted, Adoption, EventKind, LimitPolicy, SessionHandle, SessionsBuilder, SignIn, Timestamp,
+    Verdict,
 };
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World, assert_fails, subject_of};
+use crate::support::{Jar, World, assert_fails, at_most};
 
 const HOUR: u64 = 60 * 60;
 const LIFETIME: Duration = Duration::from_secs(14 * 24 * HOUR);
@@ -141,7 +141,7 @@ async fn the_former_cookie_opens_nothing_after_any_end_of_its_session() {
             "sign in" => drop(world.sign_in(&mut jar, "bob").await),
             "idle" => world.pass(HOUR),
             _ => {
-                let id = world.request(&jar).id().await.unwrap().unwrap();
+                let id = world.id(&jar).await;
                 world.sessions.end_session(id).await.unwrap();
             }
         }
@@ -337,18 +337,14 @@ async fn the_former_deadline_holds_and_one_beyond_the_lifetime_is_refused() {
 
 #[tokio::test]
 async fn an_adopted_session_evicts_no_newer_one() {
-    let max = std::num::NonZeroUsize::MIN;
-    let limit = SignInLimit {
-        max,
-        policy: LimitPolicy::EndOldest,
-    };
-    let site = Site::with(|builder| builder.limit(Some(limit)), |it| it);
+    let limit = at_most(1, LimitPolicy::EndOldest);
+    let site = Site::with(|builder| builder.limit(limit), |it| it);
     let mut jar = site.world.signed_in("alice").await;
     assert!(!site.opens("alice/laptop").await);
     assert!(site.world.who(&mut jar).await.is_some());
     site.world.sign_out(&mut jar).await;
     assert!(!site.opens("alice/laptop").await);
-    let devices = site.world.sessions.devices_of(subject_of("alice")).await;
+    let devices = site.world.sessions.devices_of("alice").await;
     assert!(devices.unwrap().is_empty());
 }
 

@@ -1,38 +1,20 @@
 //! The application's users: bans, new passwords, and a database that is down.
 
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use session_core::adapter::Presented;
-use session_core::{
-    BoxError, EndCause, EventKind, LimitPolicy, SessionHandle, SignInLimit, Subject, Users,
-};
+use session_core::{BoxError, EndCause, EventKind, LimitPolicy, SessionHandle, Subject, Users};
 use test_example::{Db, User};
 use test_intercept::{Fault, Verb};
 use tokio::time::timeout;
 
-use crate::support::{Jar, World, assert_fails};
+use crate::support::{Jar, World, assert_fails, at_most};
 
 type Edit = fn(&mut User);
 
 const BAN: Edit = |user| user.is_banned = true;
 const NEW_PASSWORD: Edit = |user| user.password_hash.push('!');
 const RESTORE: Edit = |user| *user = User::new(&user.name);
-
-async fn web_view(world: &World, phone: &Jar) -> Jar {
-    let code = world.request(phone).web_view_code().await.unwrap();
-    let mut view = Jar::default();
-    let open = async |session: &SessionHandle| session.open_web_view(&code).await;
-    world.handle(&mut view, open).await.unwrap();
-    view
-}
-
-async fn impersonating(world: &World, impersonator: &str, user: &str) -> Jar {
-    let mut jar = world.signed_in(impersonator).await;
-    let act = async |session: &SessionHandle| session.act_as(user).await;
-    world.handle(&mut jar, act).await.unwrap();
-    jar
-}
 
 #[tokio::test]
 async fn the_hook_is_called_once_and_only_by_a_request_that_needs_the_user() {
@@ -94,7 +76,7 @@ async fn no_call_for_signed_in_users_works_with_an_outdated_stamp() {
         let stolen = world.signed_in("alice").await;
         let user = db.change("alice", NEW_PASSWORD);
         let mut owner = world.signed_in("alice").await;
-        let id = world.request(&owner).id().await.unwrap().unwrap();
+        let id = world.id(&owner).await;
         let session = world.request(&stolen);
         let result = match call {
             0 => session.devices().await.map(drop),
@@ -205,10 +187,7 @@ async fn a_session_with_an_outdated_stamp_is_not_listed_and_does_not_count_towar
     let jar = world.signed_in("alice").await;
     assert_eq!(world.request(&jar).devices().await.unwrap().len(), 1);
 
-    let limit = Some(SignInLimit {
-        max: NonZeroUsize::new(2).unwrap(),
-        policy: LimitPolicy::Refuse,
-    });
+    let limit = at_most(2, LimitPolicy::Refuse);
     let sign_in = || {
         world
             .request(&Jar::default())
@@ -226,7 +205,7 @@ async fn whoever_changes_their_password_stays_signed_in_and_nobody_else() {
         world.signed_in("alice").await,
         world.signed_in("alice").await,
     );
-    let (mut copy, mut view) = (here.clone(), web_view(&world, &here).await);
+    let (mut copy, mut view) = (here.clone(), world.web_view(&here).await);
     let id = world.request(&here).id().await.unwrap();
     let change = async |session: &SessionHandle| {
         let save = db.set_password_hash("alice", "new");
@@ -292,7 +271,7 @@ async fn a_change_that_fails_does_not_shield_the_session_from_a_later_one() {
 async fn a_web_view_shares_the_stamp_of_its_phone() {
     let (world, db) = World::with_users();
     let mut phone = world.signed_in("alice").await;
-    let mut view = web_view(&world, &phone).await;
+    let mut view = world.web_view(&phone).await;
     let save = db.set_password_hash("alice", "new");
     let change = async |session: &SessionHandle| session.change_password(save).await;
     world.handle(&mut view, change).await.unwrap();
@@ -313,7 +292,7 @@ async fn a_web_view_shares_the_stamp_of_its_phone() {
 async fn an_impersonator_who_is_banned_or_has_a_new_password_is_signed_out() {
     for edit in [BAN, NEW_PASSWORD] {
         let (world, db) = World::with_users();
-        let mut jar = impersonating(&world, "carol", "alice").await;
+        let mut jar = world.impersonating("carol", "alice").await;
         let user = world.request(&jar).user::<User>().await.unwrap();
         assert_eq!(user.unwrap().name, "alice");
         db.change("carol", edit);
@@ -325,8 +304,8 @@ async fn an_impersonator_who_is_banned_or_has_a_new_password_is_signed_out() {
 #[tokio::test]
 async fn a_ban_of_the_impersonated_user_refuses_the_request_and_returns_the_impersonator() {
     let (world, db) = World::with_users();
-    let mut jar = impersonating(&world, "carol", "alice").await;
-    let mut other = impersonating(&world, "dave", "alice").await;
+    let mut jar = world.impersonating("carol", "alice").await;
+    let mut other = world.impersonating("dave", "alice").await;
     db.change("alice", NEW_PASSWORD);
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
 
@@ -393,7 +372,7 @@ async fn a_busy_socket_notices_a_ban_but_is_not_ended_by_its_own_new_password() 
 #[tokio::test(start_paused = true)]
 async fn a_socket_whose_impersonated_user_is_banned_says_so_each_time_it_is_asked() {
     let (world, db) = World::with_users();
-    let socket = world.request(&impersonating(&world, "carol", "alice").await);
+    let socket = world.request(&world.impersonating("carol", "alice").await);
     db.change("alice", BAN);
     for _ in 0..2 {
         timeout(Duration::from_secs(1), socket.ended())

@@ -9,15 +9,14 @@ use session_core::{
 };
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 const NAMES: Key<Vec<String>> = Key::new("n");
 
 #[tokio::test]
 async fn an_entry_of_an_older_type_reads_as_absent_and_stays_until_it_is_replaced() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     world.events();
     let session = world.request(&jar);
     assert_eq!(session.get(NAMES).await.unwrap(), None);
@@ -35,8 +34,7 @@ async fn an_entry_of_an_older_type_reads_as_absent_and_stays_until_it_is_replace
 #[tokio::test]
 async fn an_entry_of_another_type_is_an_error_under_a_strict_key() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     let is_refused = |error| matches!(error, SessionError::Decode { .. });
     assert!(session.get(NAMES.strict()).await.is_err_and(is_refused));
@@ -48,8 +46,7 @@ async fn an_entry_of_another_type_is_an_error_under_a_strict_key() {
 #[tokio::test]
 async fn inserting_the_value_that_is_there_writes_nothing() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     session.insert("n", &1).await.unwrap();
     assert!(!session.is_modified());
@@ -64,10 +61,7 @@ async fn a_flash_is_shown_once_by_the_next_page_and_comes_along_with_a_sign_in()
     let session = world.request(&jar);
     session.flash("Saved.").await.unwrap();
     session.flash("Sent.").await.unwrap();
-    jar.take(
-        &session.commit(HandlerOutcome::Answered).await,
-        &world.sessions,
-    );
+    world.answer(&session, &mut jar).await;
     world.sign_in(&mut jar, "alice").await;
     let next = world.request(&jar);
     assert_eq!(next.flashes().await.unwrap(), ["Saved.", "Sent."]);
@@ -79,8 +73,7 @@ async fn a_flash_is_shown_once_by_the_next_page_and_comes_along_with_a_sign_in()
 #[tokio::test]
 async fn messages_of_requests_at_the_same_time_are_all_shown_in_their_order() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     let requests: Vec<_> = (0..8).map(|_| world.request(&jar)).collect();
     for (number, session) in requests.iter().enumerate() {
         session.flash(format!("{number}a")).await.unwrap();
@@ -224,7 +217,7 @@ async fn a_socket_that_touches_its_session_keeps_it_from_being_idle() {
     }
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
     world.request(&jar).destroy().await.unwrap();
-    assert!(matches!(socket.touch().await, Err(SessionError::Ended)));
+    assert_fails!(socket.touch().await, Ended);
 }
 
 #[tokio::test]
@@ -312,8 +305,7 @@ async fn the_event_of_an_ended_or_expired_session_tells_what_it_held() {
             held.lock().unwrap().extend(entry.map(str::to_owned));
         })
     });
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 7).await;
+    let jar = world.visitor_with("n", 7).await;
     world.request(&jar).destroy().await.unwrap();
     assert_eq!(*seen.lock().unwrap(), ["7"]);
 
@@ -353,7 +345,7 @@ async fn a_number_comes_back_as_it_was_or_is_refused() {
     let session = World::new().request(&Jar::default());
     for number in [f64::INFINITY, f64::NEG_INFINITY, f64::NAN] {
         let search = std::collections::BTreeMap::from([("max_price", vec![(1, Some(number))])]);
-        crate::support::assert_fails!(session.insert("search", &search).await, Encode { .. });
+        assert_fails!(session.insert("search", &search).await, Encode { .. });
     }
     let value = (55.393_536_131_272_924_f64, None::<f32>, "null".to_owned());
     session.insert("place", &value).await.unwrap();

@@ -1,17 +1,15 @@
 //! Confirmation, the second factor, and what a repeated sign-in keeps.
 
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use session_core::adapter::{CookieAction, RequestOrigin};
 use session_core::{
-    Identity, Keep, LimitPolicy, SessionError, SessionHandle, SignIn, SignInLimit, Timeouts,
-    Verified,
+    Identity, Keep, LimitPolicy, SessionError, SessionHandle, SignIn, Timeouts, Verified,
 };
 use test_example::User;
 
-use crate::support::{Jar, World, assert_fails};
+use crate::support::{Jar, World, assert_fails, at_most};
 
 const MONTH: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
@@ -99,8 +97,7 @@ async fn only_the_user_confirms_and_only_from_the_applications_pages() {
         CrossOrigin { .. }
     );
 
-    let act = async |session: &SessionHandle| session.act_as("bob").await;
-    world.handle(&mut jar, act).await.unwrap();
+    world.act_as(&mut jar, "bob").await;
     assert_fails!(
         world.request(&jar).confirm(&User::new("bob"), "pwd").await,
         Acting
@@ -119,8 +116,7 @@ async fn factors_pass_to_a_web_view_but_not_to_an_impersonation_or_another_sign_
 
     sign_in(&world, &mut jar, |it| it).await;
     assert!(identity(&world, &jar).await.factors.keys().eq(["pwd"]));
-    let act = async |session: &SessionHandle| session.act_as("bob").await;
-    world.handle(&mut jar, act).await.unwrap();
+    world.act_as(&mut jar, "bob").await;
     assert!(identity(&world, &jar).await.factors.is_empty());
 }
 
@@ -159,9 +155,8 @@ async fn the_second_factor_finishes_the_sign_in_with_the_settings_of_the_first()
     world.write(&mut jar, "survey", 2).await;
     let (mut planted, began_at) = (jar.clone(), world.sessions.now());
     let settings: Settings = |sign_in| {
-        let (max, policy) = (NonZeroUsize::MIN, LimitPolicy::EndOldest);
         let sign_in = sign_in.remember_if(true).label("os", "Linux");
-        let sign_in = sign_in.limit(Some(SignInLimit { max, policy }));
+        let sign_in = sign_in.limit(at_most(1, LimitPolicy::EndOldest));
         sign_in.keep(Keep::Keys(vec!["cart".to_owned()]))
     };
     begin(&world, &mut jar, settings).await;
@@ -219,11 +214,8 @@ async fn concurrent_guesses_get_five_attempts_together() {
 async fn a_pending_sign_in_and_a_kept_ticket_expire_and_can_be_cancelled() {
     for is_cancelled in [false, true] {
         let (world, _) = World::with_users();
-        let mut jar = Jar::default();
-        world.write(&mut jar, "cart", 1).await;
-        let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
-        let keep = async |session: &SessionHandle| session.keep_ticket(&ticket).await;
-        world.handle(&mut jar, keep).await.unwrap();
+        let mut jar = world.visitor_with("cart", 1).await;
+        world.keep_ticket(&mut jar, "alice").await;
         begin(&world, &mut jar, |it| it).await;
         world.pass(599);
         assert!(world.request(&jar).kept_ticket().await.unwrap().is_some());

@@ -1,10 +1,10 @@
 //! Sign-ins, sign-outs and writes while the store fails.
 
 use session_core::adapter::{CommitOutcome, HandlerOutcome};
-use session_core::{EventKind, LimitPolicy, SessionError, SignInLimit, Verdict};
+use session_core::{EventKind, LimitPolicy, Verdict};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World};
+use crate::support::{World, assert_fails, at_most};
 
 /// One crashed node of a cluster, or an unreadable record, must lock nobody out.
 #[tokio::test]
@@ -43,8 +43,7 @@ async fn a_predecessor_that_cannot_be_found_keeps_nobody_signed_in() {
     for fault in [Fault::Uncertain, Fault::Corrupt] {
         for everywhere in [false, true] {
             let world = World::new();
-            let mut jar = Jar::default();
-            world.write(&mut jar, "n", 1).await;
+            let mut jar = world.visitor_with("n", 1).await;
             world.sign_in(&mut jar, "alice").await;
             let copy = jar.clone();
 
@@ -119,14 +118,9 @@ async fn a_sign_out_ends_the_session_whatever_became_of_the_one_before_it() {
 /// A sign-in that fails in the end has ended a session in use by eviction.
 #[tokio::test]
 async fn a_sign_in_that_fails_signs_out_no_other_device() {
-    let limit = SignInLimit {
-        max: std::num::NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    };
-    let world = World::with(|it| it.limit(Some(limit)));
+    let world = World::with(|it| it.limit(at_most(1, LimitPolicy::EndOldest)));
     let mut phone = world.signed_in("alice").await;
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 1).await;
+    let mut jar = world.visitor_with("cart", 1).await;
     let session = world.request(&jar);
     session.id().await.unwrap();
     let sign_in = world.sign_in_as("alice").await;
@@ -143,8 +137,7 @@ async fn a_sign_in_that_fails_signs_out_no_other_device() {
 #[tokio::test]
 async fn a_cart_survives_a_sign_in_although_one_load_fails() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 1).await;
+    let mut jar = world.visitor_with("cart", 1).await;
     let session = world.request(&jar);
     session.id().await.unwrap();
     let sign_in = world.sign_in_as("alice").await;
@@ -194,10 +187,7 @@ async fn a_sign_in_after_a_sign_out_that_failed_replaces_the_session() {
     let session = world.request(&jar);
     world.store.fail(Verb::Delete, Fault::Refused);
     assert!(session.destroy().await.is_err());
-    session
-        .sign_in(world.sign_in_as("alice").await)
-        .await
-        .unwrap();
+    world.sign_in_on(&session, "alice").await;
     world.answer(&session, &mut jar).await;
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
     assert_eq!(world.who(&mut copied).await, None);
@@ -214,10 +204,7 @@ async fn a_secret_that_cannot_be_renewed_keeps_no_other_device_signed_in() {
     let session = world.request(&laptop);
     world.store.fail(Verb::Apply, Fault::Refused);
     let renewed = session.sign_out_others().await;
-    assert!(
-        matches!(renewed, Err(SessionError::Store(_))),
-        "{renewed:?}"
-    );
+    assert_fails!(renewed, Store(_));
     world.answer(&session, &mut laptop).await;
     assert_eq!(world.who(&mut phone).await, None);
     assert_eq!(world.who(&mut laptop).await.as_deref(), Some("alice"));

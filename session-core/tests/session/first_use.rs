@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use session_core::adapter::HandlerOutcome;
-use session_core::{Client, SessionError, SessionHandle};
+use session_core::{Client, SessionHandle};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 /// Returns a request's session, and a function that tells how often the request has been read.
 fn request(world: &World, jar: &Jar) -> (SessionHandle, impl Fn() -> u32 + use<>) {
@@ -43,7 +43,7 @@ async fn a_first_use_after_the_commit_reads_but_cannot_write() {
     assert!(commit.may_be_used_later);
     assert_eq!(in_body.subject().await.unwrap().as_deref(), Some("alice"));
     let written = in_body.insert("n", &1).await;
-    assert!(matches!(written, Err(SessionError::Committed)));
+    assert_fails!(written, Committed);
     assert_eq!(reads(), 1);
 }
 

@@ -56,18 +56,12 @@ async fn an_impersonation_takes_no_token_and_is_over_once_its_parent_drops_it() 
     let world = World::new();
     let mut jar = world.signed_in("bob").await;
     let parent = token_of(&jar).id;
-    world
-        .handle(&mut jar, async |session| session.act_as("alice").await)
-        .await
-        .unwrap();
+    world.act_as(&mut jar, "alice").await;
     let by_token = world.sessions.open(Presented::vouched(token_of(&jar).id));
     assert_eq!(by_token.id().await.unwrap(), None);
     let unlink = Change::new().remove(EntryName::new("session:acting").unwrap());
     world.store.apply(parent, &unlink, None).await.unwrap();
-    assert_eq!(
-        world.request(&jar).verdict().await.unwrap(),
-        Verdict::Unknown
-    );
+    assert_eq!(world.verdict(&jar).await, Verdict::Unknown);
 }
 
 /// SECURITY 37
@@ -152,10 +146,7 @@ async fn a_failure_in_a_chain_of_replaced_sessions_leaves_the_links_for_the_next
     let mut oldest = world.signed_in("alice").await;
     let (session, mut jar) = (world.request(&oldest), oldest.clone());
     for _ in 0..2 {
-        session
-            .sign_in(world.sign_in_as("alice").await)
-            .await
-            .unwrap();
+        world.sign_in_on(&session, "alice").await;
     }
     world.answer(&session, &mut jar).await;
     world.store.fail(Verb::Delete, Fault::Refused);

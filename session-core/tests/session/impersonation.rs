@@ -2,19 +2,10 @@
 
 use std::sync::{Arc, Mutex};
 
-use session_core::{EndCause, Event, EventKind, SessionError};
+use session_core::{EndCause, Event, EventKind};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World};
-
-/// A browser in which bob impersonates alice.
-async fn impersonating(world: &World) -> Jar {
-    let mut jar = world.signed_in("bob").await;
-    let session = world.request(&jar);
-    session.act_as("alice").await.unwrap();
-    world.answer(&session, &mut jar).await;
-    jar
-}
+use crate::support::{Jar, World, assert_fails};
 
 async fn stop_impersonating(world: &World, jar: &mut Jar) -> bool {
     let session = world.request(jar);
@@ -51,7 +42,7 @@ async fn impersonation_is_not_a_sign_in_of_the_user() {
     let mut alice = world.signed_in("alice").await;
     let before = world.sessions.devices_of("alice").await.unwrap();
     world.pass(120);
-    let jar = impersonating(&world).await;
+    let jar = world.impersonating("bob", "alice").await;
     world.pass(120);
     assert_eq!(
         world.request(&jar).subject().await.unwrap().as_deref(),
@@ -68,13 +59,13 @@ async fn impersonation_is_not_a_sign_in_of_the_user() {
 #[tokio::test]
 async fn impersonation_ends_with_the_impersonators_session() {
     let world = World::new();
-    let mut jar = impersonating(&world).await;
+    let mut jar = world.impersonating("bob", "alice").await;
     world.sessions.sign_out("bob").await.unwrap();
     assert_eq!(world.who(&mut jar).await, None);
 
     // However long the impersonation lasts, the parent session does not end as idle, and neither
     // outlives its deadline.
-    let mut jar = impersonating(&world).await;
+    let mut jar = world.impersonating("bob", "alice").await;
     for _ in 0..24 {
         world.pass(29 * 60);
         assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
@@ -86,7 +77,7 @@ async fn impersonation_ends_with_the_impersonators_session() {
 #[tokio::test]
 async fn signing_out_during_impersonation_signs_out_the_impersonator() {
     let world = World::new();
-    let mut jar = impersonating(&world).await;
+    let mut jar = world.impersonating("bob", "alice").await;
     let session = world.request(&jar);
     session
         .destroy_keeping(session_core::Keep::All)
@@ -101,7 +92,7 @@ async fn signing_out_during_impersonation_signs_out_the_impersonator() {
 async fn a_sign_in_during_impersonation_copies_none_of_the_users_entries() {
     let world = World::new();
     for user in ["alice", "bob", "carol"] {
-        let mut jar = impersonating(&world).await;
+        let mut jar = world.impersonating("bob", "alice").await;
         world.write(&mut jar, "n", 7).await;
         world.sign_in(&mut jar, user).await;
         assert_eq!(world.who(&mut jar).await.as_deref(), Some(user));
@@ -117,7 +108,7 @@ async fn a_sign_in_during_impersonation_copies_none_of_the_users_entries() {
 async fn an_impersonator_cannot_sign_the_user_out_or_impersonate_another() {
     let world = World::new();
     let mut alice = world.signed_in("alice").await;
-    let jar = impersonating(&world).await;
+    let jar = world.impersonating("bob", "alice").await;
     let session = world.request(&jar);
     let phone = world.sessions.devices_of("alice").await.unwrap()[0].id;
     assert_eq!(session.devices().await.unwrap().len(), 1);
@@ -128,24 +119,21 @@ async fn an_impersonator_cannot_sign_the_user_out_or_impersonate_another() {
         session.sign_out_device(phone).await.map(drop),
         session.number().await.map(drop),
     ] {
-        assert!(matches!(refused, Err(SessionError::Acting)), "{refused:?}");
+        assert_fails!(refused, Acting);
     }
     assert_eq!(world.who(&mut alice).await.as_deref(), Some("alice"));
     let visitor = world.request(&Jar::default()).act_as("alice").await;
-    assert!(matches!(visitor, Err(SessionError::NotSignedIn)));
+    assert_fails!(visitor, NotSignedIn);
 }
 
 #[tokio::test]
 async fn impersonating_oneself_has_the_same_restrictions() {
     let world = World::new();
-    let mut jar = world.signed_in("bob").await;
-    let session = world.request(&jar);
-    session.act_as("bob").await.unwrap();
-    world.answer(&session, &mut jar).await;
+    let mut jar = world.impersonating("bob", "bob").await;
     let session = world.request(&jar);
     assert!(session.identity().await.unwrap().unwrap().actor.is_some());
     let refused = session.sign_out_others().await;
-    assert!(matches!(refused, Err(SessionError::Acting)), "{refused:?}");
+    assert_fails!(refused, Acting);
     assert!(stop_impersonating(&world, &mut jar).await);
     assert_eq!(world.sessions.devices_of("bob").await.unwrap().len(), 1);
 }
@@ -161,7 +149,7 @@ async fn events_name_both_people() {
             log.lock().unwrap().push((event.kind, names));
         })
     });
-    let mut jar = impersonating(&world).await;
+    let mut jar = world.impersonating("bob", "alice").await;
     stop_impersonating(&world, &mut jar).await;
     let both = [Some("alice".to_owned()), Some("bob".to_owned())];
     let of_both = |event: &&(EventKind, [Option<String>; 2])| event.1 == both;
@@ -189,7 +177,7 @@ async fn a_store_failure_leaves_the_impersonator_signed_in() {
     }
     // An outage is not a sign-out: not even of the own session alone.
     let world = World::new();
-    let mut jar = impersonating(&world).await;
+    let mut jar = world.impersonating("bob", "alice").await;
     world.store.fail(Verb::Load, Fault::Refused);
     assert!(world.request(&jar).subject().await.is_err());
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
@@ -198,21 +186,21 @@ async fn a_store_failure_leaves_the_impersonator_signed_in() {
 #[tokio::test]
 async fn the_end_of_impersonation_is_reported_and_listed_whichever_session_ends() {
     let world = World::new();
-    impersonating(&world).await;
+    world.impersonating("bob", "alice").await;
     world.events();
     world.sessions.sign_out("bob").await.unwrap();
     let ends = [EndCause::SignOutEverywhere, EndCause::WithOuter];
     assert_eq!(world.events(), ends.map(EventKind::Destroyed));
     assert_eq!(world.sessions.count().await.unwrap(), 0);
 
-    let jar = impersonating(&world).await;
+    let jar = world.impersonating("bob", "alice").await;
     let acts_as = async || {
         world.sessions.devices_of("bob").await.unwrap()[0]
             .acting_as
             .clone()
     };
     assert_eq!(acts_as().await.unwrap().as_str(), "alice");
-    let id = world.request(&jar).id().await.unwrap().unwrap();
+    let id = world.id(&jar).await;
     world.sessions.end_session(id).await.unwrap();
     assert_eq!(acts_as().await, None);
 }
@@ -223,9 +211,7 @@ async fn impersonation_with_a_stolen_cookie_ends_when_the_cookie_is_revoked() {
         let world = World::new();
         let mut owner = world.signed_in("bob").await;
         let mut copy = owner.clone();
-        let session = world.request(&copy);
-        session.act_as("alice").await.unwrap();
-        world.answer(&session, &mut copy).await;
+        world.act_as(&mut copy, "alice").await;
         let under_way = world.request(&copy);
         assert!(under_way.subject().await.unwrap().is_some());
         match by_renewal {
@@ -233,7 +219,7 @@ async fn impersonation_with_a_stolen_cookie_ends_when_the_cookie_is_revoked() {
             false => world.sign_out_others(&mut owner).await,
         }
         let stopped = under_way.stop_acting().await;
-        assert!(matches!(stopped, Err(SessionError::Ended)), "{stopped:?}");
+        assert_fails!(stopped, Ended);
         assert_eq!(world.who(&mut copy).await, None);
         assert_eq!(world.who(&mut owner).await.as_deref(), Some("bob"));
     }
@@ -244,7 +230,7 @@ async fn the_user_is_named_as_for_a_sign_in() {
     let world = World::new();
     let session = world.request(&world.signed_in("bob").await);
     let reserved = session.act_as("session:staff").await;
-    assert!(matches!(reserved, Err(SessionError::Reserved(_))));
+    assert_fails!(reserved, Reserved(_));
     let empty = session.act_as("").await.unwrap_err().to_string();
     assert!(empty.contains("user"), "{empty}");
 }

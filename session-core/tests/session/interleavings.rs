@@ -1,11 +1,9 @@
 //! Sign-out-everywhere against a sign-in, driven through every order of their steps by a pausing
 //! store.
 
-use session_core::adapter::HandlerOutcome;
-use session_core::store::SessionStore;
 use test_intercept::{Pause, Verb};
 
-use crate::support::{Jar, World, subject_of};
+use crate::support::{Jar, World};
 
 /// The steps of a sign-in: it asks for its ticket; that takes effect; it has it and asks to be
 /// admitted; that takes effect; it is answered.
@@ -67,14 +65,8 @@ async fn sign_out_everywhere_against_a_sign_in_in_every_order() {
             if *is_sign_out {
                 answered_before |= sign_in.left == 0 && sign_out.left == SIGN_OUT;
                 let sessions = world.sessions.clone();
-                let start = || {
-                    tokio::spawn(async move {
-                        sessions
-                            .sign_out_everywhere(&subject_of("alice"), None)
-                            .await
-                            .unwrap()
-                    })
-                };
+                let start =
+                    || tokio::spawn(async move { sessions.sign_out("alice").await.unwrap() });
                 sign_out.step(start).await;
             } else {
                 began_after |= sign_out.left == 0 && sign_in.left == SIGN_IN;
@@ -85,8 +77,7 @@ async fn sign_out_everywhere_against_a_sign_in_in_every_order() {
                         let session = world.request(&jar);
                         let ticket = world.sign_in_as("alice").await;
                         let admitted = session.sign_in(ticket).await.is_ok();
-                        let commit = session.commit(HandlerOutcome::Answered).await;
-                        jar.take(&commit, &world.sessions);
+                        world.answer(&session, &mut jar).await;
                         admitted.then_some(jar)
                     })
                 };
@@ -94,12 +85,7 @@ async fn sign_out_everywhere_against_a_sign_in_in_every_order() {
             }
         }
         assert_eq!(world.who(&mut elsewhere).await, None, "{order:?}");
-        let listed = world
-            .store
-            .inner
-            .sessions_of(&subject_of("alice"))
-            .await
-            .unwrap();
+        let listed = world.stored_of("alice").await;
         let works = match sign_in.answer.unwrap() {
             Some(jar) => {
                 let id = world.request(&jar).id().await.unwrap();

@@ -1,15 +1,14 @@
 //! One-time links. The gate's table in `session-http` has what ends them.
 
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use session_core::adapter::{Presented, RequestOrigin};
-use session_core::{LimitPolicy, LinkPurpose, SessionError, SignInLimit, TokenFormat};
+use session_core::{LimitPolicy, LinkPurpose, SessionError, TokenFormat};
 use test_example::{Db, User};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World, assert_fails};
+use crate::support::{Jar, World, assert_fails, at_most};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.email);
@@ -131,8 +130,7 @@ async fn a_link_is_no_other_credential_and_no_other_is_a_link() {
 /// SECURITY 127
 #[tokio::test]
 async fn a_link_is_no_session() {
-    let (max, policy) = (NonZeroUsize::MIN, LimitPolicy::Refuse);
-    let limit = Some(SignInLimit { max, policy });
+    let limit = at_most(1, LimitPolicy::Refuse);
     let world = World::with(|builder| builder.users(Db::default()).limit(limit));
     issue(&world, RESET, "alice").await;
     world.signed_in("alice").await;

@@ -11,11 +11,8 @@ async fn a_flash_message_after_any_end_of_the_own_session_reaches_the_next_page(
     for (way, is_loaded) in (0..7).flat_map(|way| [(way, true), (way, false)]) {
         let (world, mut jar) = (World::new(), Jar::default());
         let sign_in = world.sign_in_as("alice").await.provider(provider.clone());
-        world
-            .handle(&mut jar, async |session| session.sign_in(sign_in).await)
-            .await
-            .unwrap();
-        let id = world.request(&jar).id().await.unwrap().unwrap();
+        world.submit(&mut jar, sign_in).await;
+        let id = world.id(&jar).await;
         let session = world.request(&jar);
         if is_loaded {
             session.subject().await.unwrap();
@@ -61,10 +58,7 @@ async fn an_impersonation_is_left_with_its_parent_and_not_with_its_user() {
     let world = World::new();
     let mut jar = world.signed_in("bob").await;
     world.signed_in("alice").await;
-    world
-        .handle(&mut jar, async |session| session.act_as("alice").await)
-        .await
-        .unwrap();
+    world.act_as(&mut jar, "alice").await;
     let session = world.request(&jar);
     for (user, expected) in [("alice", Some("alice")), ("bob", None)] {
         assert_eq!(session.sessions().sign_out(user).await.unwrap(), 1);

@@ -4,24 +4,20 @@ use session_core::adapter::Presented;
 use session_core::{SignIn, TokenFormat};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World, subject_of};
+use crate::support::{Jar, World};
 
 /// The attacker who planted the anonymous cookie must not find the victim's ticket in it.
 #[tokio::test]
 async fn a_planted_cookie_does_not_open_the_session_that_holds_a_ticket() {
     let world = World::new();
-    let mut planted = Jar::default();
-    world.write(&mut planted, "n", 1).await;
+    let planted = world.visitor_with("n", 1).await;
     for begins_with_a_session in [true, false] {
         let mut victim = if begins_with_a_session {
             planted.clone()
         } else {
             Jar::default()
         };
-        let first = world.request(&victim);
-        let ticket = world.sessions.begin_sign_in(&subject_of("alice")).await;
-        first.keep_ticket(&ticket.unwrap()).await.unwrap();
-        world.answer(&first, &mut victim).await;
+        world.keep_ticket(&mut victim, "alice").await;
 
         let attacker = world.request(&planted);
         assert_eq!(attacker.kept_ticket().await.unwrap(), None);
@@ -45,10 +41,7 @@ async fn a_csrf_token_that_a_thief_has_read_ends_with_his_cookie() {
     let known = session.csrf_token().await.unwrap();
     world.answer(&session, &mut planted).await;
     let mut victim = planted.clone();
-    let first = world.request(&victim);
-    let ticket = world.sessions.begin_sign_in(&subject_of("alice")).await;
-    first.keep_ticket(&ticket.unwrap()).await.unwrap();
-    world.answer(&first, &mut victim).await;
+    world.keep_ticket(&mut victim, "alice").await;
     assert!(!world.request(&victim).is_csrf_token(&known).await.unwrap());
 }
 
@@ -65,11 +58,7 @@ async fn a_planted_session_that_is_full_keeps_nobody_from_signing_in() {
     assert!(planted.0.is_some());
 
     let session = world.request(&planted);
-    let ticket = world
-        .sessions
-        .begin_sign_in(&subject_of("alice"))
-        .await
-        .unwrap();
+    let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
     let kept = session.keep_ticket(&ticket).await;
     let session = world.request(&planted);
     let signed_in = session.sign_in(SignIn::new(ticket)).await;

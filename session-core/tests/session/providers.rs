@@ -3,7 +3,7 @@
 use session_core::{EndCause, EventKind, ProviderSession, SessionError, Sessions, Timeouts};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 const ISSUER: &str = "https://login.example.com";
 
@@ -13,10 +13,8 @@ fn named(sub: Option<&str>, sid: Option<&str>) -> ProviderSession {
 
 async fn sign_in(world: &World, user: &str, names: ProviderSession) -> Jar {
     let mut jar = Jar::default();
-    let session = world.request(&jar);
     let sign_in = world.sign_in_as(user).await.provider(names);
-    session.sign_in(sign_in).await.unwrap();
-    world.answer(&session, &mut jar).await;
+    world.submit(&mut jar, sign_in).await;
     world.who(&mut jar).await;
     jar
 }
@@ -127,13 +125,9 @@ async fn a_short_session_does_not_shorten_the_index_of_a_long_one() {
     let world = World::new();
     let names = named(Some("2482"), None);
     let mut remembered = Jar::default();
-    let session = world.request(&remembered);
     let long = world.sign_in_as("alice").await.provider(names.clone());
-    session
-        .sign_in(long.remember(Timeouts::MAX_ABSOLUTE))
-        .await
-        .unwrap();
-    world.answer(&session, &mut remembered).await;
+    let long = long.remember(Timeouts::MAX_ABSOLUTE);
+    world.submit(&mut remembered, long).await;
     for _ in 0..5 {
         sign_in(&world, "alice", names.clone()).await;
     }
@@ -174,7 +168,7 @@ async fn a_sign_in_in_progress_is_refused() {
             other.sign_out_by_provider(&names).await.unwrap();
             drop(pause);
             let refused = signing_in.await.unwrap();
-            assert!(matches!(refused, Err(SessionError::Revoked)), "{refused:?}");
+            assert_fails!(refused, Revoked);
             assert!(world.sessions.devices_of("alice").await.unwrap().is_empty());
         }
     }

@@ -2,14 +2,13 @@
 //! promises that hold after each round. `SESSION_TEST_SEED=<seed>` plays one walk again.
 
 use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
 
 use fastrand::Rng;
 use session_core::adapter::{CookieAction, HandlerOutcome};
 use session_core::store::{Freshness, LoadOutcome, SessionId, SessionStore};
-use session_core::{Keep, LimitPolicy, SessionHandle, Sessions, SignIn, SignInLimit};
+use session_core::{Keep, LimitPolicy, SessionHandle, Sessions, SignIn};
 
-use crate::support::{Jar, World, subject_of};
+use crate::support::{Jar, World, at_most};
 
 const WALKS: u64 = 300;
 
@@ -67,10 +66,7 @@ const ACTS: [Act; 12] = [
 impl Act {
     /// Does this with a session, as alice. Returns whether it succeeded.
     async fn perform(self, session: &SessionHandle) -> bool {
-        let ticket = async || {
-            let alice = subject_of("alice");
-            session.sessions().begin_sign_in(&alice).await
-        };
+        let ticket = || session.sessions().begin_sign_in("alice");
         match self {
             Self::Look => session.subject().await.is_ok(),
             Self::Write => session.insert("n", &1).await.is_ok(),
@@ -170,11 +166,7 @@ struct Cookie {
 /// Two devices of alice's and a thief, under a limit of two sessions. `failing` thousandths of the
 /// calls fail.
 async fn with_a_thief(seed: u64, failing: u32) -> Result<(), String> {
-    let limit = SignInLimit {
-        max: NonZeroUsize::new(2).unwrap(),
-        policy: LimitPolicy::EndOldest,
-    };
-    let world = World::with(|it| it.limit(Some(limit)));
+    let world = World::with(|it| it.limit(at_most(2, LimitPolicy::EndOldest)));
     world.store.yield_by(seed);
     let mut rng = Rng::with_seed(seed);
     let mut jars = [Jar::default(), Jar::default(), Jar::default()];
@@ -213,13 +205,12 @@ async fn with_a_thief(seed: u64, failing: u32) -> Result<(), String> {
             }
         }
 
-        let listed = world.store.inner.sessions_of(&subject_of("alice")).await;
-        let listed = listed.unwrap();
+        let listed = world.stored_of("alice").await;
         let replaced = listed.iter().filter_map(|(_, it)| it.predecessor());
         let replaced: BTreeSet<_> = replaced.collect();
         let own: BTreeSet<_> = listed.iter().map(|(id, _)| *id).collect();
         let counted = own.difference(&replaced).count();
-        if counted > limit.max.get() {
+        if counted > 2 {
             return broken(format!("{counted} sessions under a limit of 2"));
         }
 
@@ -342,11 +333,8 @@ async fn clones_that_act_at_the_same_time_leave_no_session_behind() {
             let page = world.request(&jar);
             let (own, who) = (page.id().await.unwrap(), page.subject().await.unwrap());
             page.commit(HandlerOutcome::Answered).await;
-            let listed = world.store.inner.sessions_of(&subject_of("alice")).await;
-            let left = listed
-                .unwrap()
-                .into_iter()
-                .filter(|(id, _)| Some(*id) != own);
+            let listed = world.stored_of("alice").await;
+            let left = listed.into_iter().filter(|(id, _)| Some(*id) != own);
             let left = left.count();
             let went = |act| story.contains(&(act, true));
             let ends = went(Act::Destroy) || went(Act::SignOutEverywhere);

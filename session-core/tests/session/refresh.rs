@@ -61,7 +61,7 @@ async fn fifty_requests_on_two_servers_cause_one_refresh_beside_other_writes() {
         };
         assert_eq!(join_all((0..50).map(request)).await, [Some(2); 50]);
         assert_eq!(provider.calls(), 1);
-        let record = one.request(&jar).record().await.unwrap().unwrap();
+        let record = one.record(&jar).await;
         assert!(
             record
                 .entries()

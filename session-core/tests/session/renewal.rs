@@ -1,9 +1,9 @@
 use std::time::Duration;
 
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
-use session_core::{EventKind, ReusePolicy, SessionError, Timeouts, TokenFormat, Verdict};
+use session_core::{EventKind, ReusePolicy, Timeouts, TokenFormat, Verdict};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 /// The jar after a quarter of an hour, in which an automatic renewal came due.
 async fn renewed(world: &World, jar: &Jar) -> Jar {
@@ -21,9 +21,7 @@ async fn renewed(world: &World, jar: &Jar) -> Jar {
 #[tokio::test]
 async fn the_former_secret_is_accepted_until_the_new_one_is_presented_and_30_s_longer() {
     let world = World::new();
-    let mut old = Jar::default();
-    world.sign_in(&mut old, "alice").await;
-    world.who(&mut old).await;
+    let mut old = world.signed_in("alice").await;
     let mut new = renewed(&world, &old).await;
     world.pass(600);
     assert_eq!(
@@ -37,20 +35,11 @@ async fn the_former_secret_is_accepted_until_the_new_one_is_presented_and_30_s_l
     world.pass(29);
     assert_eq!(world.who(&mut old).await.as_deref(), Some("alice"));
     world.pass(1);
-    assert_eq!(
-        world.request(&old).verdict().await.unwrap(),
-        Verdict::Superseded
-    );
-    assert!(matches!(
-        world.request(&old).insert("n", &8).await,
-        Err(SessionError::Superseded)
-    ));
+    assert_eq!(world.verdict(&old).await, Verdict::Superseded);
+    assert_fails!(world.request(&old).insert("n", &8).await, Superseded);
     world.pass(60);
     world.events();
-    assert_eq!(
-        world.request(&old).verdict().await.unwrap(),
-        Verdict::Unknown
-    );
+    assert_eq!(world.verdict(&old).await, Verdict::Unknown);
     assert!(world.events().contains(&EventKind::ReuseSuspected));
     assert_eq!(world.who(&mut new).await.as_deref(), Some("alice"));
 }
@@ -58,9 +47,7 @@ async fn the_former_secret_is_accepted_until_the_new_one_is_presented_and_30_s_l
 #[tokio::test]
 async fn reuse_of_an_old_secret_ends_the_session_if_the_application_wishes() {
     let world = World::with(|it| it.on_reuse(ReusePolicy::EndSession));
-    let mut old = Jar::default();
-    world.sign_in(&mut old, "alice").await;
-    world.who(&mut old).await;
+    let mut old = world.signed_in("alice").await;
     let mut new = renewed(&world, &old).await;
     world.who(&mut new).await;
     world.pass(91);
@@ -72,9 +59,7 @@ async fn reuse_of_an_old_secret_ends_the_session_if_the_application_wishes() {
 #[tokio::test]
 async fn lost_responses_to_renewals_sign_nobody_out() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.sign_in(&mut jar, "alice").await;
-    world.who(&mut jar).await;
+    let jar = world.signed_in("alice").await;
     for _ in 0..20 {
         renewed(&world, &jar).await;
         world.pass(120);
@@ -87,9 +72,7 @@ async fn lost_responses_to_renewals_sign_nobody_out() {
 async fn responses_of_two_renewals_in_either_order_sign_nobody_out() {
     for late in [0, 1] {
         let world = World::new();
-        let mut jar = Jar::default();
-        world.sign_in(&mut jar, "alice").await;
-        world.who(&mut jar).await;
+        let jar = world.signed_in("alice").await;
         let mut answers = [renewed(&world, &jar).await, renewed(&world, &jar).await];
         assert_eq!(
             world.who(&mut answers[1 - late]).await.as_deref(),
@@ -109,9 +92,7 @@ async fn responses_of_two_renewals_in_either_order_sign_nobody_out() {
 #[tokio::test]
 async fn a_cookie_seen_late_does_not_sign_out_the_one_that_followed_it() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.sign_in(&mut jar, "alice").await;
-    world.who(&mut jar).await;
+    let jar = world.signed_in("alice").await;
     let (mut first, mut second) = (renewed(&world, &jar).await, renewed(&world, &jar).await);
     world.who(&mut second).await;
     assert_eq!(world.who(&mut first).await.as_deref(), Some("alice"));
@@ -130,13 +111,11 @@ async fn a_cookie_seen_late_does_not_sign_out_the_one_that_followed_it() {
 #[tokio::test]
 async fn a_former_secret_renews_nothing() {
     let world = World::new();
-    let mut old = Jar::default();
-    world.sign_in(&mut old, "alice").await;
-    world.who(&mut old).await;
+    let old = world.signed_in("alice").await;
     let mut new = renewed(&world, &old).await;
     world.who(&mut new).await;
     let session = world.request(&old);
-    assert!(matches!(session.renew().await, Err(SessionError::Conflict)));
+    assert_fails!(session.renew().await, Conflict);
     assert!(matches!(
         session.commit(HandlerOutcome::Answered).await.cookie,
         CookieAction::Keep
@@ -153,9 +132,7 @@ fn every_minute() -> World {
 #[tokio::test]
 async fn a_signed_in_session_is_renewed_once_at_the_interval() {
     let world = every_minute();
-    let mut jar = Jar::default();
-    world.sign_in(&mut jar, "alice").await;
-    world.who(&mut jar).await;
+    let jar = world.signed_in("alice").await;
     world.pass(60);
     let mut cookies = 0;
     for _ in 0..10 {
@@ -173,8 +150,7 @@ async fn a_signed_in_session_is_renewed_once_at_the_interval() {
 #[tokio::test]
 async fn an_anonymous_session_and_a_prefetch_are_never_renewed_automatically() {
     let world = every_minute();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     world.pass(120);
     let commit = world.write(&mut jar, "n", 2).await;
     assert!(matches!(commit.cookie, CookieAction::Keep));
@@ -193,9 +169,7 @@ async fn an_anonymous_session_and_a_prefetch_are_never_renewed_automatically() {
 #[tokio::test]
 async fn a_secret_that_was_valid_when_the_request_arrived_stays_valid_for_it() {
     let world = World::new();
-    let mut old = Jar::default();
-    world.sign_in(&mut old, "alice").await;
-    world.who(&mut old).await;
+    let mut old = world.signed_in("alice").await;
     let mut new = renewed(&world, &old).await;
     let slow = world.request(&old);
     world.who(&mut new).await;
@@ -210,10 +184,10 @@ async fn a_renewal_moves_no_deadline() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
-    let before = world.request(&jar).record().await.unwrap().unwrap();
+    let before = world.record(&jar).await;
     world.pass(100);
     let jar = renewed(&world, &jar).await;
-    let after = world.request(&jar).record().await.unwrap().unwrap();
+    let after = world.record(&jar).await;
     assert_eq!(
         (before.created_at(), before.deadline()),
         (after.created_at(), after.deadline())
@@ -225,9 +199,7 @@ async fn a_renewal_moves_no_deadline() {
 #[tokio::test]
 async fn a_renewal_that_the_application_asks_for_refuses_every_earlier_cookie_at_once() {
     let world = World::new();
-    let mut copied = Jar::default();
-    world.sign_in(&mut copied, "alice").await;
-    world.who(&mut copied).await;
+    let mut copied = world.signed_in("alice").await;
     let mut own = copied.clone();
     let session = world.request(&own);
     session.renew().await.unwrap();
@@ -241,7 +213,7 @@ async fn a_renewal_that_the_application_asks_for_refuses_every_earlier_cookie_at
     let thief = world.request(&copied);
     assert_eq!(thief.subject().await.unwrap(), None);
     let renewed = thief.renew().await;
-    assert!(matches!(renewed, Err(SessionError::Superseded)));
+    assert_fails!(renewed, Superseded);
     thief.commit(HandlerOutcome::Answered).await;
     assert_eq!(world.who(&mut copied).await, None);
     assert_eq!(world.who(&mut own).await.as_deref(), Some("alice"));
@@ -252,14 +224,12 @@ async fn a_renewal_that_the_application_asks_for_refuses_every_earlier_cookie_at
 #[tokio::test]
 async fn an_entry_and_a_renewal_make_no_session_that_a_planted_cookie_opens() {
     let world = World::new();
-    let mut planted = Jar::default();
-    world.write(&mut planted, "n", 1).await;
+    let planted = world.visitor_with("n", 1).await;
     let mut victim = planted.clone();
     let session = world.request(&victim);
     session.insert("user", &"alice").await.unwrap();
     session.renew().await.unwrap();
-    let commit = session.commit(HandlerOutcome::Answered).await;
-    victim.take(&commit, &world.sessions);
+    world.answer(&session, &mut victim).await;
     let user = async |jar: &Jar| world.request(jar).get::<String>("user").await.unwrap();
     assert_eq!(user(&victim).await.as_deref(), Some("alice"));
     assert_eq!(user(&planted).await, None);
@@ -269,9 +239,7 @@ async fn an_entry_and_a_renewal_make_no_session_that_a_planted_cookie_opens() {
 #[tokio::test]
 async fn a_stream_ends_once_its_cookie_is_refused() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.sign_in(&mut jar, "alice").await;
-    world.who(&mut jar).await;
+    let jar = world.signed_in("alice").await;
     let stream = world.request(&jar);
     stream.subject().await.unwrap();
     let ended = tokio::spawn(async move { stream.ended().await });

@@ -9,7 +9,7 @@ use session_core::store::SessionId;
 use session_core::{EndCause, EventKind, SessionError, SessionHandle};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 const STRICT: Repeats = Repeats {
     window: Duration::from_secs(30),
@@ -23,10 +23,7 @@ const FORGIVING: Repeats = Repeats {
 /// A session that no cookie was given for.
 async fn sign_in(world: &World) -> SessionId {
     let session = world.sessions.open(Presented::nothing());
-    session
-        .sign_in(world.sign_in_as("alice").await)
-        .await
-        .unwrap();
+    world.sign_in_on(&session, "alice").await;
     session.id().await.unwrap().unwrap()
 }
 
@@ -70,13 +67,13 @@ async fn a_number_used_again_later_ends_the_session_and_says_so() {
     world.pass(30);
     world.events();
     let again = exchange(&world, id, 0, STRICT).await;
-    assert!(matches!(again, Err(SessionError::Reused)));
+    assert_fails!(again, Reused);
     let reuse = EventKind::ReuseSuspected;
     let ended = EventKind::Destroyed(EndCause::ReuseSuspected);
     assert_eq!(world.events(), [reuse, ended]);
     assert!(!is_live(&world, id).await);
     let successor = exchange(&world, id, 1, STRICT).await;
-    assert!(matches!(successor, Err(SessionError::NotSignedIn)));
+    assert_fails!(successor, NotSignedIn);
 }
 
 #[tokio::test]
@@ -87,7 +84,7 @@ async fn a_forgiven_response_voids_the_successor_that_was_lost() {
     world.pass(3600 / 4);
     assert_eq!(exchange(&world, id, 0, FORGIVING).await.unwrap(), 2);
     let void = exchange(&world, id, 1, FORGIVING).await;
-    assert!(matches!(void, Err(SessionError::Reused)));
+    assert_fails!(void, Reused);
     assert!(!is_live(&world, id).await);
 }
 
@@ -132,10 +129,7 @@ async fn an_exchange_whose_outcome_is_unknown_is_settled_or_can_be_tried_again()
     let session = request(&world, id);
     session.id().await.unwrap();
     world.store.fail(Verb::Load, Fault::Refused);
-    assert!(matches!(
-        session.rotate(2, STRICT).await,
-        Err(SessionError::Store(_))
-    ));
+    assert_fails!(session.rotate(2, STRICT).await, Store(_));
     assert_eq!(exchange(&world, id, 2, STRICT).await.unwrap(), 3);
 }
 
@@ -191,7 +185,7 @@ async fn a_token_outlives_renewals_of_the_cookie_and_owes_none() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
-    let id = world.request(&jar).id().await.unwrap().unwrap();
+    let id = world.id(&jar).await;
     world.read(&mut jar, "n").await;
     world.pass(16 * 60);
     let session = request(&world, id);
@@ -202,10 +196,7 @@ async fn a_token_outlives_renewals_of_the_cookie_and_owes_none() {
     assert!(matches!(commit.outcome, CommitOutcome::Done));
     let session = world.request(&jar);
     session.renew().await.unwrap();
-    jar.take(
-        &session.commit(HandlerOutcome::Answered).await,
-        &world.sessions,
-    );
+    world.answer(&session, &mut jar).await;
     let session = request(&world, id);
     session.insert("n", &2).await.unwrap();
     let commit = session.commit(HandlerOutcome::Answered).await;

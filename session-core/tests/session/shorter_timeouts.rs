@@ -1,11 +1,10 @@
 //! The application's timeouts are shortened while people are signed in.
 
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use session_core::{EventKind, LimitPolicy, SignIn, SignInLimit, Timeouts};
+use session_core::{EventKind, LimitPolicy, SignIn, Timeouts};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, at_most};
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -19,10 +18,8 @@ fn shortened(world: &World) -> World {
 
 async fn signed_in_with(world: &World, terms: impl FnOnce(SignIn) -> SignIn) -> Jar {
     let mut jar = Jar::default();
-    let session = world.request(&jar);
     let sign_in = terms(world.sign_in_as("alice").await);
-    session.sign_in(sign_in).await.unwrap();
-    world.answer(&session, &mut jar).await;
+    world.submit(&mut jar, sign_in).await;
     world.who(&mut jar).await;
     jar
 }
@@ -77,11 +74,8 @@ async fn a_timed_out_session_does_not_count_towards_the_limit() {
     before.signed_in("alice").await;
     let world = shortened(&before);
     world.pass(90 * 60);
-    let one = SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::Refuse,
-    };
-    let mut jar = signed_in_with(&world, |it| it.limit(Some(one))).await;
+    let one = at_most(1, LimitPolicy::Refuse);
+    let mut jar = signed_in_with(&world, |it| it.limit(one)).await;
     assert!(world.who(&mut jar).await.is_some());
 }
 
@@ -90,10 +84,7 @@ async fn shorter_timeouts_do_not_apply_to_the_session_of_another_cookie() {
     let of_cookie = |jar: &Jar, name: &str| jar.presented().of_cookie([name.into()].into());
     let (shop, mut jar) = (long(), Jar::default());
     let session = shop.sessions.open(of_cookie(&jar, "shop"));
-    session
-        .sign_in(shop.sign_in_as("alice").await)
-        .await
-        .unwrap();
+    shop.sign_in_on(&session, "alice").await;
     shop.answer(&session, &mut jar).await;
     shop.pass(3 * 60 * 60);
     let admin = shortened(&shop).sessions.open(of_cookie(&jar, "admin"));

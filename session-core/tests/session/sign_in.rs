@@ -1,23 +1,18 @@
-use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::adapter::{CookieAction, HandlerOutcome};
-use session_core::store::SessionStore;
-use session_core::{
-    EndCause, EventKind, Keep, LimitPolicy, SessionError, SignInLimit, Timeouts, Verdict,
-};
+use session_core::{EndCause, EventKind, Keep, LimitPolicy, SessionError, Timeouts, Verdict};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World, subject_of};
+use crate::support::{Jar, World, assert_fails, at_most};
 
 /// SECURITY 21, 22: a sign-in makes a new session; whoever planted the old cookie has nothing of
 /// it.
 #[tokio::test]
 async fn a_sign_in_makes_a_new_session_and_the_old_cookie_never_becomes_signed_in() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 3).await;
+    let mut jar = world.visitor_with("cart", 3).await;
     let mut planted = jar.clone();
     let before = world.request(&jar).id().await.unwrap();
     world.sign_in(&mut jar, "alice").await;
@@ -35,10 +30,7 @@ async fn wiping_and_signing_in_on_one_handle_makes_a_new_session() {
     let session = world.request(&jar);
     let before = session.id().await.unwrap();
     session.clear().await.unwrap();
-    session
-        .sign_in(world.sign_in_as("alice").await)
-        .await
-        .unwrap();
+    world.sign_in_on(&session, "alice").await;
     assert_ne!(session.id().await.unwrap(), before);
     world.answer(&session, &mut jar).await;
     assert_ne!(jar.0, old.0);
@@ -52,8 +44,7 @@ async fn keep_says_which_entries_are_taken_over() {
         (Keep::Keys(vec!["b".into(), "c".into()]), vec!["b"]),
         (Keep::None, vec![]),
     ] {
-        let mut jar = Jar::default();
-        world.write(&mut jar, "a", 1).await;
+        let mut jar = world.visitor_with("a", 1).await;
         let session = world.request(&jar);
         session.insert("b", &2).await.unwrap();
         session
@@ -81,8 +72,7 @@ async fn over_a_session_of_another_subject_nothing_is_taken_over_and_that_one_is
 #[tokio::test]
 async fn the_first_presentation_ends_the_predecessor_and_forgets_it() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 3).await;
+    let mut jar = world.visitor_with("cart", 3).await;
     let mut before = jar.clone();
     world.sign_in(&mut jar, "alice").await;
     assert_eq!(
@@ -91,20 +81,8 @@ async fn the_first_presentation_ends_the_predecessor_and_forgets_it() {
         "it lives until then"
     );
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
-    assert_eq!(
-        world.request(&before).verdict().await.unwrap(),
-        Verdict::Superseded
-    );
-    assert_eq!(
-        world
-            .request(&jar)
-            .record()
-            .await
-            .unwrap()
-            .unwrap()
-            .predecessor(),
-        None
-    );
+    assert_eq!(world.verdict(&before).await, Verdict::Superseded);
+    assert_eq!(world.record(&jar).await.predecessor(), None);
 }
 
 #[tokio::test]
@@ -115,64 +93,34 @@ async fn the_first_presentation_is_recorded_after_a_failed_handler_too() {
     let session = world.request(&jar);
     session.id().await.unwrap();
     session.commit(HandlerOutcome::Failed).await;
-    assert!(
-        world
-            .request(&jar)
-            .record()
-            .await
-            .unwrap()
-            .unwrap()
-            .was_presented()
-    );
+    assert!(world.record(&jar).await.was_presented());
 }
 
 #[tokio::test]
 async fn an_end_of_the_predecessor_that_failed_is_tried_again_by_the_next_request() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 3).await;
+    let mut jar = world.visitor_with("cart", 3).await;
     let before = jar.clone();
     world.sign_in(&mut jar, "alice").await;
     world.store.fail(Verb::Delete, Fault::Refused);
     world.who(&mut jar).await;
-    assert_eq!(
-        world.request(&before).verdict().await.unwrap(),
-        Verdict::Accepted
-    );
+    assert_eq!(world.verdict(&before).await, Verdict::Accepted);
     world.who(&mut jar).await;
-    assert_eq!(
-        world.request(&before).verdict().await.unwrap(),
-        Verdict::Superseded
-    );
+    assert_eq!(world.verdict(&before).await, Verdict::Superseded);
 }
 
 #[tokio::test]
 async fn a_chain_of_sign_ins_in_one_request_leaves_no_predecessor_behind() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 3).await;
+    let mut jar = world.visitor_with("cart", 3).await;
     let before = jar.clone();
     let session = world.request(&jar);
-    session
-        .sign_in(world.sign_in_as("alice").await)
-        .await
-        .unwrap();
-    session
-        .sign_in(world.sign_in_as("alice").await)
-        .await
-        .unwrap();
+    world.sign_in_on(&session, "alice").await;
+    world.sign_in_on(&session, "alice").await;
     world.answer(&session, &mut jar).await;
     world.who(&mut jar).await;
-    assert_eq!(
-        world.request(&before).verdict().await.unwrap(),
-        Verdict::Superseded
-    );
-    let listed = world
-        .store
-        .inner
-        .sessions_of(&subject_of("alice"))
-        .await
-        .unwrap();
+    assert_eq!(world.verdict(&before).await, Verdict::Superseded);
+    let listed = world.stored_of("alice").await;
     assert_eq!(listed.len(), 1);
 }
 
@@ -223,9 +171,8 @@ async fn remember_me_stays_remembered_after_writes_and_renewals() {
 /// SECURITY 38: fifty sign-ins at once leave exactly three usable, and they are the three listed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_fifty_concurrent_sign_ins_exactly_the_limit_is_usable_and_listed() {
-    let max = NonZeroUsize::new(3).unwrap();
     for policy in [LimitPolicy::EndOldest, LimitPolicy::Refuse] {
-        let limit = Some(SignInLimit { max, policy });
+        let limit = at_most(3, policy);
         let world = Arc::new(World::with(|it| it.limit(limit)));
         let sign_ins: Vec<_> = (0..50)
             .map(|_| {
@@ -249,12 +196,7 @@ async fn of_fifty_concurrent_sign_ins_exactly_the_limit_is_usable_and_listed() {
             }
             usable.extend(world.request(&jar).id().await.unwrap());
         }
-        let listed = world
-            .store
-            .inner
-            .sessions_of(&subject_of("alice"))
-            .await
-            .unwrap();
+        let listed = world.stored_of("alice").await;
         let mut listed: Vec<_> = listed.into_iter().map(|(id, _)| id).collect();
         usable.sort();
         listed.sort();
@@ -269,10 +211,7 @@ async fn a_stale_ticket_signs_nobody_in() {
     let ticket = world.sign_in_as("alice").await;
     world.pass(600);
     let session = world.request(&Jar::default());
-    assert!(matches!(
-        session.sign_in(ticket).await,
-        Err(SessionError::Revoked)
-    ));
+    assert_fails!(session.sign_in(ticket).await, Revoked);
 }
 
 /// SECURITY 36: old password checked, then password changed and everything revoked, then the
@@ -281,20 +220,10 @@ async fn a_stale_ticket_signs_nobody_in() {
 async fn a_sign_in_that_began_before_a_revoke_is_refused() {
     let world = World::new();
     let ticket = world.sign_in_as("alice").await;
-    world
-        .sessions
-        .sign_out_everywhere(&subject_of("alice"), None)
-        .await
-        .unwrap();
+    world.sessions.sign_out("alice").await.unwrap();
     let session = world.request(&Jar::default());
-    assert!(matches!(
-        session.sign_in(ticket).await,
-        Err(SessionError::Revoked)
-    ));
-    session
-        .sign_in(world.sign_in_as("alice").await)
-        .await
-        .unwrap();
+    assert_fails!(session.sign_in(ticket).await, Revoked);
+    world.sign_in_on(&session, "alice").await;
 }
 
 #[tokio::test]
@@ -302,11 +231,7 @@ async fn a_ticket_is_kept_between_the_steps_of_a_sign_in() {
     let world = World::new();
     let mut jar = Jar::default();
     let session = world.request(&jar);
-    let ticket = world
-        .sessions
-        .begin_sign_in(&subject_of("alice"))
-        .await
-        .unwrap();
+    let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
     session.keep_ticket(&ticket).await.unwrap();
     world.answer(&session, &mut jar).await;
 
@@ -324,16 +249,13 @@ async fn a_ticket_is_kept_between_the_steps_of_a_sign_in() {
 #[tokio::test]
 async fn events_of_a_whole_life_are_reported_once_each() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     world.sign_in(&mut jar, "alice").await;
     world.who(&mut jar).await;
     let session = world.request(&jar);
     session.renew().await.unwrap();
     world.answer(&session, &mut jar).await;
-    let session = world.request(&jar);
-    session.destroy().await.unwrap();
-    session.commit(HandlerOutcome::Answered).await;
+    world.sign_out(&mut jar.clone()).await;
     assert_eq!(
         world.events(),
         [

@@ -54,14 +54,13 @@ async fn a_sign_out_while_the_store_admits_a_sign_in_is_as_final() {
 #[tokio::test]
 async fn a_cart_survives_two_sign_ins_at_once() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "cart", 1).await;
+    let mut jar = world.visitor_with("cart", 1).await;
     let slow = world.request(&jar);
     slow.id().await.unwrap();
     let mut fast = jar.clone();
     world.sign_in(&mut fast, "alice").await;
     world.who(&mut fast).await;
-    slow.sign_in(world.sign_in_as("alice").await).await.unwrap();
+    world.sign_in_on(&slow, "alice").await;
     world.answer(&slow, &mut jar).await;
     assert_eq!(world.read(&mut jar, "cart").await, Some(1));
     assert_eq!(world.read(&mut fast, "cart").await, Some(1));
@@ -79,7 +78,7 @@ async fn a_sign_in_in_progress_brings_nothing_back_of_a_session_that_was_replace
     slow.subject().await.unwrap();
     world.sign_in(&mut jar, "alice").await;
     world.sign_out(&mut jar).await;
-    slow.sign_in(world.sign_in_as("alice").await).await.unwrap();
+    world.sign_in_on(&slow, "alice").await;
     world.answer(&slow, &mut slow_jar).await;
     assert_eq!(world.read(&mut slow_jar, "secret").await, None);
 }
@@ -91,10 +90,7 @@ async fn two_sign_ins_in_one_request_whose_response_is_lost_sign_nobody_out() {
     let mut jar = world.signed_in("alice").await;
     let session = world.request(&jar);
     for _ in 0..2 {
-        session
-            .sign_in(world.sign_in_as("alice").await)
-            .await
-            .unwrap();
+        world.sign_in_on(&session, "alice").await;
     }
     session.commit(HandlerOutcome::Answered).await;
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
@@ -164,8 +160,7 @@ async fn a_sign_in_sends_its_cookie_although_an_update_was_in_progress() {
 #[tokio::test]
 async fn an_update_that_a_sign_in_overtakes_is_refused_or_kept() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     let (clone, alice) = (session.clone(), world.sign_in_as("alice").await);
     let updated = session.update_async("n", async |_: Option<u32>| {

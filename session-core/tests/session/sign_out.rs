@@ -1,20 +1,18 @@
 use std::time::Duration;
 
 use session_core::adapter::{CookieAction, HandlerOutcome};
-use session_core::{Keep, Timeouts, Verdict};
+use session_core::{Keep, LimitPolicy, Timeouts, Verdict};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World, subject_of};
+use crate::support::{Jar, World, at_most};
 
 /// SECURITY 37: the list says what people need, and its ids open nothing.
 #[tokio::test]
 async fn devices_lists_the_subjects_sessions_and_marks_the_current_one() {
     let world = World::new();
     let (mut phone, mut laptop, mut bobs) = <(Jar, Jar, Jar)>::default();
-    let session = world.request(&phone);
     let ticket = world.sign_in_as("alice").await.label("browser", "Firefox");
-    session.sign_in(ticket).await.unwrap();
-    world.answer(&session, &mut phone).await;
+    world.submit(&mut phone, ticket).await;
     world.pass(1);
     world.sign_in(&mut laptop, "alice").await;
     world.sign_in(&mut bobs, "bob").await;
@@ -29,18 +27,13 @@ async fn devices_lists_the_subjects_sessions_and_marks_the_current_one() {
     );
     assert_eq!(devices[1].labels["browser"], "Firefox");
     let id = Jar(Some(devices[1].id.to_string()));
-    assert_eq!(
-        world.request(&id).verdict().await.unwrap(),
-        Verdict::Unknown
-    );
+    assert_eq!(world.verdict(&id).await, Verdict::Unknown);
 }
 
 #[tokio::test]
 async fn a_session_and_the_one_that_it_replaces_are_one_device() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.sign_in(&mut jar, "alice").await;
-    world.who(&mut jar).await;
+    let mut jar = world.signed_in("alice").await;
     let session = world.sign_in(&mut jar, "alice").await;
     assert_eq!(session.devices().await.unwrap().len(), 1);
 }
@@ -49,21 +42,11 @@ async fn a_session_and_the_one_that_it_replaces_are_one_device() {
 async fn one_device_signs_out_another_but_never_anothers() {
     let world = World::new();
     let (mut a, mut b, mut bobs) = <(Jar, Jar, Jar)>::default();
-    let other = world
-        .sign_in(&mut a, "alice")
-        .await
-        .id()
-        .await
-        .unwrap()
-        .unwrap();
+    world.sign_in(&mut a, "alice").await;
+    let other = world.id(&a).await;
     world.sign_in(&mut b, "alice").await;
-    let bob = world
-        .sign_in(&mut bobs, "bob")
-        .await
-        .id()
-        .await
-        .unwrap()
-        .unwrap();
+    world.sign_in(&mut bobs, "bob").await;
+    let bob = world.id(&bobs).await;
     let session = world.request(&b);
     assert!(session.sign_out_device(other).await.unwrap());
     assert!(!session.sign_out_device(other).await.unwrap());
@@ -94,9 +77,7 @@ async fn a_lost_response_to_a_sign_out_leaves_no_stuck_cookie() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
-    let session = world.request(&jar);
-    session.destroy().await.unwrap();
-    session.commit(HandlerOutcome::Answered).await;
+    world.sign_out(&mut jar.clone()).await;
     assert_eq!(world.who(&mut jar).await, None);
     world.sign_in(&mut jar, "alice").await;
     assert_eq!(
@@ -105,9 +86,7 @@ async fn a_lost_response_to_a_sign_out_leaves_no_stuck_cookie() {
         "a sign-in works at once"
     );
 
-    let session = world.request(&jar);
-    session.destroy().await.unwrap();
-    session.commit(HandlerOutcome::Answered).await;
+    world.sign_out(&mut jar.clone()).await;
     world.pass(61);
     world.write(&mut jar, "n", 1).await;
     assert_eq!(
@@ -121,15 +100,10 @@ async fn a_lost_response_to_a_sign_out_leaves_no_stuck_cookie() {
 #[tokio::test]
 async fn signing_out_leaves_no_predecessor_signed_in() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.sign_in(&mut jar, "alice").await;
-    world.who(&mut jar).await;
+    let mut jar = world.signed_in("alice").await;
     let mut before = jar.clone();
-    let session = world.sign_in(&mut jar, "alice").await;
-    drop(session);
-    let session = world.request(&jar);
-    session.destroy().await.unwrap();
-    session.commit(HandlerOutcome::Answered).await;
+    world.sign_in(&mut jar, "alice").await;
+    world.sign_out(&mut jar.clone()).await;
     assert_eq!(world.who(&mut before).await, None);
 }
 
@@ -152,11 +126,7 @@ async fn ended_resolves_when_the_session_is_ended_elsewhere() {
     let ended = tokio::spawn(async move { socket.ended().await });
     tokio::task::yield_now().await;
     assert!(!ended.is_finished());
-    world
-        .sessions
-        .sign_out_everywhere(&subject_of("alice"), None)
-        .await
-        .unwrap();
+    world.sessions.sign_out("alice").await.unwrap();
     tokio::time::timeout(Duration::from_secs(10), ended)
         .await
         .unwrap()
@@ -167,8 +137,7 @@ async fn ended_resolves_when_the_session_is_ended_elsewhere() {
 async fn expired_sessions_are_removed_in_the_background_even_if_notices_cannot_be_read() {
     let world = World::with(|builder| builder.upkeep(Some(Duration::from_millis(1))));
     world.store.fail_all(&[Verb::SessionsOf], Fault::Refused);
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    world.visitor_with("n", 1).await;
     world.pass(3600);
     let removed = async {
         while world.store.inner.usage().sessions > 0 {
@@ -202,10 +171,8 @@ async fn a_replaced_session_does_not_live_on_behind_one_that_expired() {
     let mut jar = Jar::default();
     let mut first = Jar::default();
     for (step, timeouts) in [(0, month), (1, Timeouts::default()), (2, month)] {
-        let session = world.request(&jar);
         let sign_in = world.sign_in_as("alice").await.timeouts(timeouts);
-        session.sign_in(sign_in).await.unwrap();
-        world.answer(&session, &mut jar).await;
+        world.submit(&mut jar, sign_in).await;
         if step == 0 {
             world.who(&mut jar).await;
             first = jar.clone();
@@ -219,12 +186,7 @@ async fn a_replaced_session_does_not_live_on_behind_one_that_expired() {
 /// F1: who was signed out from another device, by a limit or everywhere sees no refusal.
 #[tokio::test]
 async fn a_user_who_was_signed_out_remotely_gets_a_new_session_on_a_write() {
-    let world = World::with(|it| {
-        it.limit(Some(session_core::SignInLimit {
-            max: std::num::NonZeroUsize::MIN,
-            policy: session_core::LimitPolicy::EndOldest,
-        }))
-    });
+    let world = World::with(|it| it.limit(at_most(1, LimitPolicy::EndOldest)));
     let mut by_limit = world.signed_in("alice").await;
     let other = world.signed_in("alice").await;
     let mut by_everywhere = other.clone();
@@ -280,7 +242,7 @@ async fn a_remote_sign_out_after_a_lost_response_leads_to_a_new_session() {
     let jar = world.signed_in("alice").await;
     let other = world.signed_in("alice").await;
     let lost = world.request(&jar);
-    lost.sign_in(world.sign_in_as("alice").await).await.unwrap();
+    world.sign_in_on(&lost, "alice").await;
     let id = lost.id().await.unwrap().unwrap();
     lost.commit(HandlerOutcome::Answered).await;
     assert!(world.request(&other).sign_out_device(id).await.unwrap());

@@ -41,7 +41,7 @@ async fn a_request_whose_session_has_ended_signs_out_no_other_device() {
         slow.subject().await.unwrap();
         let mut owner = world.signed_in("alice").await;
         world.sign_out_others(&mut owner).await;
-        let id = world.request(&owner).id().await.unwrap().unwrap();
+        let id = world.id(&owner).await;
         match is_everywhere {
             true => assert_fails!(slow.sign_out_everywhere().await, Ended),
             false => assert_fails!(slow.sign_out_device(id).await, Ended),
@@ -55,11 +55,7 @@ async fn a_request_whose_session_has_ended_signs_out_no_other_device() {
 async fn the_last_step_of_a_sign_in_fails_after_a_cancellation_a_sign_out_or_a_revocation() {
     for way in 0..3 {
         let ((world, _), mut jar) = (World::with_users(), Jar::default());
-        let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
-        world
-            .handle(&mut jar, async |session| session.keep_ticket(&ticket).await)
-            .await
-            .unwrap();
+        world.keep_ticket(&mut jar, "alice").await;
         world.handle(&mut jar, first_factor).await;
         let (by_factor, by_ticket) = (world.request(&jar), world.request(&jar));
         let attempt = by_factor.try_second_factor::<User>().await.unwrap();
@@ -81,13 +77,9 @@ async fn the_last_step_of_a_sign_in_fails_after_a_cancellation_a_sign_out_or_a_r
 async fn no_token_of_the_previous_user_reaches_a_pending_sign_in() {
     let (world, _) = World::with_users();
     let mut jar = world.signed_in("bob").await;
-    let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
-    world
-        .handle(&mut jar, async |session| session.keep_ticket(&ticket).await)
-        .await
-        .unwrap();
+    world.keep_ticket(&mut jar, "alice").await;
     world.handle(&mut jar, first_factor).await;
-    let id = world.request(&jar).id().await.unwrap().unwrap();
+    let id = world.id(&jar).await;
     let token = world.sessions.open(Presented::vouched(id));
     assert_eq!(token.pending_sign_in().await.unwrap(), None);
     assert_eq!(token.kept_ticket().await.unwrap(), None);

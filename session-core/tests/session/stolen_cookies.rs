@@ -3,7 +3,7 @@
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::{ReusePolicy, SessionError, SessionHandle, TokenFormat};
 
-use crate::support::World;
+use crate::support::{World, assert_fails};
 
 /// A thief who renewed first must not survive the owner's sign-out, nor the owner's next sign-in.
 #[tokio::test]
@@ -56,10 +56,7 @@ async fn signing_out_all_others_cannot_be_turned_round_with_a_copied_cookie() {
 
     let session = world.request(&thief);
     let refused = session.sign_out_others().await;
-    assert!(
-        matches!(refused, Err(SessionError::NotSignedIn)),
-        "{refused:?}"
-    );
+    assert_fails!(refused, NotSignedIn);
     world.answer(&session, &mut thief).await;
     for _ in 0..3 {
         assert_eq!(world.who(&mut thief).await, None);
@@ -79,10 +76,7 @@ async fn signing_out_all_others_with_a_cookie_that_was_replaced_is_a_conflict() 
     world.who(&mut new).await;
     world.who(&mut new).await;
     let refused = world.request(&old).sign_out_others().await;
-    assert!(
-        matches!(refused, Err(SessionError::Conflict)),
-        "{refused:?}"
-    );
+    assert_fails!(refused, Conflict);
     world.request(&new).sign_out_others().await.unwrap();
     assert_eq!(world.who(&mut old.clone()).await, None);
 }

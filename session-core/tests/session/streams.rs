@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use session_core::{SessionError, SessionHandle};
+use session_core::SessionHandle;
 use tokio::time::timeout;
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 async fn has_ended(stream: &SessionHandle) -> bool {
     timeout(Duration::from_secs(60), stream.ended())
@@ -41,6 +41,6 @@ async fn a_stream_survives_routine_renewals_and_ends_when_its_cookie_is_revoked(
         renew_routinely(&world, &mut jar, after).await;
         assert!(has_ended(&waiting).await, "{before}, {after}");
         let touched = touching.touch().await;
-        assert!(matches!(touched, Err(SessionError::Ended)), "{touched:?}");
+        assert_fails!(touched, Ended);
     }
 }

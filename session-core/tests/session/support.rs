@@ -1,13 +1,15 @@
 //! A small world: a clock, a store, sessions over it, what was observed, and clients with a cookie
 //! jar.
 
+use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use session_core::adapter::{Commit, CookieAction, HandlerOutcome, Presented, SessionToken};
+use session_core::store::SessionStore as _;
 use session_core::{
-    Event, EventKind, ManualClock, SessionHandle, Sessions, SessionsBuilder, SignIn, Subject,
-    Timeouts, TokenFormat,
+    Event, EventKind, LimitPolicy, ManualClock, Record, SessionHandle, SessionId, Sessions,
+    SessionsBuilder, SignIn, SignInLimit, Subject, Timeouts, TokenFormat, Verdict,
 };
 use store_memory::MemoryStore;
 use test_example::Db;
@@ -94,6 +96,25 @@ impl World {
         self.sessions.open(jar.presented())
     }
 
+    /// The verdict on this jar's cookie. Like `id` and `record`, it commits nothing.
+    pub(crate) async fn verdict(&self, jar: &Jar) -> Verdict {
+        self.request(jar).verdict().await.unwrap()
+    }
+
+    pub(crate) async fn id(&self, jar: &Jar) -> SessionId {
+        self.request(jar).id().await.unwrap().unwrap()
+    }
+
+    pub(crate) async fn record(&self, jar: &Jar) -> Record {
+        self.request(jar).record().await.unwrap().unwrap()
+    }
+
+    /// The sessions of a subject in the store, read past the script.
+    pub(crate) async fn stored_of(&self, subject: &str) -> Vec<(SessionId, Record)> {
+        let subject = Subject::new(subject).unwrap();
+        self.store.inner.sessions_of(&subject).await.unwrap()
+    }
+
     /// Answers a request, as its browser takes the response.
     pub(crate) async fn answer(&self, session: &SessionHandle, jar: &mut Jar) -> Commit {
         let commit = session.commit(HandlerOutcome::Answered).await;
@@ -117,22 +138,35 @@ impl World {
 
     /// A request that signs in and is answered.
     pub(crate) async fn sign_in(&self, jar: &mut Jar, subject: &str) -> SessionHandle {
+        self.submit(jar, self.sign_in_as(subject).await).await
+    }
+
+    /// A request that signs in with these settings and is answered.
+    pub(crate) async fn submit(&self, jar: &mut Jar, sign_in: SignIn) -> SessionHandle {
         let session = self.request(jar);
-        session
-            .sign_in(self.sign_in_as(subject).await)
-            .await
-            .unwrap();
+        session.sign_in(sign_in).await.unwrap();
         self.answer(&session, jar).await;
         session
+    }
+
+    /// Signs in during a request that goes on.
+    pub(crate) async fn sign_in_on(&self, session: &SessionHandle, subject: &str) {
+        let sign_in = self.sign_in_as(subject).await;
+        session.sign_in(sign_in).await.unwrap();
+    }
+
+    /// A request that keeps a new ticket in its session and is answered.
+    pub(crate) async fn keep_ticket(&self, jar: &mut Jar, subject: &str) {
+        let session = self.request(jar);
+        let ticket = self.sessions.begin_sign_in(subject).await.unwrap();
+        session.keep_ticket(&ticket).await.unwrap();
+        self.answer(&session, jar).await;
     }
 
     /// Signs in with a second factor: one request keeps the ticket in the session, the next signs
     /// in with it.
     pub(crate) async fn sign_in_by_two_steps(&self, jar: &mut Jar, subject: &str) {
-        let first = self.request(jar);
-        let ticket = self.sessions.begin_sign_in(&subject_of(subject)).await;
-        first.keep_ticket(&ticket.unwrap()).await.unwrap();
-        self.answer(&first, jar).await;
+        self.keep_ticket(jar, subject).await;
         let second = self.request(jar);
         let ticket = second.kept_ticket().await.unwrap().unwrap();
         second.sign_in(SignIn::new(ticket)).await.unwrap();
@@ -154,12 +188,7 @@ impl World {
     }
 
     pub(crate) async fn sign_in_as(&self, subject: &str) -> SignIn {
-        SignIn::new(
-            self.sessions
-                .begin_sign_in(&subject_of(subject))
-                .await
-                .unwrap(),
-        )
+        SignIn::new(self.sessions.begin_sign_in(subject).await.unwrap())
     }
 
     /// The jar of a client that has signed in and come back.
@@ -168,6 +197,35 @@ impl World {
         self.sign_in(&mut jar, subject).await;
         self.who(&mut jar).await;
         jar
+    }
+
+    /// The jar of an anonymous visitor whose session has this entry.
+    pub(crate) async fn visitor_with(&self, name: &str, value: u32) -> Jar {
+        let mut jar = Jar::default();
+        self.write(&mut jar, name, value).await;
+        jar
+    }
+
+    /// The jar of a web view that this phone has opened.
+    pub(crate) async fn web_view(&self, phone: &Jar) -> Jar {
+        let code = self.request(phone).web_view_code().await.unwrap();
+        let mut view = Jar::default();
+        let open = async |session: &SessionHandle| session.open_web_view(&code).await;
+        self.handle(&mut view, open).await.unwrap();
+        view
+    }
+
+    /// The jar of somebody who has signed in and impersonates `user`.
+    pub(crate) async fn impersonating(&self, impersonator: &str, user: &str) -> Jar {
+        let mut jar = self.signed_in(impersonator).await;
+        self.act_as(&mut jar, user).await;
+        jar
+    }
+
+    /// A request that begins an impersonation and is answered.
+    pub(crate) async fn act_as(&self, jar: &mut Jar, user: &str) {
+        let act = async |session: &SessionHandle| session.act_as(user).await;
+        self.handle(jar, act).await.unwrap();
     }
 
     /// Renews the session of this jar's cookie, and presents the new one.
@@ -196,8 +254,9 @@ macro_rules! assert_fails {
 }
 pub(crate) use assert_fails;
 
-pub(crate) fn subject_of(name: &str) -> Subject {
-    Subject::new(name).unwrap()
+pub(crate) fn at_most(sessions: usize, policy: LimitPolicy) -> Option<SignInLimit> {
+    let max = NonZeroUsize::new(sessions).unwrap();
+    Some(SignInLimit { max, policy })
 }
 
 /// A client's cookie, as text.

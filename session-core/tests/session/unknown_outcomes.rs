@@ -11,7 +11,7 @@ use session_core::{SessionError, Sessions};
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Interceptor, Verb};
 
-use crate::support::{Jar, World, subject_of};
+use crate::support::{Jar, World, assert_fails};
 
 async fn increment(world: &World, jar: &Jar) -> Result<u32, SessionError> {
     world
@@ -23,8 +23,7 @@ async fn increment(world: &World, jar: &Jar) -> Result<u32, SessionError> {
 #[tokio::test]
 async fn a_write_whose_response_was_lost_is_found_applied_and_not_sent_twice() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     for fault in [Fault::AnswerLost, Fault::CallLost] {
         let before = world.read(&mut jar, "n").await.unwrap();
         world.store.fail(Verb::Apply, fault);
@@ -40,8 +39,7 @@ async fn a_write_whose_response_was_lost_is_found_applied_and_not_sent_twice() {
 #[tokio::test]
 async fn a_commit_whose_outcome_is_unknown_is_settled() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     for (value, fault) in [(2, Fault::AnswerLost), (3, Fault::CallLost)] {
         world.store.fail(Verb::Apply, fault);
         let commit = world.write(&mut jar, "n", value).await;
@@ -53,8 +51,7 @@ async fn a_commit_whose_outcome_is_unknown_is_settled() {
 #[tokio::test]
 async fn an_outcome_that_cannot_be_settled_is_said_to_be_unknown() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     session.insert("n", &2).await.unwrap();
     world.store.fail(Verb::Apply, Fault::AnswerLost);
@@ -85,12 +82,7 @@ async fn a_sign_in_whose_outcome_is_unknown_leaves_exactly_one_session() {
         world.store.fail(Verb::SignIn, fault);
         world.sign_in(&mut jar, subject).await;
         assert_eq!(world.who(&mut jar).await.as_deref(), Some(subject));
-        let listed = world
-            .store
-            .inner
-            .sessions_of(&subject_of(subject))
-            .await
-            .unwrap();
+        let listed = world.stored_of(subject).await;
         assert_eq!(listed.len(), 1, "{fault:?}");
     }
 }
@@ -122,10 +114,7 @@ async fn an_end_that_the_store_refuses_is_an_error_and_the_cookie_goes_all_the_s
     let mut copied = jar.clone();
     let session = world.request(&jar);
     world.store.fail(Verb::Delete, Fault::Refused);
-    assert!(matches!(
-        session.destroy().await,
-        Err(SessionError::Store(_))
-    ));
+    assert_fails!(session.destroy().await, Store(_));
     jar.take(
         &session.commit(HandlerOutcome::Failed).await,
         &world.sessions,

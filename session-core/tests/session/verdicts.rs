@@ -1,10 +1,10 @@
-use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, Presented, SessionToken};
+use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, SessionToken};
 use session_core::store::Shard;
 use session_core::store::record::SessionSecret;
-use session_core::{EventKind, SessionError, SessionId, TokenFormat, Verdict};
+use session_core::{EventKind, SessionId, Verdict};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 fn invented() -> SessionToken {
     let id = SessionId::generate(Shard::random());
@@ -18,8 +18,7 @@ fn invented() -> SessionToken {
 #[tokio::test]
 async fn a_session_that_is_not_used_is_not_loaded() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     world.store.calls();
     let session = world.request(&jar);
     let commit = session.commit(HandlerOutcome::Answered).await;
@@ -30,8 +29,7 @@ async fn a_session_that_is_not_used_is_not_loaded() {
 #[tokio::test]
 async fn a_session_that_is_only_read_is_loaded_once_and_not_written() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     world.store.calls();
     assert_eq!(world.read(&mut jar, "n").await, Some(1));
     assert_eq!(world.store.calls(), [Verb::Load]);
@@ -88,14 +86,10 @@ async fn a_malformed_token_never_reaches_the_store() {
 #[tokio::test]
 async fn an_unreachable_store_is_an_error_and_sets_no_cookie() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     world.store.fail(Verb::Load, Fault::Refused);
-    assert!(matches!(
-        session.insert("n", &2).await,
-        Err(SessionError::Store(_))
-    ));
+    assert_fails!(session.insert("n", &2).await, Store(_));
     let commit = session.commit(HandlerOutcome::Answered).await;
     assert!(matches!(commit.cookie, CookieAction::Keep));
     assert_eq!(world.read(&mut jar, "n").await, Some(1));
@@ -105,22 +99,14 @@ async fn an_unreachable_store_is_an_error_and_sets_no_cookie() {
 #[tokio::test]
 async fn a_corrupt_record_is_a_new_session_or_by_choice_an_error() {
     let world = World::with(|it| it.on_corrupt(session_core::CorruptPolicy::Refuse));
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     world.store.fail(Verb::Load, Fault::Corrupt);
-    assert!(matches!(
-        world.request(&jar).id().await,
-        Err(SessionError::Store(_))
-    ));
+    assert_fails!(world.request(&jar).id().await, Store(_));
 
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     world.store.fail(Verb::Load, Fault::Corrupt);
-    assert_eq!(
-        world.request(&jar).verdict().await.unwrap(),
-        Verdict::Unknown
-    );
+    assert_eq!(world.verdict(&jar).await, Verdict::Unknown);
     assert!(world.events().contains(&EventKind::Unreadable));
 }
 
@@ -129,12 +115,11 @@ async fn a_corrupt_record_is_a_new_session_or_by_choice_an_error() {
 #[tokio::test]
 async fn a_record_of_a_newer_release_is_a_transient_error() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     world.store.fail(Verb::Load, Fault::Newer);
     let refused = session.insert("n", &2).await;
-    assert!(matches!(refused, Err(SessionError::Store(_))));
+    assert_fails!(refused, Store(_));
     let commit = session.commit(HandlerOutcome::Answered).await;
     assert!(matches!(commit.cookie, CookieAction::Keep));
     assert!(world.events().contains(&EventKind::Unreadable));
@@ -161,7 +146,7 @@ async fn of_several_sessions_the_latest_signed_in_wins_in_any_order() {
         [2, 1, 0],
     ] {
         let texts = order.map(|index| texts[index].as_bytes());
-        let presented = Presented::read(&TokenFormat::default(), texts);
+        let presented = world.sessions.read(texts);
         let session = world.sessions.open(presented);
         assert_eq!(
             session.subject().await.unwrap().as_deref(),
@@ -175,16 +160,13 @@ async fn of_several_sessions_the_latest_signed_in_wins_in_any_order() {
 #[tokio::test]
 async fn a_token_that_is_repeated_is_tried_once_and_hides_no_other() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     let (repeated, real) = (world.sessions.encode(&invented()), jar.0.unwrap());
     let texts = [&repeated; 20]
         .into_iter()
         .chain([&real])
         .map(|text| text.as_bytes());
-    let session = world
-        .sessions
-        .open(Presented::read(&TokenFormat::default(), texts));
+    let session = world.sessions.open(world.sessions.read(texts));
     assert_eq!(session.get::<u32>("n").await.unwrap(), Some(1));
 }
 
@@ -195,9 +177,7 @@ async fn at_most_eight_tokens_are_tried() {
         .map(|_| world.sessions.encode(&invented()))
         .collect();
     let texts = texts.iter().map(String::as_bytes);
-    let session = world
-        .sessions
-        .open(Presented::read(&TokenFormat::default(), texts));
+    let session = world.sessions.open(world.sessions.read(texts));
     assert_eq!(session.id().await.unwrap(), None);
     assert_eq!(world.store.calls().len(), 8);
 }
@@ -226,18 +206,14 @@ async fn a_signed_out_client_gets_a_new_session_with_the_next_request() {
 #[tokio::test]
 async fn an_expired_session_is_unknown_at_the_very_millisecond() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let jar = world.visitor_with("n", 1).await;
     let idle = session_core::Timeouts::default().idle().unwrap();
     world
         .clock
         .advance(idle - std::time::Duration::from_millis(1));
     assert_eq!(world.request(&jar).get::<u32>("n").await.unwrap(), Some(1));
     world.clock.advance(std::time::Duration::from_millis(1));
-    assert_eq!(
-        world.request(&jar).verdict().await.unwrap(),
-        Verdict::Unknown
-    );
+    assert_eq!(world.verdict(&jar).await, Verdict::Unknown);
 }
 
 #[tokio::test]

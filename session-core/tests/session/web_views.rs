@@ -6,7 +6,7 @@ use session_core::adapter::Presented;
 use session_core::{EndCause, EventKind, SessionError, Timeouts, TokenFormat};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, assert_fails};
 
 async fn code(world: &World, phone: &Jar) -> String {
     world.request(phone).web_view_code().await.unwrap()
@@ -24,10 +24,7 @@ async fn open(world: &World, jar: &mut Jar, code: &str) -> Result<(), SessionErr
 async fn a_code_opens_a_session_that_ends_with_the_phones() {
     let world = World::new();
     let mut phone = world.signed_in("alice").await;
-    let mut view = Jar::default();
-    open(&world, &mut view, &code(&world, &phone).await)
-        .await
-        .unwrap();
+    let mut view = world.web_view(&phone).await;
     assert_eq!(world.who(&mut view).await.as_deref(), Some("alice"));
     assert_eq!(world.sessions.devices_of("alice").await.unwrap().len(), 1);
     let devices = world.request(&view).devices().await.unwrap();
@@ -39,10 +36,7 @@ async fn a_code_opens_a_session_that_ends_with_the_phones() {
         assert_eq!(world.who(&mut view).await.as_deref(), Some("alice"));
     }
     assert_eq!(world.who(&mut phone).await.as_deref(), Some("alice"));
-    let mut other = Jar::default();
-    open(&world, &mut other, &code(&world, &phone).await)
-        .await
-        .unwrap();
+    let mut other = world.web_view(&phone).await;
     world.sign_out(&mut other).await;
     assert_eq!(world.who(&mut phone).await.as_deref(), Some("alice"));
 
@@ -61,10 +55,7 @@ async fn a_code_is_valid_once_and_for_a_minute() {
     let is_refused = async |code: &str| {
         let mut jar = Jar::default();
         let opened = open(&world, &mut jar, code).await;
-        assert!(
-            matches!(opened, Err(SessionError::InvalidCode)),
-            "{opened:?}"
-        );
+        assert_fails!(opened, InvalidCode);
         assert_eq!(world.who(&mut jar).await, None);
     };
     let used = code(&world, &phone).await;
@@ -112,7 +103,7 @@ async fn a_page_that_is_fetched_spends_nothing() {
     let fetched = Presented::nothing().with_safe_method(true);
     let preview = world.sessions.open(fetched);
     let refused = preview.open_web_view(&code).await;
-    assert!(matches!(refused, Err(SessionError::CrossOrigin { .. })));
+    assert_fails!(refused, CrossOrigin { .. });
     assert_eq!(preview.subject().await.unwrap(), None);
     open(&world, &mut Jar::default(), &code).await.unwrap();
 }
@@ -131,20 +122,13 @@ async fn a_web_view_takes_nothing_of_the_user_before() {
     assert!(world.sessions.devices_of("bob").await.unwrap().is_empty());
 }
 
-async fn view(world: &World, phone: &Jar) -> Jar {
-    let mut jar = Jar::default();
-    let code = code(world, phone).await;
-    open(world, &mut jar, &code).await.unwrap();
-    jar
-}
-
 /// SECURITY 109.
 #[tokio::test]
 async fn signing_out_the_others_ends_the_other_web_views_and_an_unspent_code() {
     for is_from_view in [false, true] {
         let world = World::new();
         let mut phone = world.signed_in("alice").await;
-        let (mut first, mut second) = (view(&world, &phone).await, view(&world, &phone).await);
+        let (mut first, mut second) = (world.web_view(&phone).await, world.web_view(&phone).await);
         let unspent = code(&world, &phone).await;
         let caller = if is_from_view { &mut first } else { &mut phone };
         world.events();
@@ -163,7 +147,7 @@ async fn signing_out_the_others_ends_the_other_web_views_and_an_unspent_code() {
 async fn only_live_web_views_count_and_are_listed() {
     let world = World::new();
     let phone = world.signed_in("alice").await;
-    let (mut quiet, mut busy) = (view(&world, &phone).await, Jar::default());
+    let (mut quiet, mut busy) = (world.web_view(&phone).await, Jar::default());
     for _ in 0..40 {
         let code = code(&world, &phone).await;
         open(&world, &mut busy, &code).await.unwrap();
@@ -176,8 +160,8 @@ async fn only_live_web_views_count_and_are_listed() {
 async fn a_token_of_a_web_view_ends_with_the_phone() {
     let world = World::new();
     let mut phone = world.signed_in("alice").await;
-    let view = view(&world, &phone).await;
-    let id = world.request(&view).id().await.unwrap().unwrap();
+    let view = world.web_view(&phone).await;
+    let id = world.id(&view).await;
     let by_token = async || world.sessions.open(Presented::vouched(id)).subject().await;
     assert_eq!(by_token().await.unwrap().as_deref(), Some("alice"));
     // Without the list, the sign-out does not know of the web view, whose record stays.
@@ -192,7 +176,7 @@ async fn a_token_of_a_web_view_ends_with_the_phone() {
 async fn a_web_view_takes_the_renewal_interval_of_its_phone() {
     let timeouts = Timeouts::default().with_renewal(Duration::from_secs(120));
     let world = World::with(|builder| builder.timeouts(timeouts));
-    let mut view = view(&world, &world.signed_in("alice").await).await;
+    let mut view = world.web_view(&world.signed_in("alice").await).await;
     let before = view.0.clone();
     world.pass(121);
     world.who(&mut view).await;
@@ -202,10 +186,7 @@ async fn a_web_view_takes_the_renewal_interval_of_its_phone() {
 #[tokio::test]
 async fn a_web_view_replaces_both_sessions_of_an_impersonator() {
     let world = World::new();
-    let mut impersonator = world.signed_in("bob").await;
-    let session = world.request(&impersonator);
-    session.act_as("carol").await.unwrap();
-    world.answer(&session, &mut impersonator).await;
+    let mut impersonator = world.impersonating("bob", "carol").await;
     let code = code(&world, &world.signed_in("alice").await).await;
     open(&world, &mut impersonator, &code).await.unwrap();
     assert!(world.sessions.devices_of("bob").await.unwrap().is_empty());

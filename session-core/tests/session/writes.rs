@@ -2,18 +2,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, Presented};
-use session_core::{
-    EventKind, ManualClock, SessionError, Sessions, Timeouts, TokenFormat, Verdict,
-};
+use session_core::{EventKind, ManualClock, Sessions, Timeouts, TokenFormat, Verdict};
 use test_intercept::Verb;
 
-use crate::support::{Jar, World, subject_of};
+use crate::support::{Jar, World, assert_fails};
 
 #[tokio::test]
 async fn edits_wait_for_the_commit_and_a_failed_handler_drops_them() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     session.insert("n", &2).await.unwrap();
     assert!(session.is_modified());
@@ -45,21 +42,15 @@ async fn reserved_names_are_refused() {
     let world = World::new();
     let session = world.request(&Jar::default());
     let name = "session:csrf";
-    assert!(matches!(
-        session.insert(name, &1).await,
-        Err(SessionError::Reserved(_))
-    ));
-    assert!(matches!(
-        session.remove::<u32>(name).await,
-        Err(SessionError::Reserved(_))
-    ));
+    assert_fails!(session.insert(name, &1).await, Reserved(_));
+    assert_fails!(session.remove::<u32>(name).await, Reserved(_));
     let update = session
         .update_async(name, async |n: Option<u32>| n.unwrap_or(0))
         .await;
-    assert!(matches!(update, Err(SessionError::Reserved(_))));
+    assert_fails!(update, Reserved(_));
     // Administrators would neither see nor end the sessions of such a user.
     let user = world.sessions.begin_sign_in("session:eve").await;
-    assert!(matches!(user, Err(SessionError::Reserved(_))));
+    assert_fails!(user, Reserved(_));
 }
 
 /// SECURITY 24, 25: what a session's end overtakes is refused, revives nothing and sets no cookie.
@@ -85,26 +76,16 @@ async fn after_the_commit_an_insert_is_an_error() {
     let session = world.request(&Jar::default());
     session.insert("n", &1).await.unwrap();
     session.commit(HandlerOutcome::Answered).await;
-    assert!(matches!(
-        session.insert("n", &2).await,
-        Err(SessionError::Committed)
-    ));
+    assert_fails!(session.insert("n", &2).await, Committed);
     let ticket = world.sign_in_as("alice").await;
-    assert!(matches!(
-        session.sign_in(ticket).await,
-        Err(SessionError::Committed)
-    ));
-    assert!(matches!(
-        session.renew().await,
-        Err(SessionError::Committed)
-    ));
+    assert_fails!(session.sign_in(ticket).await, Committed);
+    assert_fails!(session.renew().await, Committed);
 }
 
 #[tokio::test]
 async fn save_stores_pending_edits_at_once() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     let session = world.request(&jar);
     session.insert("n", &2).await.unwrap();
     session.save().await.unwrap();
@@ -131,8 +112,7 @@ async fn an_update_carries_pending_edits_and_makes_a_session_if_there_is_none() 
 #[tokio::test]
 async fn an_update_that_others_always_outrun_ends_in_a_clear_error() {
     let world = Arc::new(World::new());
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 0).await;
+    let jar = world.visitor_with("n", 0).await;
     let session = world.request(&jar);
     let store = world.store.inner.clone();
     let id = session.id().await.unwrap().unwrap();
@@ -150,7 +130,7 @@ async fn an_update_that_others_always_outrun_ends_in_a_clear_error() {
             n.unwrap_or(0) + 1
         })
         .await;
-    assert!(matches!(outrun, Err(SessionError::Conflict)));
+    assert_fails!(outrun, Conflict);
     assert_eq!(tries.get(), 64);
 }
 
@@ -159,8 +139,7 @@ async fn an_update_that_others_always_outrun_ends_in_a_clear_error() {
 #[tokio::test]
 async fn touches_are_throttled_and_the_session_stays_alive() {
     let world = World::new();
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     world.store.calls();
     for _ in 0..6_000 {
         world.clock.advance(Duration::from_secs(1));
@@ -179,8 +158,7 @@ async fn touches_are_throttled_and_the_session_stays_alive() {
 async fn the_touch_interval_is_at_most_a_tenth_of_the_idle_timeout() {
     let idle = Duration::from_secs(10);
     let world = World::with(|it| it.timeouts(Timeouts::default().with_idle(idle)));
-    let mut jar = Jar::default();
-    world.write(&mut jar, "n", 1).await;
+    let mut jar = world.visitor_with("n", 1).await;
     for _ in 0..100 {
         world.clock.advance(Duration::from_millis(9_000));
         assert_eq!(world.read(&mut jar, "n").await, Some(1));
@@ -210,10 +188,7 @@ async fn a_value_over_the_bound_is_refused_before_it_is_stored() {
     let world = World::new();
     let session = world.request(&Jar::default());
     let large = "x".repeat(1 << 20);
-    assert!(matches!(
-        session.insert("n", &large).await,
-        Err(SessionError::TooLarge(_))
-    ));
+    assert_fails!(session.insert("n", &large).await, TooLarge(_));
     assert!(!session.is_modified());
 }
 
@@ -221,8 +196,7 @@ async fn a_value_over_the_bound_is_refused_before_it_is_stored() {
 #[tokio::test]
 async fn a_page_view_with_a_replaced_cookie_is_served() {
     let world = World::new();
-    let mut new = Jar::default();
-    world.write(&mut new, "cart", 1).await;
+    let mut new = world.visitor_with("cart", 1).await;
     let old = new.0.clone().unwrap();
     world.sign_in(&mut new, "alice").await;
     world.who(&mut new).await;
@@ -295,7 +269,7 @@ async fn a_ticket_that_gets_no_cookie_makes_no_session() {
     let session = world
         .sessions
         .open(Presented::nothing().without_answer(true));
-    let ticket = world.sessions.begin_sign_in(&subject_of("alice")).await;
+    let ticket = world.sessions.begin_sign_in("alice").await;
     let _ = session.keep_ticket(&ticket.unwrap()).await;
     let commit = session.commit(HandlerOutcome::Answered).await;
     assert!(matches!(commit.cookie, CookieAction::Keep));
@@ -307,8 +281,7 @@ async fn a_ticket_that_gets_no_cookie_makes_no_session() {
 async fn a_slow_request_that_uses_its_session_late_replaces_no_newer_cookie() {
     for wait in [1, 59, 61, 500] {
         let world = World::new();
-        let mut jar = Jar::default();
-        world.write(&mut jar, "n", 1).await;
+        let mut jar = world.visitor_with("n", 1).await;
         let slow = world.request(&jar);
         world.pass(1);
         world.sign_in(&mut jar, "alice").await;
@@ -316,7 +289,7 @@ async fn a_slow_request_that_uses_its_session_late_replaces_no_newer_cookie() {
         world.pass(wait);
         world.events();
         let written = slow.insert("n", &2).await;
-        assert!(matches!(written, Err(SessionError::Superseded)));
+        assert_fails!(written, Superseded);
         // After a minute the store no longer knows the old cookie, and that is counted.
         let is_unknown = world.events().contains(&EventKind::UnknownToken);
         assert_eq!(is_unknown, wait > 60);
@@ -338,7 +311,7 @@ async fn an_edit_during_the_commit_is_refused() {
     };
     pause.arrival().await;
     let late = session.insert("n", &2).await;
-    assert!(matches!(late, Err(SessionError::Committed)));
+    assert_fails!(late, Committed);
     drop(pause);
     let outcome = commit.await.unwrap().outcome;
     assert!(matches!(outcome, CommitOutcome::Done));
