@@ -4,7 +4,7 @@ use session_core::Timeouts;
 use session_http::{CookieLifetime, CookieOptions, InvalidCookie, SameSite, SessionCookie};
 use std::time::Duration;
 
-use crate::world::{World, get, own, sign_in, with_token, write};
+use crate::world::{World, as_alice, get, own, renew, sign_out, with_token, write};
 
 fn refused(options: CookieOptions) -> InvalidCookie {
     options.build().unwrap_err()
@@ -221,17 +221,9 @@ async fn max_age_ends_with_the_absolute_deadline_and_never_later_than_400_days()
     // An hour later, a renewal keeps the deadline of twelve hours, and so is given eleven.
     for _ in 0..4 {
         world.pass(15 * 60);
-        world
-            .play(with_token(&token), async |session| {
-                session.insert("n", &1).await.unwrap();
-            })
-            .await;
+        world.play(with_token(&token), write).await;
     }
-    let done = world
-        .play(with_token(&token), async |session| {
-            session.renew().await.unwrap();
-        })
-        .await;
+    let done = world.play(with_token(&token), renew).await;
     assert!(
         done.set_cookies()[0].ends_with("; Max-Age=39600"),
         "{:?}",
@@ -240,8 +232,7 @@ async fn max_age_ends_with_the_absolute_deadline_and_never_later_than_400_days()
 
     let done = world
         .play(own(), async |session| {
-            let subject = session_core::Subject::new("bob").unwrap();
-            let ticket = world.sessions.begin_sign_in(&subject).await.unwrap();
+            let ticket = world.sessions.begin_sign_in("bob").await.unwrap();
             let for_ever = Timeouts::new(Duration::MAX).without_idle();
             session
                 .sign_in(session_core::SignIn::new(ticket).timeouts(for_ever))
@@ -282,7 +273,7 @@ async fn removal_repeats_what_places_the_cookie_and_lies_in_the_past() {
     let done = world
         .play(
             get().header("cookie", format!("__Secure-id={token}")),
-            async |session| session.destroy().await.unwrap(),
+            sign_out,
         )
         .await;
     assert_eq!(
@@ -298,9 +289,8 @@ async fn removal_repeats_what_places_the_cookie_and_lies_in_the_past() {
 #[tokio::test]
 async fn a_token_shows_in_no_debug_output() {
     let world = World::new();
-    let request = own().body(()).unwrap();
-    let (exchange, session) = world.transport.read(&world.sessions, (&request).into());
-    sign_in(&world.sessions, &session, "alice").await;
+    let (exchange, session) = world.open(own());
+    as_alice(&session).await;
     let commit = session
         .commit(session_core::adapter::HandlerOutcome::Answered)
         .await;
@@ -309,8 +299,7 @@ async fn a_token_shows_in_no_debug_output() {
     let cookie = headers["set-cookie"].to_str().unwrap();
     let (token, _) = cookie["__Host-id=".len()..].split_once(';').unwrap();
 
-    let presented = with_token(token).body(()).unwrap();
-    let (exchange, reopened) = world.transport.read(&world.sessions, (&presented).into());
+    let (exchange, reopened) = world.open(with_token(token));
     reopened.subject().await.unwrap();
     let shown = format!(
         "{commit:?} {headers:?} {exchange:?} {session:?} {reopened:?} {:?}",
@@ -345,10 +334,7 @@ async fn the_cookie_of_a_sign_in_ends_with_the_browser_unless_it_asks_to_be_reme
     assert!(cookie.ends_with("; Max-Age=2592000"), "{cookie}");
 
     // A renewal remembers it, too.
-    let renewed = world.play(with_token(&token), async |session| {
-        session.renew().await.unwrap();
-    });
-    let renewed = renewed.await;
+    let renewed = world.play(with_token(&token), renew).await;
     assert!(renewed.set_cookies()[0].contains("; Max-Age="));
 }
 

@@ -3,14 +3,13 @@
 use http::header::SET_COOKIE;
 use http::{Method, Request, StatusCode, request};
 use session_core::adapter::{HandlerOutcome, RequestOrigin};
-use session_core::{SessionError, SessionHandle, Sessions, SignIn, Subject};
+use session_core::{SessionError, SessionHandle, SignIn};
 use session_http::{
     CookieOptions, CrossOrigin, OriginVerdict, Problem, RequestHead, SameOrigin, SameSite,
     Transport,
 };
 
-use crate::unreachable::Unreachable;
-use crate::world::{World, own, with_token, write};
+use crate::world::{World, as_alice, own, sign_out, with_token, write};
 
 const ALLOWED: OriginVerdict = OriginVerdict::Allowed;
 const UNPROVEN: OriginVerdict = OriginVerdict::NeedsCsrfToken;
@@ -229,10 +228,7 @@ fn unsafe_methods_and_sockets_get_the_csrf_check_if_the_application_wants_that()
 }
 
 async fn guarded(world: &World, request: request::Builder) -> Result<(), Problem> {
-    let request = request.body(()).unwrap();
-    let (exchange, session) = world
-        .transport
-        .read(&world.sessions, RequestHead::from(&request));
+    let (exchange, session) = world.open(request);
     exchange.guard(&session).await
 }
 
@@ -275,15 +271,11 @@ async fn a_csrf_token_in_the_header_proves_what_nothing_else_does() {
 async fn a_csrf_token_that_proves_nothing_more_is_not_looked_up() {
     let mut world = World::new();
     let token = world.signed_in("alice").await;
-    world.sessions = Sessions::new(Unreachable::new());
+    world.lose_store();
     let request = own()
         .header("cookie", format!("__Host-id={token}"))
-        .header("x-csrf-token", "x")
-        .body(())
-        .unwrap();
-    let (exchange, session) = world
-        .transport
-        .read(&world.sessions, RequestHead::from(&request));
+        .header("x-csrf-token", "x");
+    let (exchange, session) = world.open(request);
     assert_eq!(exchange.guard(&session).await, Ok(()));
     let commit = session.commit(HandlerOutcome::Answered).await;
     assert!(!commit.was_used);
@@ -293,8 +285,7 @@ async fn try_sign_in(world: &World, request: request::Builder) -> Result<(), Ses
     let mut result = Ok(());
     world
         .play(request, async |session| {
-            let subject = Subject::new("alice").unwrap();
-            let ticket = world.sessions.begin_sign_in(&subject).await.unwrap();
+            let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
             result = session.sign_in(SignIn::new(ticket)).await;
         })
         .await;
@@ -318,8 +309,7 @@ async fn a_sign_in_gets_the_csrf_check_by_default() {
     let from_provider = post().header("sec-fetch-site", "cross-site");
     world
         .play(from_provider, async |session| {
-            let subject = Subject::new("alice").unwrap();
-            let ticket = world.sessions.begin_sign_in(&subject).await.unwrap();
+            let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
             let sign_in = SignIn::new(ticket).from_any_origin();
             session.sign_in(sign_in).await.unwrap();
         })
@@ -344,9 +334,7 @@ async fn a_form_may_prove_itself_by_its_csrf_token() {
             assert!(!is_from_here(session, Some("x")).await);
             assert!(is_from_here(session, Some(&csrf)).await);
             assert_eq!(session.request_origin(), RequestOrigin::Own);
-            let subject = Subject::new("alice").unwrap();
-            let ticket = world.sessions.begin_sign_in(&subject).await.unwrap();
-            session.sign_in(SignIn::new(ticket)).await.unwrap();
+            as_alice(session).await;
         })
         .await;
     let foreign = with_token(&token).header("sec-fetch-site", "cross-site");
@@ -381,8 +369,7 @@ async fn another_site_cannot_make_the_browser_replace_its_cookie() {
         let done = world.play(request(), write).await;
         let cookies = done.headers.contains_key(SET_COOKIE);
         assert_eq!(cookies, is_set, "{same_site:?} {method} {site}");
-        let signs_out = async |session: &SessionHandle| session.destroy().await.unwrap();
-        let done = world.play(request(), signs_out).await;
+        let done = world.play(request(), sign_out).await;
         assert!(!done.headers.contains_key(SET_COOKIE));
     }
 }
@@ -396,6 +383,6 @@ async fn a_sign_out_outside_the_cookies_path_removes_the_cookie() {
         .with_path("/shop");
     let world = World::with_cookie(options);
     let request = Request::post("/sign-out").header("sec-fetch-site", "same-origin");
-    let done = world.play(request, async |session| session.destroy().await.unwrap());
+    let done = world.play(request, sign_out);
     assert!(done.await.headers.contains_key(SET_COOKIE));
 }

@@ -4,7 +4,7 @@ use http::{HeaderValue, request};
 use session_core::Verdict;
 use session_http::{HeaderCarrier, Transport};
 
-use crate::world::{World, get, read, sign_in, write};
+use crate::world::{World, as_alice, get, read, sign_out, write};
 
 fn bearer() -> World {
     let header = HeaderCarrier::bearer("session-token").unwrap();
@@ -55,7 +55,7 @@ async fn a_token_in_the_header_opens_its_session_and_is_renewed_by_header() {
     let renewed = done.headers["session-token"].to_str().unwrap();
     assert_ne!(renewed, token);
     let done = world.play(with_bearer(renewed), read).await;
-    assert_eq!(done.session.verdict().await.unwrap(), Verdict::Accepted);
+    assert_eq!(done.verdict().await, Verdict::Accepted);
     assert_eq!(done.vary(), ["cookie, authorization"]);
 }
 
@@ -65,9 +65,7 @@ async fn the_end_of_a_session_is_signalled_by_an_empty_header() {
     let done = world.play(get().header("session-token", ""), write).await;
     let token = done.headers["session-token"].clone();
     let done = world
-        .play(get().header("session-token", token), async |session| {
-            session.destroy().await.unwrap();
-        })
+        .play(get().header("session-token", token), sign_out)
         .await;
     assert_eq!(done.headers["session-token"], "");
     assert_eq!(done.set_cookies(), [""; 0]);
@@ -79,7 +77,7 @@ async fn a_header_wins_over_cookies_even_with_a_token_that_is_unknown() {
     let token = world.visitor().await;
     let request = with_bearer("junk").header("cookie", format!("__Host-id={token}"));
     let done = world.play(request, read).await;
-    assert_eq!(done.session.verdict().await.unwrap(), Verdict::Unknown);
+    assert_eq!(done.verdict().await, Verdict::Unknown);
 }
 
 #[tokio::test]
@@ -91,11 +89,7 @@ async fn a_header_of_another_scheme_falls_back_to_the_cookie() {
             .header("authorization", other)
             .header("cookie", format!("__Host-id={token}"));
         let done = world.play(request, read).await;
-        assert_eq!(
-            done.session.verdict().await.unwrap(),
-            Verdict::Accepted,
-            "{other}"
-        );
+        assert_eq!(done.verdict().await, Verdict::Accepted, "{other}");
     }
 }
 
@@ -104,7 +98,7 @@ async fn without_a_carrier_for_it_the_header_means_nothing() {
     let world = World::new();
     let token = world.visitor().await;
     let done = world.play(with_bearer(&token), read).await;
-    assert_eq!(done.session.verdict().await.unwrap(), Verdict::None);
+    assert_eq!(done.verdict().await, Verdict::None);
 }
 
 #[tokio::test]
@@ -113,7 +107,7 @@ async fn bytes_that_are_no_token_are_unknown() {
     for value in [b"\xff\xfe".as_slice(), b"a b", &[b'A'; 5000]] {
         let request = get().header("session-token", HeaderValue::from_bytes(value).unwrap());
         let done = world.play(request, read).await;
-        assert_eq!(done.session.verdict().await.unwrap(), Verdict::Unknown);
+        assert_eq!(done.verdict().await, Verdict::Unknown);
     }
 }
 
@@ -121,11 +115,7 @@ async fn bytes_that_are_no_token_are_unknown() {
 async fn a_request_by_header_may_sign_in_because_no_browser_sends_one_by_itself() {
     let world = bearer();
     let request = with_bearer("").header("sec-fetch-site", "cross-site");
-    let done = world
-        .play(request, async |session| {
-            sign_in(&world.sessions, session, "alice").await;
-        })
-        .await;
+    let done = world.play(request, as_alice).await;
     assert_eq!(done.headers["session-token"].len(), 54);
 }
 

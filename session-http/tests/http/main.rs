@@ -16,5 +16,4 @@ mod problems;
 mod requests;
 mod responses;
 mod sticky;
-mod unreachable;
 mod world;

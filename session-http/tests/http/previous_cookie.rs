@@ -2,7 +2,7 @@
 
 use session_http::{CookieOptions, InvalidCookie, PreviousCookie, Transport};
 
-use crate::world::{World, get, read, with_token, write};
+use crate::world::{World, get, read, sign_out, with_token, write};
 
 fn moved() -> World {
     World::with_cookie(
@@ -55,9 +55,7 @@ async fn a_sign_out_removes_the_former_forms_too() {
     let world = moved();
     let token = world.visitor().await;
     let request = get().header("cookie", format!("sid={token}"));
-    let done = world
-        .play(request, async |session| session.destroy().await.unwrap())
-        .await;
+    let done = world.play(request, sign_out).await;
     let removed = done.set_cookies().into_iter();
     let names: Vec<_> = removed.map(|it| it.split('=').next().unwrap()).collect();
     assert_eq!(names, ["__Host-id", "sid", "old"]);
@@ -77,7 +75,7 @@ async fn a_session_moves_to_the_current_cookie_name_before_the_former_one_is_rem
     let token = world.play(former, read).await.token();
     world.transport = Transport::new();
     let done = world.play(with_token(&token), read).await;
-    let subject = done.session.subject().await.unwrap();
+    let subject = done.subject().await;
     assert_eq!(subject.as_deref(), Some("alice"));
 }
 
@@ -90,7 +88,7 @@ async fn a_former_cookie_counts_only_if_the_present_one_opens_nothing() {
     let attacker = world.signed_in("attacker").await;
     let who = async |cookies: String| {
         let done = world.play(get().header("cookie", cookies), read).await;
-        done.session.subject().await.unwrap()
+        done.subject().await
     };
     for cookies in [
         format!("__Host-id={victim}; sid={attacker}"),

@@ -4,12 +4,10 @@ use http::HeaderValue;
 use proptest::prelude::{any, prop, proptest};
 use session_core::adapter::SessionToken;
 use session_core::store::record::SessionSecret;
-use session_core::store::{SessionId, Shard, Subject};
-use session_core::{Keep, Sessions, SignIn, Verdict};
-use session_http::RequestHead;
+use session_core::store::{SessionId, Shard};
+use session_core::{Keep, SignIn, Verdict};
 
-use crate::unreachable::Unreachable;
-use crate::world::{World, get, own, read, sign_in, with_token};
+use crate::world::{World, get, own, read, with_token};
 
 fn forged(world: &World) -> String {
     world.sessions.encode(&SessionToken {
@@ -22,7 +20,7 @@ fn forged(world: &World) -> String {
 #[tokio::test]
 async fn hostile_values_are_no_tokens_and_never_reach_the_store() {
     let mut world = World::new();
-    world.sessions = Sessions::new(Unreachable::new());
+    world.lose_store();
     let long = "A".repeat(10_000);
     let values: [&[u8]; 10] = [
         b"",
@@ -39,10 +37,7 @@ async fn hostile_values_are_no_tokens_and_never_reach_the_store() {
     for value in values {
         let header = [b"__Host-id=", value].concat();
         let request = get().header("cookie", HeaderValue::from_bytes(&header).unwrap());
-        let request = request.body(()).unwrap();
-        let (_, session) = world
-            .transport
-            .read(&world.sessions, RequestHead::from(&request));
+        let (_, session) = world.open(request);
         assert_eq!(
             session.verdict().await.unwrap(),
             Verdict::Unknown,
@@ -58,7 +53,7 @@ async fn a_token_in_the_url_is_ignored() {
     let token = world.visitor().await;
     let url = format!("https://example.com/;__Host-id={token}?__Host-id={token}&id={token}");
     let done = world.play(http::Request::get(url), read).await;
-    assert_eq!(done.session.verdict().await.unwrap(), Verdict::None);
+    assert_eq!(done.verdict().await, Verdict::None);
 }
 
 /// SECURITY 15
@@ -74,11 +69,7 @@ async fn several_cookies_of_one_name_are_tried_in_whatever_order() {
     ];
     for order in orders {
         let done = world.play(get().header("cookie", &order), read).await;
-        assert_eq!(
-            done.session.verdict().await.unwrap(),
-            Verdict::Accepted,
-            "{order}"
-        );
+        assert_eq!(done.verdict().await, Verdict::Accepted, "{order}");
         assert_eq!(done.set_cookies(), [""; 0]);
     }
 }
@@ -103,7 +94,7 @@ async fn eight_well_formed_tokens_are_tried_and_no_more_whatever_junk_is_between
     };
     let verdict = async |n| {
         let done = world.play(nth(n), read).await;
-        done.session.verdict().await.unwrap()
+        done.verdict().await
     };
     assert_eq!(verdict(8).await, Verdict::Accepted);
     assert_eq!(verdict(9).await, Verdict::Unknown);
@@ -117,11 +108,7 @@ async fn names_are_compared_exactly() {
         let done = world
             .play(get().header("cookie", format!("{name}={token}")), read)
             .await;
-        assert_eq!(
-            done.session.verdict().await.unwrap(),
-            Verdict::None,
-            "{name}"
-        );
+        assert_eq!(done.verdict().await, Verdict::None, "{name}");
     }
 }
 
@@ -134,7 +121,7 @@ async fn other_bytes_in_the_header_hide_no_cookie() {
     header.extend(b"; \x80=1");
     let request = get().header("cookie", HeaderValue::from_bytes(&header).unwrap());
     let done = world.play(request, read).await;
-    assert_eq!(done.session.verdict().await.unwrap(), Verdict::Accepted);
+    assert_eq!(done.verdict().await, Verdict::Accepted);
 }
 
 #[tokio::test]
@@ -180,8 +167,7 @@ async fn the_csrf_token_is_the_sessions_own_and_new_with_each_sign_in() {
     let request = own().header("cookie", format!("__Host-id={token}"));
     let done = world
         .play(request, async |session| {
-            let subject = Subject::new("alice").unwrap();
-            let ticket = world.sessions.begin_sign_in(&subject).await.unwrap();
+            let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
             let sign_in = SignIn::new(ticket).keep(Keep::All);
             session.sign_in(sign_in).await.unwrap();
             assert!(!session.is_csrf_token(&first).await.unwrap());
@@ -202,7 +188,6 @@ proptest! {
                 request = request.header("cookie", value);
             }
         }
-        let request = request.body(()).unwrap();
-        let _ = world.transport.read(&world.sessions, RequestHead::from(&request));
+        let _ = world.open(request);
     }
 }

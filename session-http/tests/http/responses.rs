@@ -2,12 +2,10 @@
 
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY};
 use http::{HeaderMap, Request};
-use session_core::Sessions;
 use session_core::adapter::CommitOutcome;
 use session_http::{CookieOptions, Transport};
 
-use crate::unreachable::Unreachable;
-use crate::world::{World, get, nothing, own, read, sign_in, with_token, write};
+use crate::world::{World, as_alice, get, nothing, own, read, sign_out, with_token, write};
 
 fn headers<const N: usize>(headers: [(http::HeaderName, &'static str); N]) -> HeaderMap {
     let mut map = HeaderMap::new();
@@ -40,9 +38,7 @@ async fn whatever_sets_or_removes_a_cookie_is_stored_by_no_cache() {
     assert_eq!(done.vary(), ["cookie"]);
 
     let done = world
-        .play_onto(public(), with_token(&done.token()), async |session| {
-            session.destroy().await.unwrap();
-        })
+        .play_onto(public(), with_token(&done.token()), sign_out)
         .await;
     assert_eq!(done.set_cookies().len(), 1);
     assert_eq!(done.cache_control(), Some("no-store"));
@@ -57,9 +53,7 @@ async fn what_was_read_before_the_session_ended_is_not_stored_either() {
         .play(with_token(&user), async |session| {
             assert!(session.subject().await.unwrap().is_some());
             let other = with_token(&user);
-            world
-                .play(other, async |session| session.destroy().await.unwrap())
-                .await;
+            world.play(other, sign_out).await;
             write(session).await;
         })
         .await;
@@ -99,11 +93,7 @@ async fn a_replaced_token_gets_no_cookie_of_any_kind_but_by_a_sign_in() {
         let request = own().method(method);
         request.header("cookie", format!("__Host-id={token}"))
     };
-    let signed_in = world
-        .play(with_old("POST"), async |session| {
-            sign_in(&world.sessions, session, "alice").await;
-        })
-        .await;
+    let signed_in = world.play(with_old("POST"), as_alice).await;
     world.play(with_token(&signed_in.token()), read).await;
 
     assert_eq!(
@@ -116,11 +106,7 @@ async fn a_replaced_token_gets_no_cookie_of_any_kind_but_by_a_sign_in() {
         })
         .await;
     assert_eq!(done.set_cookies(), [""; 0]);
-    let done = world
-        .play(with_old("POST"), async |session| {
-            sign_in(&world.sessions, session, "alice").await;
-        })
-        .await;
+    let done = world.play(with_old("POST"), as_alice).await;
     assert_eq!(done.set_cookies().len(), 1);
 }
 
@@ -181,11 +167,7 @@ async fn a_sign_out_asks_the_browser_to_clear_site_data_if_the_application_wants
         let token = world.signed_in("alice").await;
         let done = world.play(with_token(&token), read).await;
         assert_eq!(done.headers.get("clear-site-data"), None);
-        let done = world
-            .play(with_token(&token), async |session| {
-                session.destroy().await.unwrap();
-            })
-            .await;
+        let done = world.play(with_token(&token), sign_out).await;
         let cleared = done.headers.get("clear-site-data");
         assert_eq!(cleared.map(|value| value.to_str().unwrap()), expected);
     }
@@ -196,7 +178,7 @@ async fn a_sign_out_asks_the_browser_to_clear_site_data_if_the_application_wants
 async fn an_unreachable_store_changes_no_cookie_and_what_came_of_it_is_not_shared() {
     let mut world = World::new();
     let token = world.visitor().await;
-    world.sessions = Sessions::new(Unreachable::new());
+    world.lose_store();
     let request = with_token(&token).header("sec-fetch-mode", "navigate");
     let done = world
         .play(request, async |session| {

@@ -5,8 +5,7 @@ use session_http::{
     CookieLifetime, CookieOptions, HeaderCarrier, InvalidCookie, Sticky, Transport,
 };
 
-use crate::unreachable::Unreachable;
-use crate::world::{Done, World, get, nothing, own, read, sign_in, with_token, write};
+use crate::world::{Done, World, as_alice, get, nothing, own, read, sign_out, with_token, write};
 
 const HOST: &str = "Path=/; Secure; HttpOnly; SameSite=Lax";
 const GONE: &str = "Max-Age=0; Expires=Thu, 01 Jan 1970 00:00:00 GMT";
@@ -40,11 +39,7 @@ async fn a_new_session_gets_a_label_with_the_same_lifetime() {
 
     // A sign-in that is not remembered ends with the browser, and so does the label.
     let request = own().header("cookie", "node=b");
-    let user = b
-        .play(request, async |session| {
-            sign_in(&b.sessions, session, "alice").await;
-        })
-        .await;
+    let user = b.play(request, as_alice).await;
     assert_eq!(user.set_cookies()[1], format!("node=b; {HOST}"));
 }
 
@@ -93,11 +88,7 @@ async fn a_sign_out_removes_both_cookies() {
     let b = server("b");
     let token = b.signed_in("alice").await;
     for node in ["node=b", "node=a", "theme=dark"] {
-        let done = b
-            .play(with_node(node, &token), async |session| {
-                session.destroy().await.unwrap();
-            })
-            .await;
+        let done = b.play(with_node(node, &token), sign_out).await;
         let removed = ["__Host-id", "node"].map(|name| format!("{name}=; {HOST}; {GONE}"));
         assert_eq!(done.set_cookies(), removed);
     }
@@ -110,14 +101,11 @@ async fn a_session_of_another_server_keeps_its_cookies() {
     let token = b.signed_in("alice").await;
     for node in ["node=b", "node=a", "theme=dark"] {
         let stray = a.play(with_node(node, &token), read).await;
-        assert_eq!(stray.session.subject().await.unwrap(), None);
+        assert_eq!(stray.subject().await, None);
         sets_nothing(&stray);
     }
     let back = b.play(with_node("node=b", &token), read).await;
-    assert_eq!(
-        back.session.subject().await.unwrap().as_deref(),
-        Some("alice")
-    );
+    assert_eq!(back.subject().await.as_deref(), Some("alice"));
 }
 
 #[tokio::test]
@@ -147,15 +135,14 @@ async fn a_client_that_keeps_no_cookies_gets_no_label() {
     let token = made.headers["session-token"].to_str().unwrap().to_owned();
     let with_token = || get().header("session-token", &token);
     sets_nothing(&b.play(with_token(), read).await);
-    let ended = async |session: &session_core::SessionHandle| session.destroy().await.unwrap();
-    sets_nothing(&b.play(with_token(), ended).await);
+    sets_nothing(&b.play(with_token(), sign_out).await);
 }
 
 #[tokio::test]
 async fn an_unreachable_store_changes_no_label() {
     let mut b = server("b");
     let token = b.visitor().await;
-    b.sessions = session_core::Sessions::new(Unreachable::new());
+    b.lose_store();
     let done = b
         .play(with_node("node=a", &token), async |session| {
             session.get::<u32>("n").await.unwrap_err();
@@ -172,8 +159,7 @@ async fn a_session_that_ended_meanwhile_changes_no_label() {
         .play(with_node("node=a", &token), async |session| {
             read(session).await;
             let other = with_token(&token);
-            b.play(other, async |session| session.destroy().await.unwrap())
-                .await;
+            b.play(other, sign_out).await;
             session.insert("n", &2).await.unwrap();
         })
         .await;

@@ -5,10 +5,11 @@ use std::time::Duration;
 use http::header::{CACHE_CONTROL, HeaderMap, SET_COOKIE, VARY};
 use http::{Request, request};
 use session_core::adapter::{Commit, HandlerOutcome};
-use session_core::{ManualClock, SessionHandle, Sessions, SignIn, Subject};
-use session_http::{CookieOptions, RequestHead, Transport};
+use session_core::{ManualClock, SessionHandle, Sessions, SignIn, Verdict};
+use session_http::{CookieOptions, Exchange, Transport};
 use store_layers::Cached;
 use store_memory::MemoryStore;
+use test_intercept::{Fault, Intercept, Script, Verb};
 
 pub(crate) struct World {
     pub(crate) clock: ManualClock,
@@ -55,6 +56,18 @@ impl World {
         self.clock.advance(Duration::from_secs(seconds));
     }
 
+    /// Replaces the store by one that fails every call.
+    pub(crate) fn lose_store(&mut self) {
+        let store = Intercept::new(MemoryStore::new(), Script::default());
+        store.fail_all(&Verb::ALL, Fault::Refused);
+        self.sessions = Sessions::new(store);
+    }
+
+    pub(crate) fn open(&self, request: request::Builder) -> (Exchange<'_>, SessionHandle) {
+        let request = request.body(()).unwrap();
+        self.transport.read(&self.sessions, (&request).into())
+    }
+
     /// Plays a request whose handler is `handler`, onto a response that has `headers` already.
     pub(crate) async fn play_onto(
         &self,
@@ -62,10 +75,7 @@ impl World {
         request: request::Builder,
         handler: impl AsyncFnOnce(&SessionHandle),
     ) -> Done {
-        let request = request.body(()).unwrap();
-        let (exchange, session) = self
-            .transport
-            .read(&self.sessions, RequestHead::from(&request));
+        let (exchange, session) = self.open(request);
         handler(&session).await;
         let commit = session.commit(HandlerOutcome::Answered).await;
         let mut headers = headers;
@@ -100,16 +110,20 @@ impl World {
 
     /// Signs `subject` in and returns the token.
     pub(crate) async fn signed_in(&self, subject: &str) -> String {
-        let done = self
-            .play(own(), async |session| {
-                sign_in(&self.sessions, session, subject).await;
-            })
-            .await;
-        done.token()
+        let done = self.play(own(), async |session| sign_in(session, subject).await);
+        done.await.token()
     }
 }
 
 impl Done {
+    pub(crate) async fn verdict(&self) -> Verdict {
+        self.session.verdict().await.unwrap()
+    }
+
+    pub(crate) async fn subject(&self) -> Option<String> {
+        self.session.subject().await.unwrap()
+    }
+
     /// All `Set-Cookie` headers.
     pub(crate) fn set_cookies(&self) -> Vec<&str> {
         let values = self.headers.get_all(SET_COOKIE).into_iter();
@@ -158,8 +172,19 @@ pub(crate) async fn read(session: &SessionHandle) {
 
 pub(crate) async fn nothing(_: &SessionHandle) {}
 
-pub(crate) async fn sign_in(sessions: &Sessions, session: &SessionHandle, subject: &str) {
-    let subject = Subject::new(subject).unwrap();
-    let ticket = sessions.begin_sign_in(&subject).await.unwrap();
+pub(crate) async fn renew(session: &SessionHandle) {
+    session.renew().await.unwrap();
+}
+
+pub(crate) async fn sign_out(session: &SessionHandle) {
+    session.destroy().await.unwrap();
+}
+
+pub(crate) async fn as_alice(session: &SessionHandle) {
+    sign_in(session, "alice").await;
+}
+
+async fn sign_in(session: &SessionHandle, subject: &str) {
+    let ticket = session.sessions().begin_sign_in(subject).await.unwrap();
     session.sign_in(SignIn::new(ticket)).await.unwrap();
 }
