@@ -110,12 +110,21 @@ pub(crate) async fn text(response: Response<Incoming>) -> String {
     String::from_utf8(body(response).await.unwrap().to_vec()).unwrap()
 }
 
+pub(crate) async fn json(response: Response<Incoming>) -> serde_json::Value {
+    serde_json::from_str(&text(response).await).unwrap()
+}
+
+/// The `detail` of a problem document.
+pub(crate) async fn detail(response: Response<Incoming>) -> String {
+    json(response).await["detail"].as_str().unwrap().to_owned()
+}
+
 /// Checks that a response is the problem document of this kind.
 pub(crate) async fn assert_problem(response: Response<Incoming>, status: u16, kind: &str) {
     assert_eq!(response.status(), status);
     let headers = response.headers();
     assert_eq!(headers["content-type"], "application/problem+json");
-    let document: serde_json::Value = serde_json::from_str(&text(response).await).unwrap();
+    let document = json(response).await;
     assert_eq!(document["type"], format!("urn:problem-type:session:{kind}"));
     assert_eq!(document["status"], status);
     assert!(document["title"].is_string());

@@ -15,7 +15,7 @@ use store_redis::RedisStore;
 use test_example::Db;
 use test_intercept::{Intercept, Script};
 
-use crate::client::{cookie, get, post, send};
+use crate::client::{cookie, get, json, post, send, with};
 use crate::site::{IntoResponse, Plays, Site};
 use crate::suite::{Place, Serve};
 
@@ -63,6 +63,16 @@ impl Given {
     /// Starts the application with the default settings.
     pub(crate) async fn world(&self) -> World {
         self.with(|transport, _| transport).await
+    }
+
+    /// Starts the application with this CSRF protection.
+    pub(crate) async fn with_csrf(&self, csrf: SameOrigin) -> World {
+        self.with(|it, _| it.with_same_origin(csrf)).await
+    }
+
+    /// Starts an application that accepts its access tokens.
+    pub(crate) async fn with_tokens(&self) -> World {
+        self.with(|it, tokens| it.with_tokens(tokens.clone())).await
     }
 
     /// Starts the application with settings that may use its tokens.
@@ -139,6 +149,11 @@ impl World {
         self.clock.advance(Duration::from_secs(seconds));
     }
 
+    /// Sends a `GET` with these cookies.
+    pub(crate) async fn visit(&self, path: &str, cookies: &str) -> Response<Incoming> {
+        self.request(with(get(path), cookies)).await
+    }
+
     /// Sends a request without a body.
     pub(crate) async fn request(&self, request: request::Builder) -> Response<Incoming> {
         self.send(request, "").await
@@ -180,6 +195,12 @@ impl World {
             Ok(StatusCode::OK)
         });
         cookie(&response.await).unwrap()
+    }
+
+    /// Signs alice in as an API client, and returns its `Authorization` header.
+    pub(crate) async fn bearer(&self) -> String {
+        let grant = json(self.request(post("/grant")).await).await;
+        format!("Bearer {}", grant["access_token"].as_str().unwrap())
     }
 
     /// Reads `n` for the client with this cookie.
@@ -242,4 +263,9 @@ pub(crate) async fn sign_out(session: SessionHandle) -> Result<StatusCode, Sessi
 pub(crate) async fn sign_in(session: &SessionHandle, subject: &str) -> Result<(), SessionError> {
     let ticket = session.sessions().begin_sign_in(subject).await?;
     session.sign_in(SignIn::new(ticket)).await
+}
+
+/// The handler of a request that the CSRF check must refuse.
+pub(crate) async fn never_reached(_: SessionHandle) -> StatusCode {
+    unreachable!("the CSRF check let it through")
 }

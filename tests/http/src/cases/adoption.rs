@@ -46,14 +46,14 @@ async fn world(given: Given) -> World {
 
 async fn the_former_cookie_is_exchanged_for_ours_and_then_removed(given: Given) {
     let world = world(given).await;
-    let first = world.request(with(get("/me"), LAPTOP)).await;
+    let first = world.visit("/me", LAPTOP).await;
     assert_eq!(first.headers()["cache-control"], "no-store");
     let ours = cookie(&first).unwrap();
     assert_eq!(text(first).await, "alice");
     assert_eq!(world.n(&ours).await, Some(7));
 
     let both = format!("{LAPTOP}; {ours}");
-    let second = world.request(with(get("/me"), &both)).await;
+    let second = world.visit("/me", &both).await;
     let [removal] = set_cookies(&second)[..] else {
         panic!("{:?}", second.headers());
     };
@@ -64,7 +64,7 @@ async fn the_former_cookie_is_exchanged_for_ours_and_then_removed(given: Given) 
 
 async fn twenty_first_requests_make_one_device(given: Given) {
     let world = world(given).await;
-    let responses = join_all((0..20).map(|_| world.request(with(get("/me"), LAPTOP)))).await;
+    let responses = join_all((0..20).map(|_| world.visit("/me", LAPTOP))).await;
     for response in &responses {
         assert_eq!(response.status(), 200);
         assert_eq!(cookie(response), cookie(&responses[0]));
@@ -79,25 +79,25 @@ async fn after_a_sign_out_the_former_cookie_opens_nothing(given: Given) {
     let removals = set_cookies(&signed_out);
     assert!(removals.iter().any(|it| it.starts_with("sessionid=;")));
     world.pass(3_600);
-    assert_eq!(world.request(with(get("/me"), LAPTOP)).await.status(), 401);
+    assert_eq!(world.visit("/me", LAPTOP).await.status(), 401);
 
     world.sessions.sign_out("alice").await.unwrap();
     world.pass(3_600);
-    assert_eq!(world.request(with(get("/me"), PHONE)).await.status(), 401);
+    assert_eq!(world.visit("/me", PHONE).await.status(), 401);
 }
 
 async fn an_adopted_sign_in_is_not_recent(given: Given) {
     let world = world(given).await;
-    let refused = world.request(with(get("/recent"), LAPTOP)).await;
+    let refused = world.visit("/recent", LAPTOP).await;
     assert_eq!(refused.status(), 401);
     assert!(world.subject(&cookie(&refused).unwrap()).await.is_some());
 }
 
 async fn an_outage_of_the_former_system_is_a_503_only_for_pages_that_need_it(given: Given) {
     let world = world(given).await;
-    let plain = world.request(with(get("/plain"), "sessionid=x")).await;
+    let plain = world.visit("/plain", "sessionid=x").await;
     assert_eq!(plain.status(), 200);
-    let failed = world.request(with(get("/me"), "sessionid=x")).await;
+    let failed = world.visit("/me", "sessionid=x").await;
     assert_eq!(set_cookies(&failed), [""; 0]);
     assert_problem(failed, 503, "unavailable").await;
 }
@@ -105,13 +105,13 @@ async fn an_outage_of_the_former_system_is_a_503_only_for_pages_that_need_it(giv
 async fn a_former_cookie_with_the_name_of_ours_is_replaced(given: Given) {
     let world = adopting(given, SessionCookie::for_plain_http(), "id".into()).await;
     let former = "id=the-laptop-of-alice";
-    let ours = cookie(&world.request(with(get("/me"), former)).await).unwrap();
-    let second = world.request(with(get("/me"), &ours)).await;
+    let ours = cookie(&world.visit("/me", former).await).unwrap();
+    let second = world.visit("/me", &ours).await;
     assert_eq!(set_cookies(&second), [""; 0]);
     assert_eq!(text(second).await, "alice");
     // The hook would fail if it were asked about our token.
     world.sessions.sign_out("alice").await.unwrap();
-    assert_eq!(world.request(with(get("/me"), &ours)).await.status(), 401);
+    assert_eq!(world.visit("/me", &ours).await.status(), 401);
 }
 
 async fn another_site_can_neither_replace_our_cookie_nor_remove_the_former_one(given: Given) {
@@ -123,5 +123,5 @@ async fn another_site_can_neither_replace_our_cookie_nor_remove_the_former_one(g
         .play(link().uri("https://example.com/"), sign_out)
         .await;
     assert_eq!(set_cookies(&signed_out), [""; 0]);
-    assert_eq!(world.request(with(get("/me"), LAPTOP)).await.status(), 200);
+    assert_eq!(world.visit("/me", LAPTOP).await.status(), 200);
 }

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use http::{Request, Response, StatusCode, request};
 use hyper::body::Incoming;
-use serde_json::Value;
 use session_core::{SessionHandle, Verdict};
 use session_http::{Binding, CookieOptions, HeaderCarrier, Member, SameOrigin};
 use test_intercept::{Fault, Verb};
 use test_servers::DeviceKey;
 
-use crate::client::{assert_problem, cookie, get, post, set_cookies, text, to, with};
+use crate::client::{assert_problem, cookie, get, json, post, set_cookies, text, to, with};
 use crate::suite::Case;
 use crate::world::{Given, World, as_alice, insert_1, sign_out};
 
@@ -40,6 +39,7 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 const LIFE: u64 = 600;
+const OFFER: &str = "secure-session-registration";
 
 async fn world(given: Given) -> World {
     let guard = SameOrigin::new().with_unsafe_methods(true);
@@ -88,7 +88,7 @@ impl<'w> Browser<'w> {
         Self {
             world,
             key: DeviceKey::default(),
-            offer: header(&response, "secure-session-registration"),
+            offer: header(&response, OFFER),
             id: world.id(&own).await.unwrap().to_string(),
             own,
             bound: String::new(),
@@ -133,7 +133,7 @@ impl<'w> Browser<'w> {
 }
 
 async fn status(world: &World, cookies: &str) -> StatusCode {
-    world.request(with(get("/me"), cookies)).await.status()
+    world.visit("/me", cookies).await.status()
 }
 
 /// SECURITY 117
@@ -171,11 +171,7 @@ async fn a_browser_that_ignores_the_offer_notices_nothing(given: Given) {
     let plain = world.request(with(link("/plain"), &browser.own)).await;
     assert!(!plain.headers().contains_key("cache-control"));
     let visitor = world.play(get("/"), insert_1).await;
-    assert!(
-        !visitor
-            .headers()
-            .contains_key("secure-session-registration")
-    );
+    assert!(!visitor.headers().contains_key(OFFER));
 }
 
 async fn only_the_registered_key_gets_a_cookie_and_each_proof_only_one(given: Given) {
@@ -221,7 +217,7 @@ async fn a_key_is_registered_once_within_a_minute_by_whoever_got_the_offer(given
     browser.offer = offer;
     let registered = browser.register(&browser.key).await;
     let set = set_cookies(&registered)[0].to_owned();
-    let told: Value = serde_json::from_str(&text(registered).await).unwrap();
+    let told = json(registered).await;
     assert_eq!(told["session_identifier"], browser.id);
     let [name, attributes] = ["name", "attributes"].map(|it| told["credentials"][0][it].as_str());
     assert!(set.starts_with(&format!("{}=", name.unwrap())));
@@ -262,7 +258,7 @@ async fn a_proof_is_no_use_of_the_session_and_an_ended_one_ends_the_binding(give
     idle.refresh().await;
     world.pass(10 * 60);
     for browser in [idle, leaving] {
-        let told: Value = serde_json::from_str(&text(browser.send("").await).await).unwrap();
+        let told = json(browser.send("").await).await;
         assert_eq!(told["continue"], false);
     }
 }
@@ -353,7 +349,7 @@ async fn an_impersonation_is_bound_like_the_session_of_its_staff(given: Given) {
         async |session: SessionHandle| session.act_as("bob").await.map(|()| StatusCode::OK),
     );
     let acting = acting.await;
-    assert!(!acting.headers().contains_key("secure-session-registration"));
+    assert!(!acting.headers().contains_key(OFFER));
     browser.own = cookie(&acting).unwrap();
     assert_eq!(status(&world, &browser.own).await, 401);
     assert_eq!(status(&world, &browser.cookies()).await, 200);
@@ -393,11 +389,7 @@ async fn settings_that_cannot_work_are_refused(given: Given) {
     });
     let world = world.await;
     let signed_in = world.play(post("/"), as_alice).await;
-    assert!(
-        !signed_in
-            .headers()
-            .contains_key("secure-session-registration")
-    );
+    assert!(!signed_in.headers().contains_key(OFFER));
 }
 
 /// SECURITY 117

@@ -4,7 +4,7 @@
 use http::{Request, StatusCode, request};
 use session_http::{CookieOptions, SameOrigin, SameSite};
 
-use crate::client::{assert_problem, cookie, get, text, to, with};
+use crate::client::{assert_problem, cookie, get, json, text, to, with};
 use crate::suite::Case;
 use crate::world::{Given, as_alice, insert_1};
 
@@ -92,13 +92,12 @@ async fn a_sign_in_whose_cookie_is_dropped_as_third_party_is_refused(given: Give
 }
 
 async fn a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_return_url(given: Given) {
-    let world = given.with(|it, _| it.with_same_origin(listed())).await;
+    let world = given.with_csrf(listed()).await;
     let script = |origin: &str| {
         let request = fetched(get("/account/orders"), ["cross-site", "cors", "empty"]);
         (request.header("origin", origin)).header("referer", format!("{origin}/"))
     };
-    let problem = text(world.request(script(APP)).await).await;
-    let problem: serde_json::Value = serde_json::from_str(&problem).unwrap();
+    let problem = json(world.request(script(APP)).await).await;
     let query = "?return_to=https%3A%2F%2Fapp.example.org%2F";
     assert_eq!(problem["sign_in"], format!("//example.com/sign-in{query}"));
     let read = text(world.request(get(&format!("/query{query}"))).await).await;
@@ -115,7 +114,7 @@ async fn a_script_on_a_listed_origin_finds_the_sign_in_page_and_the_return_url(g
 }
 
 async fn the_return_url_leads_to_no_other_origin(given: Given) {
-    let world = given.with(|it, _| it.with_same_origin(listed())).await;
+    let world = given.with_csrf(listed()).await;
     for hostile in [
         "",
         "//evil.example",

@@ -5,7 +5,7 @@ use hyper::body::Incoming;
 use session_core::SessionError;
 use session_http::HeaderCarrier;
 
-use crate::client::{get, post, set_cookies, text, with};
+use crate::client::{get, set_cookies, text, with};
 use crate::site::later;
 use crate::suite::Case;
 use crate::world::{Given, World};
@@ -83,7 +83,7 @@ async fn a_body_that_takes_the_session_from_the_request_is_for_no_shared_cache(g
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
     for (cookie, expected, page) in [(&*alice, "no-store", "alice"), ("", "private", "anonymous")] {
-        let response = world.request(with(get("/later"), cookie)).await;
+        let response = world.visit("/later", cookie).await;
         assert_caching(&response, expected, "cookie");
         assert_eq!(text(response).await, page);
     }
@@ -96,9 +96,7 @@ async fn a_response_to_a_token_is_for_no_shared_cache(given: Given) {
         transport.with_header(header).with_tokens(tokens.clone())
     });
     let world = world.await;
-    let issued = text(world.request(post("/grant")).await).await;
-    let issued: serde_json::Value = serde_json::from_str(&issued).unwrap();
-    let bearer = format!("Bearer {}", issued["access_token"].as_str().unwrap());
+    let bearer = world.bearer().await;
     for (path, expected, page) in [
         ("/later", "no-store", "alice"),
         // It reads the token, and never the session.

@@ -7,7 +7,7 @@ use test_intercept::{Fault, Verb};
 
 use crate::client::{cookie, get, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, insert_1, read_n, sign_in, sign_out};
+use crate::world::{Given, as_alice, insert_1, read_n, renew, sign_in, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -122,11 +122,7 @@ async fn a_cookie_is_removed_with_the_attributes_that_it_was_set_with(given: Giv
         let world = given
             .with(|transport, _| transport.with_cookie(cookie))
             .await;
-        let response = world.play(post("/"), async |session| {
-            sign_in(&session, "alice").await?;
-            Ok(StatusCode::OK)
-        });
-        let response = response.await;
+        let response = world.play(post("/"), as_alice).await;
         let [set] = set_cookies(&response)[..] else {
             panic!("no cookie")
         };
@@ -153,7 +149,7 @@ async fn of_several_cookies_up_to_eight_are_tried_in_any_order(given: Given) {
         };
         (0..count).map(other).collect::<Vec<_>>().join("; ")
     };
-    let n = async |cookies: String| text(world.request(with(get("/"), &cookies)).await).await;
+    let n = async |cookies: String| text(world.visit("/", &cookies).await).await;
     for cookies in [
         format!("{}; {visitor}", others(1)),
         format!("{visitor}; {}", others(1)),
@@ -165,7 +161,7 @@ async fn of_several_cookies_up_to_eight_are_tried_in_any_order(given: Given) {
     assert_eq!(n(format!("{}; {visitor}", others(8))).await, "None");
     // A session in which somebody is signed in comes first.
     for cookies in [format!("{visitor}; {alice}"), format!("{alice}; {visitor}")] {
-        let response = world.request(with(get("/me"), &cookies)).await;
+        let response = world.visit("/me", &cookies).await;
         assert_eq!(text(response).await, "alice");
     }
 }
@@ -227,10 +223,7 @@ async fn signing_in_out_and_in_again_makes_a_new_session_each_time(given: Given)
     assert_eq!(cookie(&response).as_deref(), Some("__Host-id="));
     assert_eq!(world.subject(&alice).await, None);
 
-    let response = world.play(with(post("/"), &alice), async |session| {
-        sign_in(&session, "alice").await?;
-        Ok(StatusCode::OK)
-    });
+    let response = world.play(with(post("/"), &alice), as_alice);
     assert_ne!(cookie(&response.await).unwrap(), alice);
 }
 
@@ -245,7 +238,7 @@ async fn a_planted_session_stays_anonymous(given: Given) {
     });
     let alice = cookie(&response.await).unwrap();
     assert_eq!(world.subject(&planted).await, None);
-    let response = world.request(with(get("/me"), &alice)).await;
+    let response = world.visit("/me", &alice).await;
     assert_eq!(text(response).await, "alice");
     let names = world.play(with(get("/"), &planted), async |session| {
         Ok(session.names().await?.join(" "))
@@ -260,14 +253,10 @@ async fn caches_keep_no_response_that_sets_a_cookie(given: Given) {
     let read = world.play(with(get("/"), &visitor), read_n).await;
     assert_eq!(read.headers()["cache-control"], "private");
     assert_eq!(read.headers()["vary"], "cookie");
-    let read = world.request(with(get("/me"), &alice)).await;
+    let read = world.visit("/me", &alice).await;
     assert_eq!(read.headers()["cache-control"], "no-store");
     assert_eq!(read.headers()["vary"], "cookie");
-    let renewed = world.play(with(post("/"), &alice), async |session| {
-        session.renew().await?;
-        Ok(StatusCode::OK)
-    });
-    let renewed = renewed.await;
+    let renewed = world.play(with(post("/"), &alice), renew).await;
     let removed = world.play(with(post("/"), &visitor), sign_out).await;
     for response in [renewed, removed] {
         assert_eq!(set_cookies(&response).len(), 1);

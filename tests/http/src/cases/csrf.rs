@@ -4,9 +4,9 @@ use http::{Request, StatusCode, request};
 use session_core::SessionError;
 use session_http::SameOrigin;
 
-use crate::client::{assert_problem, cookie, get, post, set_cookies, text, to, with};
+use crate::client::{assert_problem, cookie, detail, get, post, set_cookies, text, to, with};
 use crate::suite::Case;
-use crate::world::{Given, World, as_alice, insert_1, sign_in};
+use crate::world::{Given, World, as_alice, insert_1, never_reached, renew};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -39,30 +39,19 @@ fn foreign(path: &str) -> [request::Builder; 5] {
 async fn another_site_signs_nobody_in(given: Given) {
     let world = given.world().await;
     for request in foreign("/") {
-        let response = world.play(request, async |session| {
-            sign_in(&session, "mallory").await?;
-            Ok(StatusCode::OK)
-        });
-        let response = response.await;
+        let response = world.play(request, as_alice).await;
         assert_eq!(set_cookies(&response), [""; 0]);
         assert_problem(response, 403, "cross-origin").await;
     }
-    assert_eq!(world.how_many("mallory").await, 0);
+    assert_eq!(world.how_many("alice").await, 0);
 }
 
 /// A sign-in without `Origin`, as `curl` or a test sends it, is refused, and says why.
 async fn a_refused_sign_in_says_what_is_missing(given: Given) {
     let world = given.world().await;
-    let enter = async |request| {
-        let response = world.play(request, async |session| {
-            sign_in(&session, "alice").await?;
-            Ok(StatusCode::OK)
-        });
-        response.await
-    };
+    let enter = |request| world.play(request, as_alice);
     let refused = enter(to(Request::post("/"), "/")).await;
-    let document: serde_json::Value = serde_json::from_str(&text(refused).await).unwrap();
-    let detail = document["detail"].as_str().unwrap();
+    let detail = detail(refused).await;
     assert!(detail.contains("`Origin: http://`"), "{detail}");
     assert!(detail.contains("for_browsers"), "{detail}");
     let allowed = to(Request::post("/"), "/").header("origin", "http://example.com");
@@ -72,13 +61,9 @@ async fn a_refused_sign_in_says_what_is_missing(given: Given) {
 /// SECURITY 45
 async fn the_csrf_check_refuses_before_the_handler_if_the_application_wants_that(given: Given) {
     let guard = SameOrigin::new().with_unsafe_methods(true);
-    let world = given
-        .with(|transport, _| transport.with_same_origin(guard))
-        .await;
+    let world = given.with_csrf(guard).await;
     for request in foreign("/") {
-        let response = world.play(request, async |_| -> StatusCode {
-            unreachable!("the CSRF check let it through")
-        });
+        let response = world.play(request, never_reached);
         assert_problem(response.await, 403, "cross-origin").await;
     }
     let response = world.play(post("/"), insert_1).await;
@@ -125,10 +110,7 @@ async fn a_csrf_token_is_new_with_each_sign_in_and_belongs_to_its_session(given:
     let world = given.world().await;
     let visitor = world.visitor().await;
     let before = csrf_token(&world, &visitor).await;
-    let response = world.play(with(post("/"), &visitor), async |session| {
-        sign_in(&session, "alice").await?;
-        Ok(StatusCode::OK)
-    });
+    let response = world.play(with(post("/"), &visitor), as_alice);
     let alice = cookie(&response.await).unwrap();
     let after = csrf_token(&world, &alice).await;
     assert_ne!(before, after);
@@ -150,10 +132,7 @@ async fn a_form_of_somebody_else_is_not_sent_as_the_present_user(given: Given) {
     let of_visitor = csrf_token(&world, &visitor).await;
     let alice = world.signed_in("alice").await;
     let of_alice = csrf_token(&world, &alice).await;
-    let renewed = world.play(with(post("/"), &alice), async |session| {
-        session.renew().await?;
-        Ok(StatusCode::OK)
-    });
+    let renewed = world.play(with(post("/"), &alice), renew);
     let renewed = cookie(&renewed.await).unwrap();
     let alice_again = world.signed_in("alice").await;
     let bob = world.signed_in("bob").await;
@@ -181,9 +160,7 @@ async fn a_form_of_somebody_else_is_not_sent_as_the_present_user(given: Given) {
 
 async fn for_browsers(given: &Given) -> World {
     let csrf = SameOrigin::for_browsers().with_exemption(|path| path == "/inner/play");
-    given
-        .with(|transport, _| transport.with_same_origin(csrf))
-        .await
+    given.with_csrf(csrf).await
 }
 
 /// SECURITY 122
@@ -196,9 +173,7 @@ async fn for_browsers_refuses_other_origins_before_the_handler(given: Given) {
         to(Request::delete("/"), "/").header("origin", "null"),
     ];
     for request in forms.into_iter().chain(others) {
-        let response = world.play(request, async |_| -> StatusCode {
-            unreachable!("the CSRF check let it through")
-        });
+        let response = world.play(request, never_reached);
         assert_problem(response.await, 403, "cross-origin").await;
     }
     let link = get("/").header("sec-fetch-site", "cross-site");

@@ -4,9 +4,9 @@ use http::{StatusCode, request};
 use hyper::body::Incoming;
 use test_intercept::{Fault, Verb};
 
-use crate::client::{assert_problem, get, post, set_cookies, text, with};
+use crate::client::{assert_problem, detail, get, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, insert_1};
+use crate::world::{Given, as_alice, insert_1};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -87,11 +87,6 @@ async fn the_application_brings_its_own_page(given: Given) {
     assert_problem(response, 503, "unavailable").await;
 }
 
-async fn detail(response: http::Response<Incoming>) -> String {
-    let document: serde_json::Value = serde_json::from_str(&text(response).await).unwrap();
-    document["detail"].as_str().unwrap().to_owned()
-}
-
 /// Tests are debug builds: a developer sees the reason without a log.
 async fn a_missing_middleware_gets_a_hint(given: Given) {
     let world = given.world().await;
@@ -105,10 +100,7 @@ async fn a_sign_in_from_another_machine_over_plain_http_gets_a_hint(given: Given
         let request = http::Request::post("/sign-in").header("user-agent", "Mozilla/5.0");
         let host = origin.split_once("://").unwrap().1;
         let request = request.header("host", host).header("origin", origin);
-        world.play(request, async |session| {
-            crate::world::sign_in(&session, "alice").await?;
-            Ok(StatusCode::OK)
-        })
+        world.play(request, as_alice)
     };
     let refused = enter("http://my-laptop:3000").await;
     assert_eq!(refused.status(), 400);

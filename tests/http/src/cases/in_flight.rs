@@ -10,9 +10,10 @@ use session_http::WhenEnded;
 use test_intercept::Verb;
 use tokio::sync::{Notify, Semaphore};
 
+use super::races::around;
 use crate::client::{assert_problem, cookie, get, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, World, insert_1, read_n, sign_in, sign_out};
+use crate::world::{Given, World, as_alice, insert_1, insert_2, read_n, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -28,26 +29,13 @@ pub(super) fn cases() -> Vec<Case> {
     ]
 }
 
-/// Plays a request that reads, lets the session be destroyed by another, and then writes.
+/// Plays a request that loads its session, lets it be destroyed by another, and then writes.
 async fn overtaken(world: &World, cookie: &str, method: &str) -> Response<Incoming> {
-    let (loaded, go_on) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let slow = {
-        let (loaded, go_on) = (loaded.clone(), go_on.clone());
-        let request = with(post("/"), cookie).method(method);
-        world.play(request, async move |session| {
-            session.get::<u32>("n").await?;
-            loaded.notify_one();
-            go_on.notified().await;
-            session.insert("n", &2).await?;
-            Ok(StatusCode::OK)
-        })
-    };
-    let slow = tokio::spawn(slow);
-    loaded.notified().await;
-    let response = world.play(with(post("/"), cookie), sign_out).await;
-    assert!(set_cookies(&response)[0].starts_with("__Host-id=; "));
-    go_on.notify_one();
-    slow.await.unwrap()
+    let request = || with(post("/"), cookie);
+    let signing_out = world.play(request(), sign_out);
+    let (slow, signed_out) = around(world, request().method(method), insert_2, signing_out).await;
+    assert!(set_cookies(&signed_out)[0].starts_with("__Host-id=; "));
+    slow
 }
 
 /// SECURITY 24, 25
@@ -127,10 +115,7 @@ async fn of_a_request_whose_client_went_away_nothing_is_committed(given: Given) 
 async fn a_sign_in_goes_on_when_its_client_goes_away(given: Given) {
     let world = given.world().await;
     let mut pause = world.store.pause(&[Verb::SignIn]);
-    let entering = world.play(post("/"), async |session| {
-        sign_in(&session, "alice").await?;
-        Ok(StatusCode::OK)
-    });
+    let entering = world.play(post("/"), as_alice);
     tokio::select! {
         _ = entering => unreachable!("the sign-in is held back"),
         () = pause.arrival() => {}

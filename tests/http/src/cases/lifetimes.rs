@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::StatusCode;
 use session_core::SignIn;
 
-use crate::client::{cookie, get, post, set_cookies, with};
+use crate::client::{cookie, post, set_cookies, with};
 use crate::suite::Case;
 use crate::world::{Given, insert_2, renew};
 
@@ -22,11 +22,11 @@ async fn an_idle_session_expires_and_a_used_one_does_not(given: Given) {
     let (idle, mut used) = (world.signed_in("alice").await, world.signed_in("bob").await);
     for _ in 0..3 {
         world.pass(14 * 60);
-        let response = world.request(with(get("/me"), &used)).await;
+        let response = world.visit("/me", &used).await;
         assert_eq!(response.status(), 200);
         used = cookie(&response).unwrap_or(used);
     }
-    assert_eq!(world.request(with(get("/me"), &idle)).await.status(), 401);
+    assert_eq!(world.visit("/me", &idle).await.status(), 401);
 }
 
 /// SECURITY 23, 29
@@ -57,9 +57,6 @@ async fn a_remembered_session_ends_at_a_deadline_that_nothing_moves(given: Given
     let last_moment = Duration::from_secs(10 * DAY) - Duration::from_millis(1);
     for (time, status) in [(last_moment, 200), (Duration::from_millis(1), 401)] {
         world.clock.advance(time);
-        assert_eq!(
-            world.request(with(get("/me"), &alice)).await.status(),
-            status
-        );
+        assert_eq!(world.visit("/me", &alice).await.status(), status);
     }
 }

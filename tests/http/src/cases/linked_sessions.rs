@@ -18,7 +18,7 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 async fn text_of(world: &World, path: &str, cookie: &str) -> String {
-    text(world.request(with(get(path), cookie)).await).await
+    text(world.visit(path, cookie).await).await
 }
 
 /// SECURITY 100.
@@ -40,7 +40,7 @@ async fn impersonation_works_except_on_in_person_routes(given: Given) {
     let impersonation = cookie(&response.await).unwrap();
     assert_eq!(text_of(&world, "/me", &impersonation).await, "alice");
     for path in ["/in-person", "/recent", "/within"] {
-        let response = world.request(with(get(path), &impersonation)).await;
+        let response = world.visit(path, &impersonation).await;
         assert_problem(response, 403, "acting").await;
     }
     let response = world.play(with(post("/"), &impersonation), async |session| {
@@ -87,7 +87,7 @@ async fn a_link_signs_a_web_view_in_once_and_nothing_that_only_fetches_it(given:
     world
         .play(with(post("/"), &phone), crate::world::sign_out)
         .await;
-    assert_eq!(world.request(with(get("/me"), &view)).await.status(), 401);
+    assert_eq!(world.visit("/me", &view).await.status(), 401);
 }
 
 async fn an_identity_provider_signs_out(given: Given) {

@@ -58,8 +58,7 @@ async fn a_rejection_passes_inner_and_outer_neighbours(given: Given) {
 }
 
 async fn our_own_refusals_pass_outer_neighbours(given: Given) {
-    let world = given.with(|transport, _| transport.with_same_origin(SameOrigin::for_browsers()));
-    let world = world.await;
+    let world = given.with_csrf(SameOrigin::for_browsers()).await;
     let foreign = by_script(to(Request::post("/"), "/outer/play"));
     assert_passed_all(&world.request(foreign).await, 403);
     world.store.fail_all(&Verb::WRITES, Fault::Refused);

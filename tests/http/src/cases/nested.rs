@@ -4,7 +4,7 @@ use http::{Request, StatusCode};
 
 use crate::client::{assert_problem, cookie, get, post, set_cookies, text, to, with};
 use crate::suite::Case;
-use crate::world::{Given, insert_1, read_n, sign_in, sign_out};
+use crate::world::{Given, as_alice, insert_1, never_reached, read_n, sign_in, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -21,7 +21,7 @@ pub(super) fn cases() -> Vec<Case> {
 async fn a_customer_is_no_administrator(given: Given) {
     let world = given.world().await;
     let customer = world.signed_in("1").await;
-    let refused = world.request(with(get("/admin/me"), &customer)).await;
+    let refused = world.visit("/admin/me", &customer).await;
     assert_problem(refused, 401, "not-signed-in").await;
     let inside = world.play(with(get("/admin"), &customer), read_n).await;
     assert_eq!(text(inside).await, "None");
@@ -43,9 +43,9 @@ async fn a_cookie_opens_nothing_under_the_name_of_another(given: Given) {
         let (name, _) = own.split_once('=').unwrap();
         let (_, token) = stolen.split_once('=').unwrap();
         let renamed = format!("{name}={token}");
-        let refused = world.request(with(get(path), &renamed)).await;
+        let refused = world.visit(path, &renamed).await;
         assert_problem(refused, 401, "not-signed-in").await;
-        let own = world.request(with(get(path), own)).await;
+        let own = world.visit(path, own).await;
         assert_eq!(text(own).await, "1");
     }
 }
@@ -62,7 +62,7 @@ async fn each_layer_signs_in_and_out_by_its_own_cookie(given: Given) {
 
     let both = format!("{customer}; {administrator}");
     for (path, name) in [("/me", "alice"), ("/admin/me", "root")] {
-        let response = world.request(with(get(path), &both)).await;
+        let response = world.visit(path, &both).await;
         assert_eq!(text(response).await, name);
     }
     let left = world.play(with(post("/admin"), &both), sign_out).await;
@@ -80,18 +80,13 @@ async fn stricter_csrf_protection_inside_counts_for_its_routes(given: Given) {
         request.header("sec-fetch-site", "cross-site")
     };
     assert_eq!(world.play(foreign("/"), insert_1).await.status(), 200);
-    let refused = world.play(foreign("/guarded"), async |_| -> StatusCode {
-        unreachable!("the CSRF check let it through")
-    });
+    let refused = world.play(foreign("/guarded"), never_reached);
     assert_problem(refused.await, 403, "cross-origin").await;
 }
 
 async fn two_layers_with_one_cookie_set_it_once(given: Given) {
     let world = given.world().await;
-    let entered = world.play(post("/guarded"), async |session| {
-        sign_in(&session, "alice").await?;
-        Ok(StatusCode::OK)
-    });
+    let entered = world.play(post("/guarded"), as_alice);
     let alice = cookie(&entered.await).unwrap();
     let inside = world.play(with(post("/guarded"), &alice), insert_1).await;
     assert_eq!(set_cookies(&inside), [""; 0]);
@@ -103,12 +98,8 @@ async fn two_layers_with_one_cookie_set_it_once(given: Given) {
 
 /// SECURITY 91
 async fn a_token_of_the_outer_layer_opens_nothing_inside(given: Given) {
-    let world = given
-        .with(|transport, tokens| transport.with_tokens(tokens.clone()))
-        .await;
-    let granted = text(world.request(post("/grant")).await).await;
-    let granted: serde_json::Value = serde_json::from_str(&granted).unwrap();
-    let token = format!("Bearer {}", granted["access_token"].as_str().unwrap());
+    let world = given.with_tokens().await;
+    let token = world.bearer().await;
     let fetch = |path| world.request(get(path).header("authorization", &token));
     assert_eq!(text(fetch("/bearer").await).await, "alice is editor");
     for path in ["/admin/me", "/admin/bearer"] {

@@ -24,10 +24,10 @@ async fn a_lost_automatic_renewal_signs_nobody_out(given: Given) {
     let alice = world.signed_in("alice").await;
     world.play(with(post("/"), &alice), insert_1).await;
     world.pass(16 * 60);
-    let lost = world.request(with(get("/me"), &alice)).await;
+    let lost = world.visit("/me", &alice).await;
     assert!(cookie(&lost).is_some());
     for _ in 0..6 {
-        let me = world.request(with(get("/me"), &alice)).await;
+        let me = world.visit("/me", &alice).await;
         assert_eq!(set_cookies(&me), [""; 0]);
         assert_eq!(text(me).await, "alice");
     }
@@ -40,14 +40,11 @@ async fn a_lost_renewal_that_was_asked_for_leaves_no_session_behind(given: Given
     let world = given.world().await;
     let stale = world.signed_in("alice").await;
     world.play(with(post("/"), &stale), renew).await;
-    let refused = world.request(with(get("/me"), &stale)).await;
+    let refused = world.visit("/me", &stale).await;
     assert_eq!(set_cookies(&refused), [""; 0]);
     assert_eq!(refused.status(), 401);
     let again = cookie(&world.play(with(post("/"), &stale), as_alice).await).unwrap();
-    assert_eq!(
-        text(world.request(with(get("/me"), &again)).await).await,
-        "alice"
-    );
+    assert_eq!(text(world.visit("/me", &again).await).await, "alice");
     assert_eq!(world.how_many("alice").await, 1);
 }
 
@@ -65,10 +62,7 @@ async fn a_lost_sign_in_keeps_the_session_and_its_entries(given: Given) {
             assert_eq!(world.subject(&kept).await.as_deref(), subject);
         }
         kept = cookie(&world.play(with(post("/"), &kept), as_alice).await).unwrap();
-        assert_eq!(
-            text(world.request(with(get("/me"), &kept)).await).await,
-            "alice"
-        );
+        assert_eq!(text(world.visit("/me", &kept).await).await, "alice");
         assert_eq!(world.n(&kept).await, Some(1));
     }
 }
@@ -78,9 +72,7 @@ async fn no_response_removes_a_cookie_that_merely_opens_nothing(given: Given) {
     let world = given.world().await;
     let replaced = world.signed_in("alice").await;
     let newer = world.play(with(post("/"), &replaced), as_alice).await;
-    world
-        .request(with(get("/me"), &cookie(&newer).unwrap()))
-        .await;
+    world.visit("/me", &cookie(&newer).unwrap()).await;
     for cookie in [FORGED, "__Host-id=junk", &replaced] {
         let request = |mode| with(get("/"), cookie).header("sec-fetch-mode", mode);
         let prefetch = request("navigate").header("sec-purpose", "prefetch");
@@ -103,7 +95,7 @@ async fn a_forged_cookie_is_never_adopted(given: Given) {
 
 async fn a_thief_who_renewed_first_is_out_once_the_owner_signs_out_or_in(given: Given) {
     let world = given.world().await;
-    let me = async |cookie: &str| world.request(with(get("/me"), cookie)).await.status();
+    let me = async |cookie: &str| world.visit("/me", cookie).await.status();
     for signs_in in [false, true] {
         let owner = world.signed_in("alice").await;
         assert_eq!(me(&owner).await, 200);
@@ -124,7 +116,7 @@ async fn a_thief_who_renewed_first_is_out_once_the_owner_signs_out_or_in(given: 
 async fn signing_out_the_others_cannot_be_turned_round(given: Given) {
     let world = given.world().await;
     let copied = world.signed_in("alice").await;
-    world.request(with(get("/me"), &copied)).await;
+    world.visit("/me", &copied).await;
     let sign_out_others = || {
         world.play(with(post("/"), &copied), async |session| {
             Ok(session.sign_out_others().await?.to_string())

@@ -1,12 +1,12 @@
 //! The application's own origins, as its pages and WebSockets name them, behind proxies and on
 //! other hosts.
 
-use http::{Request, StatusCode, request};
+use http::{Request, request};
 use session_http::SameOrigin;
 
-use crate::client::{assert_problem, get, text, to};
+use crate::client::{assert_problem, detail, get, to};
 use crate::suite::Case;
-use crate::world::{Given, World, insert_1, sign_in};
+use crate::world::{Given, World, as_alice, insert_1};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -19,10 +19,7 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 async fn guarded(given: &Given, guard: SameOrigin) -> World {
-    let guard = guard.with_unsafe_methods(true);
-    given
-        .with(|transport, _| transport.with_same_origin(guard))
-        .await
+    given.with_csrf(guard.with_unsafe_methods(true)).await
 }
 
 fn from(origin: &str) -> request::Builder {
@@ -103,11 +100,7 @@ async fn only_a_web_page_is_the_applications_own(given: Given) {
 
 async fn a_page_without_an_origin_is_told_why(given: Given) {
     let world = given.world().await;
-    let response = world.play(from("null"), async |session| {
-        sign_in(&session, "alice").await?;
-        Ok(StatusCode::OK)
-    });
-    let document: serde_json::Value = serde_json::from_str(&text(response.await).await).unwrap();
-    let detail = document["detail"].as_str().unwrap();
+    let response = world.play(from("null"), as_alice);
+    let detail = detail(response.await).await;
     assert!(detail.contains("Referrer-Policy: same-origin"), "{detail}");
 }

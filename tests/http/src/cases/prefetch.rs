@@ -4,7 +4,7 @@ use http::{StatusCode, request};
 
 use crate::client::{assert_problem, get, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, sign_in, sign_out};
+use crate::world::{Given, as_alice, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -35,17 +35,13 @@ async fn a_prefetch_signs_nobody_in(given: Given) {
     let world = given.world().await;
     for request in prefetch("/link") {
         let shown = format!("{request:?}");
-        let response = world.play(request, async |session| {
-            sign_in(&session, "mallory").await?;
-            Ok(StatusCode::OK)
-        });
-        let response = response.await;
+        let response = world.play(request, as_alice).await;
         assert_eq!(response.status(), 403, "{shown}");
         assert_eq!(response.headers()["cache-control"], "no-store");
         assert_eq!(set_cookies(&response), [""; 0]);
         assert_problem(response, 403, "cross-origin").await;
     }
-    assert_eq!(world.how_many("mallory").await, 0);
+    assert_eq!(world.how_many("alice").await, 0);
 }
 
 async fn a_prefetch_signs_nobody_out(given: Given) {

@@ -91,7 +91,7 @@ async fn an_unreachable_store_gives_503_where_the_session_is_used(given: Given) 
         assert_eq!(set_cookies(&response), [""; 0]);
         assert_problem(response, 503, "unavailable").await;
     }
-    let response = world.request(with(get("/plain"), &visitor)).await;
+    let response = world.visit("/plain", &visitor).await;
     assert_eq!(response.status(), 200);
     world.store.heal();
     assert_eq!(world.n(&visitor).await, Some(1));

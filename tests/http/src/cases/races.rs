@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use http::{Response, StatusCode};
+use http::{Response, StatusCode, request};
 use hyper::body::Incoming;
 use session_core::{LimitPolicy, SessionError, SessionHandle, SignIn, SignInLimit};
 use tokio::sync::oneshot;
@@ -30,9 +30,9 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 /// Sends a request whose handler loads the session, waits for `meanwhile`, and goes on with `rest`.
-async fn around<T, Fut, A>(
+pub(super) async fn around<T, Fut, A>(
     world: &World,
-    cookie: &str,
+    request: request::Builder,
     rest: impl FnOnce(SessionHandle) -> Fut + Send + 'static,
     meanwhile: impl Future<Output = T>,
 ) -> (Response<Incoming>, T)
@@ -41,7 +41,7 @@ where
     A: IntoResponse,
 {
     let ((loaded, has_loaded), (go_on, may_go_on)) = (oneshot::channel(), oneshot::channel());
-    let slow = world.play(with(post("/"), cookie), async move |session| {
+    let slow = world.play(request, async move |session| {
         loaded.send(session.id().await.unwrap()).unwrap();
         may_go_on.await.unwrap();
         rest(session).await
@@ -68,7 +68,7 @@ async fn two_requests_keep_each_others_entries(given: Given) {
         session.insert("early", &1).await?;
         Ok(StatusCode::OK)
     });
-    let (late, early) = around(&world, &visitor, insert_2, early).await;
+    let (late, early) = around(&world, with(post("/"), &visitor), insert_2, early).await;
     assert_eq!([late.status(), early.status()], [StatusCode::OK; 2]);
     assert_eq!(world.n(&visitor).await, Some(2));
     let names = world.play(with(get("/"), &visitor), names).await;
@@ -104,7 +104,7 @@ async fn a_hundred_increments_beside_other_writes_make_a_hundred(given: Given) {
 async fn usable_and_listed(world: &World, cookies: &[String]) -> usize {
     let mut usable = BTreeSet::new();
     for cookie in cookies {
-        world.request(with(get("/me"), cookie)).await;
+        world.visit("/me", cookie).await;
         usable.extend(world.id(cookie).await);
     }
     let listed = world.sessions.devices_of("alice").await.unwrap();
@@ -178,10 +178,10 @@ async fn a_late_response_leaves_a_newer_cookie_alone(given: Given) {
             };
             let newer = cookie(&response).unwrap();
             // Presenting the new cookie ends the previous session.
-            world.request(with(get("/me"), &newer)).await;
+            world.visit("/me", &newer).await;
             newer
         };
-        let (late, newer) = around(&world, &old, insert_2, meanwhile).await;
+        let (late, newer) = around(&world, with(post("/"), &old), insert_2, meanwhile).await;
         assert_eq!(set_cookies(&late), [""; 0], "{what}");
         assert!(late.status().is_client_error(), "{what}");
         assert_eq!(world.subject(&newer).await.as_deref(), Some("alice"));
@@ -195,7 +195,7 @@ async fn a_sign_in_under_way_brings_nothing_back_that_was_signed_out(given: Give
     let alice = world.signed_in("alice").await;
     world.play(with(post("/"), &alice), insert_2).await;
     let out = world.play(with(post("/"), &alice), sign_out);
-    let (signed_in, out) = around(&world, &alice, as_alice, out).await;
+    let (signed_in, out) = around(&world, with(post("/"), &alice), as_alice, out).await;
     assert_eq!(out.status(), 200);
     let again = cookie(&signed_in).unwrap();
     assert_eq!(world.subject(&again).await.as_deref(), Some("alice"));
@@ -206,10 +206,10 @@ async fn a_sign_in_under_way_brings_nothing_back_that_was_signed_out(given: Give
 async fn of_two_renewals_at_once_one_sets_the_cookie_that_works(given: Given) {
     let world = given.world().await;
     let alice = world.signed_in("alice").await;
-    world.request(with(get("/me"), &alice)).await;
+    world.visit("/me", &alice).await;
     let id = world.id(&alice).await;
     let first = world.play(with(post("/"), &alice), renew);
-    let (second, first) = around(&world, &alice, renew, first).await;
+    let (second, first) = around(&world, with(post("/"), &alice), renew, first).await;
     assert_eq!(set_cookies(&second), [""; 0]);
     assert_eq!(world.id(&alice).await, None);
     assert_eq!(world.id(&cookie(&first).unwrap()).await, id);
@@ -223,7 +223,7 @@ async fn of_two_sign_ins_at_once_either_cookie_works(given: Given) {
         let responses = join_all([sign_in(), sign_in()]).await;
         let alice = cookie(&responses[kept]).unwrap();
         for _ in 0..3 {
-            let me = world.request(with(get("/me"), &alice)).await;
+            let me = world.visit("/me", &alice).await;
             assert_eq!(text(me).await, "alice");
         }
         assert_eq!(world.n(&alice).await, Some(1));

@@ -3,7 +3,7 @@
 use http::{Request, Response, request};
 use hyper::body::Incoming;
 
-use crate::client::{assert_problem, cookie, get, post, set_cookies, text, to, with};
+use crate::client::{assert_problem, cookie, get, json, post, set_cookies, text, to, with};
 use crate::suite::Case;
 use crate::world::{Given, World};
 
@@ -54,7 +54,7 @@ async fn a_script_is_told_where_to_sign_in_and_a_phone_is_not(given: Given) {
             response.headers()["content-type"],
             "application/problem+json"
         );
-        serde_json::from_str::<serde_json::Value>(&text(response).await).unwrap()
+        json(response).await
     };
     let orders = || get("/account/orders").header("sec-fetch-mode", "cors");
     let by_script = orders()
@@ -102,7 +102,7 @@ async fn a_form_that_comes_after_the_end_leads_back_to_its_page(given: Given) {
 /// Alice, who signed in longer ago than `/account/recent` allows.
 async fn alice_of_a_while_ago(world: &World) -> String {
     let alice = world.signed_in("alice").await;
-    let recent = world.request(with(get("/account/recent"), &alice)).await;
+    let recent = world.visit("/account/recent", &alice).await;
     assert_eq!(text(recent).await, "alice");
     world.pass(301);
     alice
@@ -124,7 +124,7 @@ async fn a_user_who_has_to_sign_in_again_is_led_there_and_back(given: Given) {
         .await;
     let sign_in_url = "/sign-in?return_to=%2Fcart%3Fn%3D1&again=true";
     assert_eq!(part.headers()["hx-redirect"], sign_in_url);
-    let api_client = world.request(with(get("/account/recent"), &alice)).await;
+    let api_client = world.visit("/account/recent", &alice).await;
     assert_eq!(set_cookies(&api_client), [""; 0]);
     assert_problem(api_client, 401, "sign-in-again").await;
     assert_eq!(world.subject(&alice).await.as_deref(), Some("alice"));

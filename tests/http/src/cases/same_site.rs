@@ -1,12 +1,12 @@
 //! Cookies that a browser withholds because another site caused the request, and those that it
 //! always sends.
 
-use http::{Request, StatusCode, request};
+use http::{Request, request};
 use session_http::{CookieOptions, SameOrigin, SameSite, Transport};
 
 use crate::client::{assert_problem, get, post, set_cookies, to, with};
 use crate::suite::Case;
-use crate::world::{Given, insert_1};
+use crate::world::{Given, insert_1, never_reached};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -75,9 +75,7 @@ fn transfer(cookie: &str) -> request::Builder {
 async fn a_cookie_for_all_sites_turns_csrf_protection_on(given: Given) {
     let world = given.with(|transport, _| for_all_sites(transport)).await;
     let alice = world.signed_in("alice").await;
-    let refused = world.play(transfer(&alice), async |_| -> StatusCode {
-        unreachable!("the CSRF check let it through")
-    });
+    let refused = world.play(transfer(&alice), never_reached);
     assert_problem(refused.await, 403, "cross-origin").await;
     let own = world.play(with(post("/transfer"), &alice), insert_1).await;
     assert_eq!(own.status(), 200);

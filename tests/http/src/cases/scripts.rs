@@ -3,7 +3,7 @@
 
 use http::request;
 
-use crate::client::{get, post, text};
+use crate::client::{get, json, post, text};
 use crate::suite::Case;
 use crate::world::Given;
 
@@ -50,7 +50,7 @@ async fn a_library_that_fetches_data_is_told_where_to_sign_in(given: Given) {
     for library in [JQUERY, &[TURBO, ("accept", "application/json")]] {
         let response = world.request(by(library, get(ORDERS))).await;
         assert_eq!(response.status(), 401, "{library:?}");
-        let document: serde_json::Value = serde_json::from_str(&text(response).await).unwrap();
+        let document = json(response).await;
         assert_eq!(document["sign_in"], TO_CART);
     }
 }

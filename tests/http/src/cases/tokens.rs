@@ -6,13 +6,13 @@ use http::{Response, StatusCode};
 use hyper::body::Incoming;
 use serde_json::Value;
 use session_core::adapter::Presented;
-use session_core::{Clock, SessionHandle, SystemClock};
+use session_core::{Clock, SystemClock};
 use session_http::SameOrigin;
 use session_token::{Secret, TokenResponse, Tokens, Verifier};
 
-use crate::client::{assert_problem, cookie, get, post, set_cookies, text, with};
+use crate::client::{assert_problem, cookie, get, json, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, ISSUER, World, insert_1, sign_in};
+use crate::world::{Given, ISSUER, World, as_alice, insert_1, sign_in};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -70,7 +70,7 @@ async fn a_token_opens_what_a_cookie_opens_and_gets_no_cookie(given: Given) {
     assert_eq!(response.headers()["cache-control"], "no-store");
     assert_eq!(response.headers()["pragma"], "no-cache");
     assert_eq!(set_cookies(&response), [""; 0]);
-    let issued: Value = serde_json::from_str(&text(response).await).unwrap();
+    let issued = json(response).await;
     let bearer = format!("bearer {}", issued["access_token"].as_str().unwrap());
     for (path, expected) in [
         ("/bearer", "alice is editor"),
@@ -140,7 +140,7 @@ async fn a_refused_token_gets_a_challenge_and_never_falls_back_to_the_cookie(giv
         assert_eq!(fetch(&world, "/plain", &bearer).await.status(), 200);
     }
     for path in ["/bearer", "/stateless"] {
-        let response = world.request(with(get(path), &alice)).await;
+        let response = world.visit(path, &alice).await;
         assert_challenge(&response, "Bearer");
     }
 }
@@ -166,12 +166,8 @@ async fn a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_csrf_c
         assert_challenge(&world.request(request("/me")).await, INVALID);
         assert_eq!(world.request(request("/plain")).await.status(), 200);
 
-        let enter = async |session: SessionHandle| {
-            sign_in(&session, "alice").await?;
-            Ok(StatusCode::OK)
-        };
         let form = post("/").header("authorization", foreign);
-        let entered = cookie(&world.play(form, enter).await).expect("a cookie");
+        let entered = cookie(&world.play(form, as_alice).await).expect("a cookie");
         assert_eq!(world.subject(&entered).await.as_deref(), Some("alice"));
         let form = http::Request::post("https://example.com/")
             .header("authorization", foreign)
@@ -190,10 +186,7 @@ async fn a_sign_in_that_gets_neither_a_cookie_nor_tokens_is_an_error(given: Give
             let bearer = format!("Bearer {}", held.access_token);
             post("/").header("authorization", bearer)
         };
-        let response = world.play(request(), async |session| {
-            sign_in(&session, "alice").await?;
-            Ok(StatusCode::OK)
-        });
+        let response = world.play(request(), as_alice);
         assert_problem(response.await, 400, "no-cookie").await;
         // A phone that signs in again gets its tokens in the body.
         let tokens = world.tokens.clone();
@@ -289,7 +282,7 @@ async fn refresh(world: &World, client: &str, token: &Value) -> Value {
     let token = token.as_str().unwrap();
     let form = format!("grant_type=refresh_token&client_id={client}&refresh_token={token}");
     let response = world.send(post("/outside/refresh"), form).await;
-    serde_json::from_str(&text(response).await).unwrap()
+    json(response).await
 }
 
 /// SECURITY 74

@@ -40,12 +40,12 @@ async fn a_handler_gets_the_user_as_the_database_has_them_now(given: Given) {
     let alice = world.signed_in("alice").await;
     world.db.change("alice", |user| user.role = "reader");
     world.db.take_loads();
-    let response = world.request(with(get("/current"), &alice)).await;
+    let response = world.visit("/current", &alice).await;
     assert_eq!(response.headers()["cache-control"], "no-store");
     assert_eq!(text(response).await, "alice is reader");
     // The layer and the extractor share one load, and a page that reads an entry needs none.
-    world.request(with(get("/account/orders"), &alice)).await;
-    world.request(with(get("/"), &alice)).await;
+    world.visit("/account/orders", &alice).await;
+    world.visit("/", &alice).await;
     assert_eq!(world.db.take_loads(), 2);
 }
 
@@ -56,15 +56,10 @@ async fn on_every_entry_point(
     event: fn(&test_example::Db),
     expected: fn(&str) -> u16,
 ) {
-    let world = given.with_users();
-    let world = world
-        .with(|it, tokens| it.with_tokens(tokens.clone()))
-        .await;
+    let world = given.with_users().with_tokens().await;
     for path in ENTRY_POINTS {
         let alice = world.signed_in("alice").await;
-        let grant = text(world.request(post("/grant")).await).await;
-        let grant: serde_json::Value = serde_json::from_str(&grant).unwrap();
-        let bearer = format!("Bearer {}", grant["access_token"].as_str().unwrap());
+        let bearer = world.bearer().await;
         let requests = || {
             let by_cookie = (path != "/bearer").then(|| with(get(path), &alice));
             by_cookie
@@ -112,10 +107,7 @@ async fn a_database_that_is_down_is_503_and_no_sign_out(given: Given) {
 }
 
 async fn a_route_that_requires_a_factor_leads_to_its_form_and_back(given: Given) {
-    let world = given
-        .with_users()
-        .with(|it, tokens| it.with_tokens(tokens.clone()))
-        .await;
+    let world = given.with_users().with_tokens().await;
     let alice = world.signed_in("alice").await;
     let refused = world.request(page("/account/otp", &alice)).await;
     let location = refused.headers()["location"].to_str().unwrap();
@@ -151,9 +143,7 @@ async fn a_route_that_requires_a_factor_leads_to_its_form_and_back(given: Given)
     );
 
     // RFC 9470
-    let grant = text(world.request(post("/grant")).await).await;
-    let grant: serde_json::Value = serde_json::from_str(&grant).unwrap();
-    let bearer = format!("Bearer {}", grant["access_token"].as_str().unwrap());
+    let bearer = world.bearer().await;
     let refused = world
         .request(get("/account/otp").header("authorization", bearer))
         .await;

@@ -2,7 +2,7 @@
 
 use http::Request;
 
-use crate::client::{exchange, get, send_http_2, set_cookies, text, with};
+use crate::client::{exchange, get, send_http_2, set_cookies, text};
 use crate::suite::Case;
 use crate::world::Given;
 
@@ -46,9 +46,7 @@ async fn cookies_that_http_2_splits_are_all_read(given: Given) {
 /// SECURITY 45
 async fn over_http_2_the_csrf_check_compares_the_origin_with_the_authority(given: Given) {
     let guard = session_http::SameOrigin::new().with_unsafe_methods(true);
-    let world = given
-        .with(|transport, _| transport.with_same_origin(guard))
-        .await;
+    let world = given.with_csrf(guard).await;
     let own = format!("http://{}", world.address);
     for (origin, status) in [(&*own, 200), ("http://evil.example", 403)] {
         let request = Request::post(format!("{own}/")).header("origin", origin);
@@ -125,7 +123,7 @@ async fn a_token_stands_in_no_other_part_of_any_response(given: Given) {
         "/plain",
         "/nowhere",
     ] {
-        let response = world.request(with(get(path), &alice)).await;
+        let response = world.visit(path, &alice).await;
         for (name, value) in response.headers() {
             let value = String::from_utf8_lossy(value.as_bytes());
             assert!(name == "set-cookie" || !value.contains(token), "{name}");
