@@ -5,9 +5,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use session_core::JsonText;
-use session_token::{InvalidToken, TokenError};
+use session_token::{InvalidToken, TokenError, Tokens};
 
-use crate::support::{ISSUER, OTHER, World, secret, sign};
+use crate::support::{ISSUER, OTHER, SECRET, World, refresh_of, secret, sign};
 
 const HEADER: &str = r#"{"typ":"at+jwt","alg":"HS256"}"#;
 
@@ -250,18 +250,19 @@ async fn a_token_has_one_spelling_and_a_bounded_length() {
     assert!(!world.takes(&claims.to_string()));
 }
 
+/// Returns why a token is refused in which one claim has this value.
+fn refusal_with(world: &World, name: &str, value: Value) -> Option<InvalidToken> {
+    let mut claims = world.claims();
+    claims[name] = value;
+    let token = sign(HEADER, &claims.to_string());
+    world.tokens.verify(&token).err()
+}
+
 /// SECURITY 59.
 #[tokio::test]
 async fn a_lifetime_ends_to_the_second_and_does_not_begin_in_the_future() {
     let world = World::new();
-    let verdict = |name: &str, value: u64| {
-        let mut claims = world.claims();
-        claims[name] = value.into();
-        world
-            .tokens
-            .verify(&sign(HEADER, &claims.to_string()))
-            .err()
-    };
+    let verdict = |name, value: u64| refusal_with(&world, name, value.into());
     let now = world.now();
     assert_eq!(verdict("exp", now + 1), None);
     assert_eq!(verdict("exp", now), Some(InvalidToken::Expired));
@@ -334,14 +335,7 @@ async fn a_claim_of_the_wrong_type_or_standing_twice_refuses_the_token() {
 #[tokio::test]
 async fn a_token_of_another_issuer_or_for_another_audience_is_refused() {
     let world = World::new();
-    let verdict = |name: &str, value: Value| {
-        let mut claims = world.claims();
-        claims[name] = value;
-        world
-            .tokens
-            .verify(&sign(HEADER, &claims.to_string()))
-            .err()
-    };
+    let verdict = |name, value| refusal_with(&world, name, value);
     assert_eq!(
         verdict("aud", json!(["https://other.example", ISSUER])),
         None
@@ -370,7 +364,7 @@ async fn tokens_for_another_service_open_nothing_here() {
     let world = World::new();
     let session = world.signed_in().await;
     let sessions = world.tokens.sessions().clone();
-    let billing = session_token::Tokens::builder(sessions, ISSUER, secret(crate::support::SECRET));
+    let billing = Tokens::builder(sessions, ISSUER, secret(SECRET));
     let billing = billing.audience("billing").build().unwrap();
     let response = billing.access(&session).await.unwrap();
     assert_eq!(response.refresh_token, None);
@@ -387,29 +381,22 @@ async fn a_secret_is_replaced_in_three_steps() {
     let first = world.tokens.issue(&session).await.unwrap();
     let with = |signs, accepts: Option<&str>| {
         let sessions = world.tokens.sessions().clone();
-        let builder = session_token::Tokens::builder(sessions, ISSUER, secret(signs));
+        let builder = Tokens::builder(sessions, ISSUER, secret(signs));
         let accept = accepts.into_iter().map(secret);
         accept
             .fold(builder, session_token::TokensBuilder::accept)
             .build()
             .unwrap()
     };
-    let both = with(OTHER, Some(crate::support::SECRET));
+    let both = with(OTHER, Some(SECRET));
     assert!(both.verify(&first.access_token).is_ok());
-    let second = both
-        .refresh(first.refresh_token.as_deref().unwrap())
-        .await
-        .unwrap();
+    let second = both.refresh(refresh_of(&first)).await.unwrap();
     let new = with(OTHER, None);
     assert!(new.verify(&first.access_token).is_err());
     assert!(new.verify(&second.access_token).is_ok());
-    let old = new.refresh(first.refresh_token.as_deref().unwrap()).await;
+    let old = new.refresh(refresh_of(&first)).await;
     assert!(matches!(old, Err(TokenError::InvalidGrant)));
-    assert!(
-        new.refresh(second.refresh_token.as_deref().unwrap())
-            .await
-            .is_ok()
-    );
+    assert!(new.refresh(refresh_of(&second)).await.is_ok());
 }
 
 #[tokio::test]
@@ -420,7 +407,7 @@ async fn debug_shows_no_token_and_no_secret() {
     let shown = format!("{:?} {:?} {:?}", world.tokens, response, token);
     let payload = response.access_token.split('.').nth(1).unwrap();
     let refresh = response.refresh_token.unwrap();
-    for hidden in [payload, &refresh, "editor", crate::support::SECRET] {
+    for hidden in [payload, &refresh, "editor", SECRET] {
         assert!(!shown.contains(hidden), "{hidden}");
     }
     assert!(URL_SAFE_NO_PAD.decode(payload).is_ok());

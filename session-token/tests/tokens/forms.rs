@@ -4,16 +4,13 @@ use serde_json::{Value, json};
 use session_core::JsonText;
 use test_intercept::{Fault, Verb};
 
-use crate::support::{World, refresh_of};
+use crate::support::{World, refresh_form, refresh_of};
 
 #[tokio::test]
 async fn a_form_refreshes() {
     let world = World::new();
     let first = world.sign_in().await;
-    let form = format!(
-        "grant_type=refresh_token&refresh_token={}&client_id=app&scope=admin",
-        refresh_of(&first)
-    );
+    let form = refresh_form(&first) + "&client_id=app&scope=admin";
     let answer = world.tokens.answer_refresh(form.as_bytes()).await;
     assert_eq!((answer.status, answer.retry_after), (200, None));
     let body: Value = serde_json::from_str(&answer.body).unwrap();
@@ -73,10 +70,7 @@ async fn an_outage_is_503_with_a_time_to_try_again() {
     let world = World::new();
     let first = world.sign_in().await;
     world.store.fail(Verb::Load, Fault::Refused);
-    let form = format!(
-        "grant_type=refresh_token&refresh_token={}",
-        refresh_of(&first)
-    );
+    let form = refresh_form(&first);
     let answer = world.tokens.answer_refresh(form.as_bytes()).await;
     assert_eq!(answer.status, 503);
     assert!(answer.retry_after.is_some());
@@ -103,7 +97,7 @@ async fn revoking_a_token_of_either_kind_ends_both_and_an_unknown_one_is_no_erro
             assert_eq!((answer.status, answer.body.as_str()), (200, ""));
         }
         assert_eq!(world.who(&first.access_token).await, None);
-        assert!(world.tokens.refresh(refresh_of(&first)).await.is_err());
+        assert!(world.refresh(&first).await.is_err());
     }
     assert_eq!(world.tokens.answer_revoke(b"token=x").await.status, 200);
     assert_eq!(world.tokens.answer_revoke(b"").await.status, 400);
@@ -119,7 +113,7 @@ async fn revoking_an_access_token_that_has_expired_signs_out() {
     let form = format!("token={}", first.access_token);
     let answer = world.tokens.answer_revoke(form.as_bytes()).await;
     assert_eq!(answer.status, 200);
-    assert!(world.tokens.refresh(refresh_of(&first)).await.is_err());
+    assert!(world.refresh(&first).await.is_err());
 }
 
 /// A client that is reported to try again later would do so for ever.
@@ -132,8 +126,7 @@ async fn a_refresh_that_an_entry_of_the_session_prevents_stops_the_client() {
         let groups = JsonText::parse(text).unwrap();
         session.insert_text("groups", groups).await.unwrap();
         session.save().await.unwrap();
-        let token = refresh_of(&first);
-        let form = format!("grant_type=refresh_token&refresh_token={token}");
+        let form = refresh_form(&first);
         let answer = world.tokens.answer_refresh(form.as_bytes()).await;
         assert_eq!(answer.status, 400);
         assert_eq!(answer.body, r#"{"error":"invalid_grant"}"#);
@@ -156,7 +149,7 @@ async fn introspection_returns_the_claims_of_valid_tokens_only() {
     let refresh = introspect(refresh_of(&first)).await;
     assert_eq!(refresh["active"], true);
     assert_eq!(refresh["sid"], access["sid"]);
-    let second = world.tokens.refresh(refresh_of(&first)).await.unwrap();
+    let second = world.refresh(&first).await.unwrap();
     assert_eq!(introspect(refresh_of(&first)).await, inactive);
     assert_eq!(introspect("x").await, inactive);
     world.tokens.revoke(refresh_of(&second)).await.unwrap();

@@ -4,17 +4,12 @@ use std::time::Duration;
 
 use serde_json::json;
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
-use session_core::{EventKind, SessionError, SessionHandle, Sessions};
+use session_core::{EventKind, SessionError, Sessions};
 use session_token::{TokenError, TokenResponse, Tokens};
 use store_layers::Cached;
 use tokio::time::timeout;
 
-use crate::support::{ISSUER, SECRET, World, refresh_of, secret, sign};
-
-fn request(tokens: &Tokens, issued: &TokenResponse) -> SessionHandle {
-    let (_, presented) = tokens.read(&issued.access_token).unwrap();
-    tokens.sessions().open(presented)
-}
+use crate::support::{World, refresh_of, request, sign, tokens_of};
 
 async fn renew(tokens: &Tokens, issued: &TokenResponse) -> TokenResponse {
     tokens
@@ -84,7 +79,7 @@ async fn a_sign_in_may_issue_its_tokens_before_it_signs_out_the_others() {
     let phone = world.signed_in().await;
     let issued = world.tokens.issue(&phone).await.unwrap();
     phone.sign_out_others().await.unwrap();
-    world.tokens.refresh(refresh_of(&issued)).await.unwrap();
+    world.refresh(&issued).await.unwrap();
 }
 
 #[tokio::test]
@@ -134,9 +129,7 @@ async fn a_replacement_is_not_judged_by_a_cached_copy_from_before_it() {
     let world = World::new();
     let cache = Cached::builder(world.store.clone(), Duration::from_secs(60));
     let cached = Sessions::new(cache.start().unwrap());
-    let cached = Tokens::builder(cached, ISSUER, secret(SECRET))
-        .build()
-        .unwrap();
+    let cached = tokens_of(cached);
     let issued = world.sign_in().await;
     tokio::task::yield_now().await;
     request(&cached, &issued).id().await.unwrap();
@@ -161,7 +154,7 @@ async fn a_replaced_refresh_token_is_reported_unless_it_may_have_been_on_its_way
         world.pass(seconds);
         world.who(&copy.access_token).await;
         assert!(!world.events().contains(&EventKind::ReuseSuspected));
-        world.tokens.refresh(refresh_of(&copy)).await.unwrap_err();
+        world.refresh(&copy).await.unwrap_err();
         assert_eq!(
             world.events().contains(&EventKind::ReuseSuspected),
             is_reported

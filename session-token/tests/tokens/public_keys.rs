@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 use session_core::Timestamp;
-use session_token::{Algorithm, InvalidKey, InvalidToken, SigningKey, Verifier, VerifyingKey};
+use session_token::{
+    Algorithm, InvalidKey, InvalidToken, SigningKey, Tokens, Verifier, VerifyingKey,
+};
 
 use crate::interop::{pems, run};
 use crate::support::{ISSUER, SECRET, World};
@@ -241,13 +243,7 @@ async fn services_check_tokens_by_the_published_keys() {
         let late = verifier.verify(&response.access_token, late);
         assert_eq!(late.err(), Some(InvalidToken::Expired));
         // The refresh token is the secret's, whoever signs access tokens.
-        assert!(
-            world
-                .tokens
-                .refresh(&response.refresh_token.unwrap())
-                .await
-                .is_ok()
-        );
+        assert!(world.refresh(&response).await.is_ok());
     }
 }
 
@@ -285,15 +281,8 @@ fn a_private_key_is_read_however_it_was_saved() {
 fn an_encrypted_key_is_refused_with_the_way_to_decrypt_it() {
     let [_, _, (_, rsa)] = pems();
     let password = ["-aes256", "-passout", "pass:secret"];
-    for form in [
-        ["pkey", "-outform", "PEM"],
-        ["rsa", "-traditional", "-outform"],
-    ] {
-        let mut arguments = form.to_vec();
-        if form[0] == "rsa" {
-            arguments.push("PEM");
-        }
-        arguments.extend(password);
+    for form in [&["pkey"][..], &["rsa", "-traditional"]] {
+        let arguments = [form, &["-outform", "PEM"], &password].concat();
         let encrypted = run("openssl", &arguments, &rsa);
         assert!(encrypted.contains("ENCRYPTED"));
         let refusal = SigningKey::from_pem(&encrypted).unwrap_err();
@@ -338,9 +327,7 @@ fn the_example_of_rfc_7515_expires_at_its_second() {
     let clock = session_core::ManualClock::at(Timestamp::from_millis(1_300_819_379_999));
     let sessions = sessions.clock(clock.clone()).build();
     let secret = crate::support::secret(SECRET);
-    let tokens = session_token::Tokens::builder(sessions, "joe", secret)
-        .build()
-        .unwrap();
+    let tokens = Tokens::builder(sessions, "joe", secret).build().unwrap();
     assert!(tokens.verify(&token).is_ok());
     clock.advance(std::time::Duration::from_millis(1));
     assert_eq!(tokens.verify(&token).err(), Some(InvalidToken::Expired));

@@ -10,7 +10,7 @@ use session_core::{EndCause, EventKind, LimitPolicy, SignIn, SignInLimit, Subjec
 use session_token::{Secret, TokenError, TokenResponse, Tokens};
 use test_intercept::{Fault, Verb};
 
-use crate::support::{ISSUER, OTHER, SECRET, World, refresh_of, secret};
+use crate::support::{ISSUER, OTHER, SECRET, World, refresh_of, request, secret, tokens_of};
 
 fn is_refused(answer: &Result<TokenResponse, TokenError>) -> bool {
     matches!(answer, Err(TokenError::InvalidGrant))
@@ -22,10 +22,10 @@ fn is_refused(answer: &Result<TokenResponse, TokenError>) -> bool {
 async fn a_lost_response_is_given_again_within_the_window() {
     let world = World::new();
     let first = world.sign_in().await;
-    let second = world.tokens.refresh(refresh_of(&first)).await.unwrap();
+    let second = world.refresh(&first).await.unwrap();
     assert_ne!(second.refresh_token, first.refresh_token);
     world.pass(29);
-    let again = world.tokens.refresh(refresh_of(&first)).await.unwrap();
+    let again = world.refresh(&first).await.unwrap();
     assert_eq!(again.refresh_token, second.refresh_token);
     assert_eq!(
         world.who(&again.access_token).await.as_deref(),
@@ -38,14 +38,14 @@ async fn a_lost_response_is_given_again_within_the_window() {
 async fn reuse_ends_the_session_and_its_access_tokens() {
     let world = World::new();
     let first = world.sign_in().await;
-    let second = world.tokens.refresh(refresh_of(&first)).await.unwrap();
+    let second = world.refresh(&first).await.unwrap();
     world.pass(30);
     world.events();
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&first)).await));
+    assert!(is_refused(&world.refresh(&first).await));
     let ended = EventKind::Destroyed(EndCause::ReuseSuspected);
     assert_eq!(world.events(), [EventKind::ReuseSuspected, ended]);
     assert_eq!(world.who(&second.access_token).await, None);
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&second)).await));
+    assert!(is_refused(&world.refresh(&second).await));
 }
 
 /// SECURITY 74; case 3 with `forgive`.
@@ -53,12 +53,12 @@ async fn reuse_ends_the_session_and_its_access_tokens() {
 async fn a_forgiven_token_voids_the_response_that_was_lost() {
     let world = World::with(session_token::TokensBuilder::forgive_lost_answers);
     let first = world.sign_in().await;
-    let lost = world.tokens.refresh(refresh_of(&first)).await.unwrap();
+    let lost = world.refresh(&first).await.unwrap();
     world.pass(3600);
-    let third = world.tokens.refresh(refresh_of(&first)).await.unwrap();
+    let third = world.refresh(&first).await.unwrap();
     assert_ne!(third.refresh_token, lost.refresh_token);
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&lost)).await));
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&third)).await));
+    assert!(is_refused(&world.refresh(&lost).await));
+    assert!(is_refused(&world.refresh(&third).await));
 }
 
 /// Case 7.
@@ -68,10 +68,10 @@ async fn an_old_token_from_a_backup_ends_the_session() {
     let first = world.sign_in().await;
     let mut held = first.clone();
     for _ in 0..5 {
-        held = world.tokens.refresh(refresh_of(&held)).await.unwrap();
+        held = world.refresh(&held).await.unwrap();
     }
     world.pass(30);
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&first)).await));
+    assert!(is_refused(&world.refresh(&first).await));
     assert_eq!(world.who(&held.access_token).await, None);
 }
 
@@ -129,7 +129,7 @@ async fn a_token_is_of_no_use_to_another_client_or_under_another_secret() {
             .refresh(refresh_of(&first))
             .await
     ));
-    assert!(world.tokens.refresh(refresh_of(&first)).await.is_ok());
+    assert!(world.refresh(&first).await.is_ok());
 }
 
 /// Case 9: an outage is no refusal, and costs nobody the session.
@@ -143,16 +143,16 @@ async fn after_an_outage_the_same_token_works() {
         (Verb::Apply, Fault::Refused),
     ] {
         world.store.fail(verb, fault);
-        let away = world.tokens.refresh(refresh_of(&held)).await;
+        let away = world.refresh(&held).await;
         assert!(
             matches!(away, Err(TokenError::Session(_))),
             "{verb:?}, {fault:?}"
         );
-        held = world.tokens.refresh(refresh_of(&held)).await.unwrap();
+        held = world.refresh(&held).await.unwrap();
     }
     for fault in [Fault::AnswerLost, Fault::CallLost] {
         world.store.fail(Verb::Apply, fault);
-        held = world.tokens.refresh(refresh_of(&held)).await.unwrap();
+        held = world.refresh(&held).await.unwrap();
     }
 }
 
@@ -167,11 +167,11 @@ async fn a_token_ahead_of_the_record_is_taken() {
     let id = session.id().await.unwrap().unwrap();
     let before = world.store.inner.clone();
     let record = session.record().await.unwrap().unwrap();
-    let second = world.tokens.refresh(refresh_of(&first)).await.unwrap();
-    let third = world.tokens.refresh(refresh_of(&second)).await.unwrap();
+    let second = world.refresh(&first).await.unwrap();
+    let third = world.refresh(&second).await.unwrap();
     put_back(&before, id, &record).await;
-    let fourth = world.tokens.refresh(refresh_of(&third)).await.unwrap();
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&second)).await));
+    let fourth = world.refresh(&third).await.unwrap();
+    assert!(is_refused(&world.refresh(&second).await));
     assert_ne!(fourth.refresh_token, third.refresh_token);
 }
 
@@ -216,13 +216,13 @@ async fn refreshing_keeps_a_session_in_use_until_its_deadline() {
     let mut held = world.sign_in().await;
     for _ in 0..3 {
         world.pass(29 * 86_400);
-        held = world.tokens.refresh(refresh_of(&held)).await.unwrap();
+        held = world.refresh(&held).await.unwrap();
     }
     world.pass(3 * 86_400);
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&held)).await));
+    assert!(is_refused(&world.refresh(&held).await));
     let idle = world.sign_in().await;
     world.pass(30 * 86_400);
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&idle)).await));
+    assert!(is_refused(&world.refresh(&idle).await));
 }
 
 /// Case 14.
@@ -238,11 +238,9 @@ async fn a_session_stays_where_it_is_while_its_store_is_drained() {
     let sessions = session_core::Sessions::builder(both)
         .clock(world.clock.clone())
         .build();
-    let tokens = Tokens::builder(sessions, ISSUER, secret(SECRET))
-        .build()
-        .unwrap();
+    let tokens = tokens_of(sessions);
     let second = tokens.refresh(refresh_of(&first)).await.unwrap();
-    assert!(world.tokens.refresh(refresh_of(&second)).await.is_ok());
+    assert!(world.refresh(&second).await.is_ok());
 }
 
 /// Case 15: a client that has not come back may have its tokens, or its response was lost.
@@ -276,7 +274,7 @@ async fn a_silent_client_is_listed_and_is_evicted_first_only_to_prevent_a_lockou
 async fn a_second_sign_in_whose_response_is_lost_leaves_the_earlier_tokens_valid() {
     let world = World::new();
     let (first, sessions) = (world.sign_in().await, world.tokens.sessions());
-    let session = sessions.open(world.tokens.read(&first.access_token).unwrap().1);
+    let session = request(&world.tokens, &first);
     let ticket = sessions.begin_sign_in("alice").await.unwrap();
     session.sign_in(SignIn::new(ticket)).await.unwrap();
     world.tokens.issue(&session).await.unwrap();
@@ -298,16 +296,14 @@ async fn a_token_of_one_kind_is_not_taken_for_the_other() {
 async fn a_phone_that_changes_its_password_gets_a_new_session() {
     let world = World::new();
     let first = world.sign_in().await;
-    let (_, presented) = world.tokens.read(&first.access_token).unwrap();
     let sessions = world.tokens.sessions();
-    let session = sessions.open(presented);
+    let session = request(&world.tokens, &first);
     session.sign_out_everywhere().await.unwrap();
-    let alice = Subject::new("alice").unwrap();
-    let ticket = sessions.begin_sign_in(&alice).await.unwrap();
+    let ticket = sessions.begin_sign_in("alice").await.unwrap();
     session.sign_in(SignIn::new(ticket)).await.unwrap();
     let second = world.tokens.issue(&session).await.unwrap();
     session.commit(HandlerOutcome::Answered).await;
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&first)).await));
+    assert!(is_refused(&world.refresh(&first).await));
     assert_eq!(
         world.who(&second.access_token).await.as_deref(),
         Some("alice")
@@ -318,8 +314,8 @@ async fn a_phone_that_changes_its_password_gets_a_new_session() {
 async fn without_a_window_a_token_is_valid_for_one_use() {
     let world = World::with(|tokens| tokens.window(Duration::ZERO));
     let first = world.sign_in().await;
-    assert!(world.tokens.refresh(refresh_of(&first)).await.is_ok());
-    assert!(is_refused(&world.tokens.refresh(refresh_of(&first)).await));
+    assert!(world.refresh(&first).await.is_ok());
+    assert!(is_refused(&world.refresh(&first).await));
 }
 
 /// SECURITY 80; case 11: two stores that hold the same session stand for the sides of a split.
@@ -343,8 +339,7 @@ async fn both_sides_of_a_split_give_the_same_successor() {
         let admitted = store.sign_in(&ticket, id, &record, None).await.unwrap();
         assert!(matches!(admitted, SignInOutcome::Admitted { .. }));
         let sessions = session_core::Sessions::new(store);
-        let tokens = Tokens::builder(sessions, ISSUER, secret(SECRET)).build();
-        sides.push(tokens.unwrap());
+        sides.push(tokens_of(sessions));
     }
     let token = SessionToken {
         id: id.unwrap(),
@@ -371,8 +366,7 @@ async fn both_sides_of_a_split_give_the_same_successor() {
 async fn an_access_token_gets_no_new_tokens() {
     let world = World::new();
     let phone = world.sign_in().await;
-    let (_, presented) = world.tokens.read(&phone.access_token).unwrap();
-    let session = world.tokens.sessions().open(presented);
+    let session = request(&world.tokens, &phone);
     let billing = Tokens::builder(world.tokens.sessions().clone(), ISSUER, secret(SECRET));
     let billing = billing.audience("billing").build().unwrap();
     for refused in [

@@ -9,9 +9,9 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::{
-    Clock, Event, EventKind, ManualClock, SessionHandle, Sessions, SignIn, Subject, Timeouts,
+    Clock, Event, EventKind, ManualClock, SessionHandle, Sessions, SignIn, Timeouts,
 };
-use session_token::{Secret, TokenResponse, Tokens, TokensBuilder};
+use session_token::{Secret, TokenError, TokenResponse, Tokens, TokensBuilder};
 use sha2::Sha256;
 use store_memory::MemoryStore;
 use test_intercept::{Intercept, Script};
@@ -73,14 +73,17 @@ impl World {
 
     pub(crate) async fn signed_in(&self) -> SessionHandle {
         let session = self.tokens.sessions().open(Presented::nothing());
-        let alice = Subject::new("alice").unwrap();
-        let ticket = self.tokens.sessions().begin_sign_in(&alice).await.unwrap();
+        let ticket = self.tokens.sessions().begin_sign_in("alice").await.unwrap();
         let phone = Timeouts::new(Duration::from_secs(90 * 86_400));
         let phone = phone.with_idle(Duration::from_secs(30 * 86_400));
         session.insert("role", &"editor").await.unwrap();
         let sign_in = SignIn::new(ticket).timeouts(phone);
         session.sign_in(sign_in).await.unwrap();
         session
+    }
+
+    pub(crate) async fn refresh(&self, held: &TokenResponse) -> Result<TokenResponse, TokenError> {
+        self.tokens.refresh(refresh_of(held)).await
     }
 
     /// Reads the subject of a request with this access token.
@@ -113,6 +116,23 @@ pub(crate) fn secret(text: &str) -> Secret {
 
 pub(crate) fn refresh_of(response: &TokenResponse) -> &str {
     response.refresh_token.as_deref().unwrap()
+}
+
+pub(crate) fn refresh_form(response: &TokenResponse) -> String {
+    let token = refresh_of(response);
+    format!("grant_type=refresh_token&refresh_token={token}")
+}
+
+/// The application's tokens, on other sessions.
+pub(crate) fn tokens_of(sessions: Sessions) -> Tokens {
+    let builder = Tokens::builder(sessions, ISSUER, secret(SECRET));
+    builder.build().unwrap()
+}
+
+/// A request with this access token.
+pub(crate) fn request(tokens: &Tokens, issued: &TokenResponse) -> SessionHandle {
+    let (_, presented) = tokens.read(&issued.access_token).unwrap();
+    tokens.sessions().open(presented)
 }
 
 /// A token under the application's secret, whatever it says.

@@ -8,7 +8,7 @@ use session_token::{InvalidTokens, TokenError, TokenResponse, Tokens, TokensBuil
 use store_memory::MemoryStore;
 use test_example::{Db, User};
 
-use crate::support::{ISSUER, SECRET, refresh_of, secret};
+use crate::support::{ISSUER, SECRET, refresh_form, refresh_of, request, secret};
 
 fn builder(db: &Db, clock: &ManualClock) -> TokensBuilder {
     let store = MemoryStore::builder().clock(clock.clone()).build();
@@ -89,10 +89,7 @@ async fn a_ban_or_a_new_password_voids_tokens_of_both_kinds() {
 async fn a_database_that_is_down_does_not_spend_the_refresh_token() {
     let (tokens, db, _) = set_up();
     let issued = sign_in(&tokens).await.unwrap();
-    let form = format!(
-        "grant_type=refresh_token&refresh_token={}",
-        refresh_of(&issued)
-    );
+    let form = refresh_form(&issued);
     db.set_down(true);
     assert_eq!(tokens.answer_refresh(form.as_bytes()).await.status, 503);
     db.set_down(false);
@@ -103,8 +100,7 @@ async fn a_database_that_is_down_does_not_spend_the_refresh_token() {
 async fn a_phone_keeps_its_tokens_when_it_changes_the_password_and_cannot_confirm_with_them() {
     let (tokens, db, _) = set_up();
     let issued = sign_in(&tokens).await.unwrap();
-    let (_, presented) = tokens.read(&issued.access_token).unwrap();
-    let session = tokens.sessions().open(presented);
+    let session = request(&tokens, &issued);
     let confirmed = session.confirm(&User::new("alice"), "otp").await;
     assert!(matches!(confirmed, Err(SessionError::NoCookie)));
     let save = db.set_password_hash("alice", "new");
@@ -147,8 +143,7 @@ async fn a_token_has_only_the_confirmations_from_before_it_was_issued() {
     let (browser, user) = (tokens.new_session(), User::new("alice"));
     browser.sign_in_as(&user).await.unwrap();
     let factors = async |response: &TokenResponse| {
-        let (_, presented) = tokens.read(&response.access_token).unwrap();
-        let identity = tokens.sessions().open(presented).identity().await;
+        let identity = request(&tokens, response).identity().await;
         Vec::from_iter(identity.unwrap().unwrap().factors.into_keys())
     };
     let before = tokens.issue(&browser).await.unwrap();
