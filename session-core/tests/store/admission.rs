@@ -109,17 +109,8 @@ fn scenario() -> impl Strategy<Value = Scenario> {
     let limited = option::weighted(0.9, (1..5_usize, any::<bool>()));
     (vec(one, 0..8), option::weighted(0.3, 0..9_usize), limited).prop_map(
         |(sessions, predecessor, limited)| {
-            let ours = ticket().next_attempt().next_attempt();
-            let earlier: [Ticket; 3] = {
-                let first = Ticket::clone(&ours);
-                // Earlier attempts under the same ticket.
-                let json = |attempt: u32| {
-                    let mut text = serde_json::to_value(&first).unwrap();
-                    text["attempt"] = attempt.into();
-                    serde_json::from_value(text).unwrap()
-                };
-                [json(1), json(2), json(3)]
-            };
+            let first = ticket();
+            let ours = first.next_attempt().next_attempt();
             // In the order of their sign-ins: a session replaces one that was there before it.
             let mut sessions = sessions;
             sessions.sort_by_key(|(at, ..)| *at);
@@ -129,15 +120,15 @@ fn scenario() -> impl Strategy<Value = Scenario> {
                     .enumerate()
                     .map(|(number, (at, presented, before, by))| {
                         let theirs = match by {
-                            0 => earlier[0].clone(),
-                            1 => earlier[2].clone(),
+                            0 => first.clone(),
+                            1 => ours.clone(),
                             _ => ticket(),
                         };
                         let before = before.filter(|before| *before < number).map(id);
                         (id(number), session(&theirs, at, presented, before))
                     });
             Scenario {
-                ticket: ours,
+                ticket: ours.clone(),
                 predecessor: predecessor.map(id),
                 live: live.collect(),
                 limit: limited.and_then(|(max, refuse)| {

@@ -252,7 +252,7 @@ async fn a_transaction_follows_a_single_statement_only_if_that_was_refused() {
 async fn the_number_of_sessions_is_exact_if_they_are_few_and_otherwise_estimated() {
     let (store, _) = store();
     assert_eq!(store.estimate(0..=u16::MAX).await.unwrap(), Some(0));
-    let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
+    let record = new_record();
     // Spread as evenly as random ids are on average, and created in an order that is spread, too.
     let id = |number: u128| SessionId::from_bytes((number.reverse_bits() | 1).to_be_bytes());
     for (numbers, expected) in [(0..450, 450..=450), (450..1024, 1014..=1034)] {
@@ -416,8 +416,7 @@ async fn a_row_that_the_database_refuses_fails_alone() {
     let create = async |number: usize| {
         let length = if number == 5 { LARGEST } else { 10 };
         let text = JsonText::encode(&"x".repeat(length)).unwrap();
-        let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
-            .with_entries([(EntryName::new("cart").unwrap(), text)]);
+        let record = new_record().with_entries([(EntryName::new("cart").unwrap(), text)]);
         let id = SessionId::generate(Shard::new(7));
         store.create(id, &record).await
     };

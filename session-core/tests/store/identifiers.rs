@@ -2,13 +2,13 @@
 
 use std::collections::HashSet;
 
-use session_core::adapter::{HandlerOutcome, Presented, SessionToken};
+use session_core::adapter::{HandlerOutcome, SessionToken};
 use session_core::store::record::{SecretHash, SessionSecret};
 use session_core::store::{NewRecord, Scan, SessionId, SessionStore, Shard, Sharding, Subject};
-use session_core::{Sessions, SignIn, Timeouts, TokenFormat};
+use session_core::{Sessions, Timeouts, TokenFormat};
 use store_memory::MemoryStore;
 
-fn token() -> SessionToken {
+pub(crate) fn token() -> SessionToken {
     let id = SessionId::generate(Shard::random());
     SessionToken {
         id,
@@ -96,12 +96,7 @@ async fn a_million_ids_made_by_64_tasks_are_unique_and_look_random() {
 async fn stored_data_contains_no_usable_token() {
     let store = MemoryStore::new();
     let sessions = Sessions::new(store.clone());
-    let session = sessions.open(Presented::nothing());
-    let ticket = sessions
-        .begin_sign_in(&Subject::new("alice").unwrap())
-        .await
-        .unwrap();
-    session.sign_in(SignIn::new(ticket)).await.unwrap();
+    let session = test_example::sign_in(&sessions, "alice").await.unwrap();
     let commit = session.commit(HandlerOutcome::Answered).await;
     let session_core::adapter::CookieAction::Set { token, .. } = commit.cookie else {
         panic!("no cookie")

@@ -4,10 +4,11 @@ use proptest::collection::vec;
 use proptest::prelude::{ProptestConfig, Strategy, any};
 use proptest::sample::{Index, select};
 use proptest::{prop_assert, prop_assert_eq, prop_oneof, proptest};
-use session_core::adapter::SessionToken;
-use session_core::store::record::{EntryName, SessionSecret};
-use session_core::store::{InvalidName, SessionId, Shard, Subject};
+use session_core::store::record::EntryName;
+use session_core::store::{InvalidName, SessionId, Subject};
 use session_core::{JsonText, TokenFormat};
+
+use crate::identifiers::token;
 
 const PLAIN: usize = 54;
 const WITH_MAC: usize = 64;
@@ -17,13 +18,6 @@ fn formats() -> [(TokenFormat, usize); 2] {
         (TokenFormat::default(), PLAIN),
         (TokenFormat::with_mac(&[7; 32]), WITH_MAC),
     ]
-}
-
-fn token() -> SessionToken {
-    SessionToken {
-        id: SessionId::generate(Shard::random()),
-        secret: SessionSecret::generate(),
-    }
 }
 
 /// Bytes of a cookie that look like a token, or do not.

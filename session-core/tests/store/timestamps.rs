@@ -28,10 +28,6 @@ fn duration() -> impl Strategy<Value = Duration> {
     ]
 }
 
-fn whole_millis(duration: Duration) -> u128 {
-    duration.as_millis()
-}
-
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2048))]
 
@@ -41,9 +37,9 @@ proptest! {
         let instant = Timestamp::from_millis(millis);
         let exact = u128::from(millis.min(LAST));
         prop_assert_eq!(u128::from(instant.as_millis()), exact);
-        let sum = (exact + whole_millis(duration)).min(u128::from(LAST));
+        let sum = (exact + duration.as_millis()).min(u128::from(LAST));
         prop_assert_eq!(u128::from((instant + duration).as_millis()), sum);
-        let difference = exact.saturating_sub(whole_millis(duration));
+        let difference = exact.saturating_sub(duration.as_millis());
         prop_assert_eq!(u128::from((instant - duration).as_millis()), difference);
     }
 
@@ -67,9 +63,7 @@ proptest! {
     /// its life and not a millisecond longer.
     #[test]
     fn a_ticket_is_good_for_its_life(at in 0..LAST, life in 1..1_000_000_000_u64) {
-        let subject = Subject::new("alice").map_err(|error| {
-            proptest::test_runner::TestCaseError::fail(error.to_string())
-        })?;
+        let subject = Subject::new("alice").unwrap();
         let issued = Timestamp::from_millis(at);
         let ticket = Ticket::new(subject, Fence::default(), issued);
         let life = Duration::from_millis(life);

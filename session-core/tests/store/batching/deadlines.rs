@@ -1,26 +1,24 @@
 //! Bounds on waiting: in number, in bytes and in time.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::poll_immediate;
 use session_core::store::batch::Batching;
-use session_core::store::wait::Deadline;
 use session_core::store::{Applied, ErrorKind};
 
-use super::{Server, TIMEOUT, begin, call, operation, over, poisoned, settle};
+use super::{
+    Server, TIMEOUT, begin, begin_within, call, one_in_flight, operation, over, poisoned, settle,
+};
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_refuses_a_call_at_once() {
     let few = Batching {
-        in_flight: 1,
         waiting_operations: 10,
-        ..Batching::default()
+        ..one_in_flight()
     };
     let small = Batching {
-        in_flight: 1,
         waiting_bytes: 10,
-        ..Batching::default()
+        ..one_in_flight()
     };
     for bounds in [few, small] {
         let (server, calls) = over(Server::closed(), bounds);
@@ -49,17 +47,9 @@ async fn a_full_queue_refuses_a_call_at_once() {
 
 #[tokio::test(start_paused = true)]
 async fn each_caller_has_its_own_deadline() {
-    let bounds = Batching {
-        in_flight: 1,
-        ..Batching::default()
-    };
-    let (server, calls) = over(Server::closed(), bounds);
+    let (server, calls) = over(Server::closed(), one_in_flight());
     let mut begun = begin(&calls, [operation(0)]).await;
-    let spawn = |number, limit| {
-        let calls = Arc::clone(&calls);
-        let deadline = Deadline::after(Duration::from_secs(limit));
-        tokio::spawn(async move { calls.call(operation(number), deadline).await })
-    };
+    let spawn = |number, seconds| begin_within(&calls, operation(number), seconds);
     let sent = [spawn(1, 1), spawn(2, 4)];
     settle().await;
     let waiting = [spawn(3, 1), spawn(4, 4)];
@@ -88,11 +78,7 @@ async fn an_abandoned_operation_is_not_retried() {
     };
     let (server, calls) = over(server, Batching::default());
     let lone = begin(&calls, [operation(0)]).await;
-    let spawn = |operation, limit| {
-        let calls = Arc::clone(&calls);
-        let deadline = Deadline::after(Duration::from_secs(limit));
-        tokio::spawn(async move { calls.call(operation, deadline).await })
-    };
+    let spawn = |operation, seconds| begin_within(&calls, operation, seconds);
     let short = spawn(operation(1), 1);
     let gone = spawn(operation(2), 9);
     let guilty = spawn(poisoned(3), 9);
@@ -127,17 +113,9 @@ async fn a_call_that_arrives_while_others_wait_for_a_connection_keeps_its_own_de
         connect_delay: Duration::from_secs(4),
         ..Server::open()
     };
-    let bounds = Batching {
-        in_flight: 1,
-        ..Batching::default()
-    };
-    let (server, calls) = over(server, bounds);
+    let (server, calls) = over(server, one_in_flight());
     let lone = begin(&calls, [operation(0)]).await;
-    let spawn = |number, limit| {
-        let calls = Arc::clone(&calls);
-        let deadline = Deadline::after(Duration::from_secs(limit));
-        tokio::spawn(async move { calls.call(operation(number), deadline).await })
-    };
+    let spawn = |number, seconds| begin_within(&calls, operation(number), seconds);
     let early = spawn(1, 3);
     tokio::time::sleep(Duration::from_secs(2)).await;
     let late = spawn(2, 9);

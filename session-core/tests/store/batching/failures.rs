@@ -7,7 +7,7 @@ use futures_util::future::{join, poll_immediate};
 use session_core::store::Applied;
 use session_core::store::batch::Batching;
 
-use super::{Fault, Server, begin, call, operation, over, poisoned, settle};
+use super::{Fault, Server, begin, call, one_in_flight, operation, over, poisoned, settle};
 
 #[tokio::test(start_paused = true)]
 async fn a_poisoned_operation_among_64_fails_alone() {
@@ -130,15 +130,11 @@ fn a_runtime_that_ends_before_its_task_has_run_leaves_the_batcher_usable() {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         builder.enable_time().start_paused(true).build().unwrap()
     };
-    let bounds = Batching {
-        in_flight: 1,
-        ..Batching::default()
-    };
     let server = Server {
         takes: Duration::from_millis(1),
         ..Server::open()
     };
-    let (_, calls) = over(server, bounds);
+    let (_, calls) = over(server, one_in_flight());
     let both = || join(call(&calls, operation(0)), call(&calls, operation(1)));
     runtime().block_on(async { assert!(both().now_or_never().is_none()) });
 

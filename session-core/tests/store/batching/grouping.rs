@@ -8,7 +8,7 @@ use futures_util::future::{join_all, poll_immediate};
 use session_core::store::SessionId;
 use session_core::store::batch::Batching;
 
-use super::{Operation, Server, begin, call, operation, over, settle};
+use super::{Operation, Server, begin, call, one_in_flight, operation, over, settle};
 #[tokio::test(start_paused = true)]
 async fn an_idle_store_sends_at_once_on_the_callers_own_task() {
     let (server, calls) = over(Server::closed(), Batching::default());
@@ -24,11 +24,7 @@ async fn an_idle_store_sends_at_once_on_the_callers_own_task() {
 
 #[tokio::test(start_paused = true)]
 async fn what_arrives_while_others_are_under_way_is_sent_together() {
-    let bounds = Batching {
-        in_flight: 1,
-        ..Batching::default()
-    };
-    let (server, calls) = over(Server::closed(), bounds);
+    let (server, calls) = over(Server::closed(), one_in_flight());
     let begun = begin(&calls, (0..100).map(operation)).await;
     server.gate.add_permits(3);
     for (number, answer) in begun.into_iter().enumerate() {
@@ -40,15 +36,11 @@ async fn what_arrives_while_others_are_under_way_is_sent_together() {
 
 #[tokio::test(start_paused = true)]
 async fn callers_that_call_again_share_the_next_batch() {
-    let bounds = Batching {
-        in_flight: 1,
-        ..Batching::default()
-    };
     let server = Server {
         takes: Duration::from_millis(1),
         ..Server::open()
     };
-    let (server, calls) = over(server, bounds);
+    let (server, calls) = over(server, one_in_flight());
     let callers = (0..32).map(|caller| {
         let calls = Arc::clone(&calls);
         tokio::spawn(async move {
@@ -85,9 +77,8 @@ async fn no_more_batches_are_in_flight_than_allowed() {
 #[tokio::test(start_paused = true)]
 async fn a_batch_is_bounded_in_bytes_and_what_is_larger_goes_alone() {
     let bounds = Batching {
-        in_flight: 1,
         batch_bytes: 10,
-        ..Batching::default()
+        ..one_in_flight()
     };
     let (server, calls) = over(Server::closed(), bounds);
     let sized = [1, 4, 4, 4, 99, 1, 1].into_iter().enumerate();
@@ -106,11 +97,7 @@ async fn a_batch_is_bounded_in_bytes_and_what_is_larger_goes_alone() {
 
 #[tokio::test(start_paused = true)]
 async fn operations_on_one_session_never_share_a_batch() {
-    let bounds = Batching {
-        in_flight: 1,
-        ..Batching::default()
-    };
-    let (server, calls) = over(Server::closed(), bounds);
+    let (server, calls) = over(Server::closed(), one_in_flight());
     let on = |number, session: Option<u8>| Operation {
         session: session.map(|byte| SessionId::from_bytes([byte; 16])),
         ..operation(number)

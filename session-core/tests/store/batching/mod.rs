@@ -192,6 +192,14 @@ impl BatchSender for To {
 }
 
 type Calls = Batcher<To>;
+type Begun = tokio::task::JoinHandle<Result<usize, StoreError>>;
+
+fn one_in_flight() -> Batching {
+    Batching {
+        in_flight: 1,
+        ..Batching::default()
+    }
+}
 
 fn over(server: Server, bounds: Batching) -> (Arc<Server>, Arc<Calls>) {
     let server = Arc::new(server);
@@ -204,10 +212,7 @@ async fn call(calls: &Calls, operation: Operation) -> Result<usize, StoreError> 
 }
 
 /// Begins calls in order, each on its own task.
-async fn begin(
-    calls: &Arc<Calls>,
-    operations: impl IntoIterator<Item = Operation>,
-) -> Vec<tokio::task::JoinHandle<Result<usize, StoreError>>> {
+async fn begin(calls: &Arc<Calls>, operations: impl IntoIterator<Item = Operation>) -> Vec<Begun> {
     let mut begun = Vec::new();
     for operation in operations {
         let calls = Arc::clone(calls);
@@ -215,6 +220,13 @@ async fn begin(
     }
     settle().await;
     begun
+}
+
+/// Begins a call with a deadline of its own.
+fn begin_within(calls: &Arc<Calls>, operation: Operation, seconds: u64) -> Begun {
+    let calls = Arc::clone(calls);
+    let deadline = Deadline::after(Duration::from_secs(seconds));
+    tokio::spawn(async move { calls.call(operation, deadline).await })
 }
 
 /// Lets every task go as far as it can.

@@ -17,10 +17,13 @@ fn digits(len: usize) -> session_core::JsonText {
     json(&"7".repeat(len))
 }
 
-fn record(entries: &[(&str, usize)]) -> Record {
+fn new(entries: &[(&str, usize)]) -> NewRecord {
     let entries = entries.iter().map(|(key, len)| (name(key), digits(*len)));
-    let new = NewRecord::new(secret(0), Timeouts::default()).with_entries(entries);
-    new.begin(None, at(START))
+    NewRecord::new(secret(0), Timeouts::default()).with_entries(entries)
+}
+
+fn record(entries: &[(&str, usize)]) -> Record {
+    new(entries).begin(None, at(START))
 }
 
 fn refused(record: &Record, change: &Change) -> Option<Size> {
@@ -63,10 +66,6 @@ fn a_bound_holds_to_the_byte() {
 
 #[test]
 fn a_new_record_is_held_to_the_same_bounds() {
-    let new = |entries: &[(&str, usize)]| {
-        let entries = entries.iter().map(|(key, len)| (name(key), digits(*len)));
-        NewRecord::new(secret(0), Timeouts::default()).with_entries(entries)
-    };
     let reason = |record: NewRecord| record.check(&SMALL).err().map(|reason| reason.what);
     assert_eq!(reason(new(&[("a", 9), ("b", 9), ("c", 9)])), None);
     assert_eq!(

@@ -178,11 +178,7 @@ pub(crate) fn life(steps: Range<usize>) -> impl Strategy<Value = (Record, Timest
                 ])
                 .with_predecessor(predecessor.map(SessionId::from_bytes));
             let mut now = at(START);
-            let mut record = if is_user {
-                new.begin(Some(&ticket), now)
-            } else {
-                new.begin(None, now)
-            };
+            let mut record = new.begin(is_user.then_some(&ticket), now);
             for (number, step) in (1..).zip(&steps) {
                 let change = step.change(&record, number);
                 let then = now + millis(step.later);
