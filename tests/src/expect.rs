@@ -80,6 +80,8 @@ pub(crate) trait ExpectApplication {
     fn applied(self) -> Record;
     /// The records before and after the change.
     fn step(self) -> (Record, Record);
+    /// The record after the change, or `None` after a conflict.
+    fn if_applied(self) -> Option<Record>;
     fn absent(self);
     fn conflict(self);
 }
@@ -88,6 +90,14 @@ impl ExpectApplication for Result<ApplyOutcome, StoreError> {
     #[track_caller]
     fn applied(self) -> Record {
         self.step().1
+    }
+
+    #[track_caller]
+    fn if_applied(self) -> Option<Record> {
+        match self {
+            Ok(ApplyOutcome::Conflict) => None,
+            other => Some(other.applied()),
+        }
     }
 
     #[track_caller]

@@ -1,14 +1,13 @@
 //! Sample sessions and changes for the cases.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
 use session_core::store::record::{EntryName, Renewal, SecretHash};
 use session_core::store::{
-    Change, Freshness, LoadOutcome, NewRecord, Record, Remember, SessionId, SessionStore,
-    SignInLimit, SignInOutcome, StoreError, Subject, Ticket,
+    ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord, Record, Remember,
+    SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError, Subject, Ticket,
 };
 use session_core::{JsonText, Timeouts};
 use tokio::sync::Barrier;
@@ -45,12 +44,20 @@ impl Context {
 
     /// A new session of `subject` with these limits in time.
     pub(crate) async fn user_for(&self, subject: &Subject, timeouts: Timeouts) -> Session {
-        let (id, secret) = (self.id_of(subject), fresh_secret());
+        let secret = fresh_secret();
         let new = NewRecord::new(secret, timeouts);
-        let ticket = self.ticket(subject).await;
-        let admission = self.store().sign_in(&ticket, id, &new, None).await;
+        let (id, admission) = try_sign_in(self.store(), subject, &new, None).await;
         let record = admission.admitted_alone();
         Session { id, secret, record }
+    }
+
+    /// The ids of so many new sessions of `subject`.
+    pub(crate) async fn users(&self, subject: &Subject, count: usize) -> Vec<SessionId> {
+        let mut ids = Vec::new();
+        for _ in 0..count {
+            ids.push(self.user(subject).await.id);
+        }
+        ids
     }
 
     /// One session of a subject of its own.
@@ -66,6 +73,23 @@ impl Context {
 
     pub(crate) async fn load(&self, id: SessionId) -> Result<LoadOutcome, StoreError> {
         self.store().load(id, Freshness::Source).await
+    }
+
+    pub(crate) async fn create(
+        &self,
+        id: SessionId,
+        new: &NewRecord,
+    ) -> Result<CreateOutcome, StoreError> {
+        self.store().create(id, new).await
+    }
+
+    pub(crate) async fn apply(
+        &self,
+        id: SessionId,
+        change: &Change,
+        seen: Option<&Record>,
+    ) -> Result<ApplyOutcome, StoreError> {
+        self.store().apply(id, change, seen).await
     }
 
     /// A try to sign in with a new session of default limits.
@@ -93,6 +117,25 @@ impl Context {
     pub(crate) async fn listed(&self, subject: &Subject) -> Vec<SessionId> {
         listed(&**self.store(), subject).await
     }
+}
+
+/// A try to sign in with a new ticket and a new id.
+pub(crate) async fn try_sign_in(
+    store: &dyn SessionStore,
+    subject: &Subject,
+    new: &NewRecord,
+    limit: Option<SignInLimit>,
+) -> (SessionId, Result<SignInOutcome, StoreError>) {
+    let id = SessionId::generate(store.facts().sharding.shard_of(subject));
+    let ticket = store.ticket(subject).await.unwrap();
+    (id, store.sign_in(&ticket, id, new, limit).await)
+}
+
+/// A new session of `subject` in `store`, for which none ends.
+pub(crate) async fn user_of(store: &dyn SessionStore, subject: &Subject) -> SessionId {
+    let (id, admission) = try_sign_in(store, subject, &new_record(), None).await;
+    admission.admitted_alone();
+    id
 }
 
 /// The ids that `store` lists for `subject`, in order.

@@ -44,7 +44,7 @@ async fn clause_04_apply_never_inserts(given: Context) {
     for change in every_kind(&session) {
         let id = fresh_id();
         for seen in [None, Some(&session.record)] {
-            given.store().apply(id, &change, seen).await.absent();
+            given.apply(id, &change, seen).await.absent();
             given.load(id).await.absent();
         }
     }
@@ -53,7 +53,7 @@ async fn clause_04_apply_never_inserts(given: Context) {
 async fn stays_dead(given: &Context, session: &Session) {
     for change in every_kind(session) {
         for seen in [None, Some(&session.record)] {
-            let late = given.store().apply(session.id, &change, seen).await;
+            let late = given.apply(session.id, &change, seen).await;
             late.absent();
             given.load(session.id).await.dead();
         }

@@ -86,22 +86,14 @@ async fn clause_06_a_change_of_many_parts_is_applied_whole(given: Context) {
 async fn clause_06_a_conflict_changes_nothing(given: Context) {
     let session = full_session(&given).await;
     let guarded = of_every_part(&session, fresh_secret()).guarded_by(Default::default());
-    given
-        .store()
-        .apply(session.id, &guarded, None)
-        .await
-        .conflict();
+    given.apply(session.id, &guarded, None).await.conflict();
     assert_eq!(given.load(session.id).await.live(), session.record);
     let unknown = Session {
         secret: fresh_secret(),
         ..session.clone()
     };
     let renewal = of_every_part(&unknown, fresh_secret());
-    given
-        .store()
-        .apply(session.id, &renewal, None)
-        .await
-        .conflict();
+    given.apply(session.id, &renewal, None).await.conflict();
     assert_eq!(given.load(session.id).await.live(), session.record);
 }
 
@@ -112,7 +104,7 @@ async fn clause_06_a_touch_with_a_revoked_secret_changes_nothing(given: Context)
     given.advance(mins(1));
     let late = touch().presenting(secret);
     for seen in [Some(&record), Some(&renewed), None] {
-        given.store().apply(id, &late, seen).await.absent();
+        given.apply(id, &late, seen).await.absent();
         assert_eq!(given.load(id).await.live(), renewed);
     }
 }
@@ -122,7 +114,7 @@ async fn clause_06_a_change_too_large_changes_nothing(given: Context) {
     let over = json_of(given.store().facts().bounds.value_bytes + 1);
     let change = of_every_part(&session, fresh_secret()).set(name("over"), over);
     for seen in [None, Some(&session.record)] {
-        let refused = given.store().apply(session.id, &change, seen).await;
+        let refused = given.apply(session.id, &change, seen).await;
         refused.refused(ErrorKind::TooLarge);
         assert_eq!(given.load(session.id).await.live(), session.record);
     }
@@ -177,7 +169,7 @@ async fn clause_06_a_dropped_change_is_applied_whole_or_not_at_all(given: Contex
     let id = given.visitor().await.id;
     for round in 0..60 {
         let change = everywhere(round);
-        dropped_after(round % 6, given.store().apply(id, &change, None)).await;
+        dropped_after(round % 6, given.apply(id, &change, None)).await;
         is_whole(&given.load(id).await.live());
     }
     given.change(id, everywhere(1000)).await;
@@ -189,7 +181,7 @@ async fn clause_06_a_dropped_create_is_made_whole_or_not_at_all(given: Context) 
         let id = crate::context::fresh_id();
         let entries = (0..8).map(|at| (name(format!("entry-{at}")), json("1")));
         let new = new_record().with_entries(entries);
-        dropped_after(round % 6, given.store().create(id, &new)).await;
+        dropped_after(round % 6, given.create(id, &new)).await;
         if let session_core::store::LoadOutcome::Live(record) = given.load(id).await.unwrap() {
             assert_eq!(record.entries().count(), 8);
             assert_eq!(record.revision(), new.revision());
@@ -244,10 +236,7 @@ async fn clause_06_a_dropped_revoke_ends_all_or_none(given: Context) {
     for round in 0..12 {
         let subject = fresh_subject();
         let ticket = given.ticket(&subject).await;
-        let mut ids = Vec::new();
-        for _ in 0..4 {
-            ids.push(given.user(&subject).await.id);
-        }
+        let mut ids = given.users(&subject, 4).await;
         dropped_after(round % 6, given.store().revoke(&subject, None)).await;
         // The fence and the ends are one step: an older ticket is refused exactly if all have
         // ended, and what it made before that ends with them.

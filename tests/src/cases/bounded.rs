@@ -1,14 +1,13 @@
 //! A store that holds a stated number of sessions: it refuses, and never drops one.
 
-use std::num::NonZeroUsize;
+use session_core::Timeouts;
+use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SharedStore};
 
-use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SharedStore, SignInLimit};
-use session_core::{LimitPolicy, Timeouts};
-
+use super::limit::end_oldest;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded, ExpectRefusal};
-use crate::sample::{json, mins, name, new_record, touch};
+use crate::sample::{json, mins, name, new_record, touch, try_sign_in, user_of};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -30,21 +29,19 @@ async fn visitor(store: &SharedStore) -> SessionId {
 }
 
 async fn user(store: &SharedStore) -> SessionId {
-    let (id, admission) = try_user(store).await;
-    admission.admitted_alone();
-    id
+    user_of(store, &fresh_subject()).await
 }
 
-async fn try_user(
-    store: &SharedStore,
-) -> (
-    SessionId,
-    Result<session_core::store::SignInOutcome, session_core::StoreError>,
-) {
-    let subject = fresh_subject();
-    let id = SessionId::generate(store.facts().sharding.shard_of(&subject));
-    let ticket = store.ticket(&subject).await.unwrap();
-    (id, store.sign_in(&ticket, id, &new_record(), None).await)
+async fn visitor_is_refused(store: &SharedStore, id: SessionId) {
+    let creation = store.create(id, &new_record()).await;
+    creation.refused(ErrorKind::Full);
+}
+
+/// Returns the id that was refused.
+async fn user_is_refused(store: &SharedStore) -> SessionId {
+    let (id, admission) = try_sign_in(store, &fresh_subject(), &new_record(), None).await;
+    admission.refused(ErrorKind::Full);
+    id
 }
 
 async fn bounded_refuses_visitors_at_80_percent_and_users_at_100(given: Context) {
@@ -54,20 +51,13 @@ async fn bounded_refuses_visitors_at_80_percent_and_users_at_100(given: Context)
         visitor(store).await;
     }
     let id = fresh_id();
-    store
-        .create(id, &new_record())
-        .await
-        .refused(ErrorKind::Full);
+    visitor_is_refused(store, id).await;
     store.load(id, Freshness::Source).await.absent();
     for _ in 0..MAX / 5 {
         user(store).await;
     }
-    store
-        .create(id, &new_record())
-        .await
-        .refused(ErrorKind::Full);
-    let (id, admission) = try_user(store).await;
-    admission.refused(ErrorKind::Full);
+    visitor_is_refused(store, id).await;
+    let id = user_is_refused(store).await;
     store.load(id, Freshness::Source).await.absent();
 }
 
@@ -98,11 +88,8 @@ async fn bounded_drops_no_live_session(given: Context) {
         ids.push(user(store).await);
     }
     for _ in 0..3 * MAX {
-        store
-            .create(fresh_id(), &new_record())
-            .await
-            .refused(ErrorKind::Full);
-        try_user(store).await.1.refused(ErrorKind::Full);
+        visitor_is_refused(store, fresh_id()).await;
+        user_is_refused(store).await;
     }
     for id in ids {
         store.load(id, Freshness::Source).await.live();
@@ -118,7 +105,7 @@ async fn bounded_takes_new_sessions_once_others_have_ended(given: Context) {
         for _ in 0..MAX {
             ids.push(user(store).await);
         }
-        try_user(store).await.1.refused(ErrorKind::Full);
+        user_is_refused(store).await;
         for id in ids {
             assert!(store.delete(id, Remember::Id).await.unwrap());
         }
@@ -136,10 +123,7 @@ async fn bounded_takes_new_sessions_once_others_have_expired(given: Context) {
             let new = session_core::store::NewRecord::new(fresh_secret(), short);
             store.create(fresh_id(), &new).await.created();
         }
-        store
-            .create(fresh_id(), &new_record())
-            .await
-            .refused(ErrorKind::Full);
+        visitor_is_refused(store, fresh_id()).await;
         given.advance(mins(1));
     }
     visitor(store).await;
@@ -149,17 +133,8 @@ async fn bounded_takes_a_sign_in_that_ends_another(given: Context) {
     let opened = given.bounded(MAX).await;
     let store = &opened.handles()[0];
     let subject = fresh_subject();
-    let limit = SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    };
-    let shard = store.facts().sharding.shard_of(&subject);
     let sign_in = async || {
-        let (ticket, id) = (
-            store.ticket(&subject).await.unwrap(),
-            SessionId::generate(shard),
-        );
-        let admission = store.sign_in(&ticket, id, &new_record(), Some(limit)).await;
+        let (id, admission) = try_sign_in(store, &subject, &new_record(), end_oldest(1)).await;
         (id, admission.admitted().1)
     };
     let (first, _) = sign_in().await;

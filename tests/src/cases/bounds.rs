@@ -1,11 +1,10 @@
 //! Clause 14: sizes that are legal everywhere, and bounds.
 
-use std::num::NonZeroUsize;
-
+use session_core::JsonText;
 use session_core::store::record::EntryName;
-use session_core::store::{Change, ErrorKind, SignInLimit};
-use session_core::{JsonText, LimitPolicy};
+use session_core::store::{Change, ErrorKind};
 
+use super::limit::end_oldest;
 use crate::case::Case;
 use crate::context::{Context, fresh_id};
 use crate::expect::{
@@ -63,7 +62,7 @@ async fn is_legal(given: &Context, session_bytes: usize, value_bytes: usize) {
     assert_eq!(total, session_bytes);
     let created = fresh_id();
     let new = new_record().with_entries(entries.clone());
-    given.store().create(created, &new).await.created();
+    given.create(created, &new).await.created();
     let applied = given.visitor().await.id;
     for (entry, value) in entries.clone() {
         given.change(applied, Change::new().set(entry, value)).await;
@@ -97,7 +96,7 @@ async fn clause_14_a_session_at_the_stated_bounds_is_legal(given: Context) {
 
 async fn is_too_large(given: &Context, full: &Session, change: Change) {
     for seen in [None, Some(&full.record)] {
-        let refused = given.store().apply(full.id, &change, seen).await;
+        let refused = given.apply(full.id, &change, seen).await;
         refused.refused(ErrorKind::TooLarge);
         assert!(
             given.load(full.id).await.live() == full.record,
@@ -127,13 +126,9 @@ async fn clause_14_a_value_over_the_bound_changes_nothing(given: Context) {
     }
     let id = fresh_id();
     let new = new_record().with_entries([(name("a"), over)]);
-    given
-        .store()
-        .create(id, &new)
-        .await
-        .refused(ErrorKind::TooLarge);
+    given.create(id, &new).await.refused(ErrorKind::TooLarge);
     given.load(id).await.absent();
-    given.store().create(id, &new_record()).await.created();
+    given.create(id, &new_record()).await.created();
 }
 
 /// SECURITY 43
@@ -150,11 +145,7 @@ async fn clause_14_a_session_over_the_bound_changes_nothing(given: Context) {
     let mut entries = entries_of(bounds.session_bytes, bounds.value_bytes);
     entries.push((name("x"), json("1")));
     let (id, new) = (fresh_id(), new_record().with_entries(entries));
-    given
-        .store()
-        .create(id, &new)
-        .await
-        .refused(ErrorKind::TooLarge);
+    given.create(id, &new).await.refused(ErrorKind::TooLarge);
     given.load(id).await.absent();
 }
 
@@ -171,11 +162,7 @@ async fn clause_14_one_entry_too_many_changes_nothing(given: Context) {
     is_too_large(&given, &full, set("x", "1")).await;
     given.change(full.id, set("n0", "1")).await;
     let (id, new) = (fresh_id(), new_record().with_entries(many(max + 1)));
-    given
-        .store()
-        .create(id, &new)
-        .await
-        .refused(ErrorKind::TooLarge);
+    given.create(id, &new).await.refused(ErrorKind::TooLarge);
     given.load(id).await.absent();
 }
 
@@ -183,20 +170,14 @@ async fn clause_14_a_sign_in_too_large_ends_nothing(given: Context) {
     let (subject, user) = given.some_user().await;
     let over = json_of(given.store().facts().bounds.value_bytes + 1);
     let new = new_record().with_entries([(name("a"), over)]);
-    let limit = SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    };
+    let limit = end_oldest(1);
     let (ticket, id) = (given.ticket(&subject).await, given.id_of(&subject));
-    let refused = given.store().sign_in(&ticket, id, &new, Some(limit)).await;
+    let refused = given.store().sign_in(&ticket, id, &new, limit).await;
     refused.refused(ErrorKind::TooLarge);
     given.load(id).await.absent();
     assert_eq!(given.load(user.id).await.live(), user.record);
     assert_eq!(given.listed(&subject).await, [user.id]);
-    let again = given
-        .store()
-        .sign_in(&ticket, id, &new_record(), Some(limit))
-        .await;
+    let again = given.sign_in(&ticket, id, limit).await;
     assert_eq!(again.admitted().1, [user.id]);
 }
 
@@ -205,8 +186,8 @@ async fn clause_14_what_a_change_removes_makes_room_for_what_it_sets(given: Cont
     let entries = entries_of(bounds.session_bytes, bounds.value_bytes);
     let full = with_entries(&given, entries).await;
     let change = Change::new().remove(name("0000")).set(name("x"), json("1"));
-    given.store().apply(full.id, &change, None).await.applied();
+    given.apply(full.id, &change, None).await.applied();
     let change = Change::new().clear().set(name("y"), json_of(1 << 20));
-    let record = given.store().apply(full.id, &change, None).await.applied();
+    let record = given.apply(full.id, &change, None).await.applied();
     assert_eq!(record.entries().count(), 1);
 }

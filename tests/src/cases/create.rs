@@ -1,12 +1,13 @@
 //! Clause 1: nothing overwrites a record.
 
+use session_core::Timeouts;
 use session_core::store::record::{SecretState, SecretVerdict};
 use session_core::store::{
     Consistency, CreateOutcome, ErrorKind, Freshness, NewRecord, REMEMBERED, Remember, SessionId,
-    Shard, SignInLimit, SignInOutcome, Subject,
+    Shard, SignInOutcome, Subject,
 };
-use session_core::{LimitPolicy, Timeouts};
 
+use super::limit::end_oldest;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded, ExpectRefusal};
@@ -34,7 +35,7 @@ async fn clause_01_create_makes_a_live_anonymous_session(given: Context) {
         .with_idle(mins(7))
         .with_renewal(mins(3));
     let new = NewRecord::new(secret, timeouts).with_entries([(name("cart"), json("[1, 2]"))]);
-    let record = given.store().create(id, &new).await.created();
+    let record = given.create(id, &new).await.created();
 
     assert_eq!(given.load(id).await.live(), record);
     let header = record.header();
@@ -92,11 +93,7 @@ async fn clause_01_create_never_overwrites_a_live_session(given: Context) {
     let visitor = given.visitor().await;
     let (_, user) = given.some_user().await;
     for session in [visitor, user] {
-        given
-            .store()
-            .create(session.id, &new_record())
-            .await
-            .exists();
+        given.create(session.id, &new_record()).await.exists();
         assert_eq!(given.load(session.id).await.live(), session.record);
     }
 }
@@ -108,7 +105,7 @@ async fn clause_01_sign_in_never_overwrites_a_live_session(given: Context) {
     assert_eq!(given.load(user.id).await.live(), user.record);
 
     let taken = given.id_of(&subject);
-    let visitor = given.store().create(taken, &new_record()).await.created();
+    let visitor = given.create(taken, &new_record()).await.created();
     given.sign_in(&ticket, taken, None).await.exists();
     assert_eq!(given.load(taken).await.live(), visitor);
     assert_eq!(given.listed(&subject).await, [user.id]);
@@ -117,13 +114,9 @@ async fn clause_01_sign_in_never_overwrites_a_live_session(given: Context) {
 async fn clause_01_a_sign_in_on_a_taken_id_ends_nothing(given: Context) {
     let (subject, user) = given.some_user().await;
     let taken = given.id_of(&subject);
-    given.store().create(taken, &new_record()).await.created();
-    let limit = SignInLimit {
-        max: std::num::NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    };
+    given.create(taken, &new_record()).await.created();
     let ticket = given.ticket(&subject).await;
-    given.sign_in(&ticket, taken, Some(limit)).await.exists();
+    given.sign_in(&ticket, taken, end_oldest(1)).await.exists();
     assert_eq!(given.load(user.id).await.live(), user.record);
 }
 
@@ -196,14 +189,10 @@ async fn ended_in_every_way(given: &Context, timeouts: Timeouts) -> (Subject, Ve
     store.create(visitor, &new).await.created();
     assert!(store.delete(visitor, Remember::Id).await.unwrap());
     let evicted = given.user_for(&subject, timeouts).await.id;
-    let limit = SignInLimit {
-        max: std::num::NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    };
     let ticket = given.ticket(&subject).await;
     let revoked = given.id_of(&subject);
     let (_, ended) = store
-        .sign_in(&ticket, revoked, &new, Some(limit))
+        .sign_in(&ticket, revoked, &new, end_oldest(1))
         .await
         .admitted();
     assert_eq!(ended, [evicted]);
@@ -214,7 +203,7 @@ async fn ended_in_every_way(given: &Context, timeouts: Timeouts) -> (Subject, Ve
 async fn are_refused(given: &Context, subject: &Subject, ids: &[SessionId]) {
     let ticket = given.ticket(subject).await;
     for id in ids {
-        given.store().create(*id, &new_record()).await.exists();
+        given.create(*id, &new_record()).await.exists();
         given.sign_in(&ticket, *id, None).await.exists();
         given.load(*id).await.ended();
     }
@@ -235,7 +224,7 @@ async fn clause_01_an_ended_id_is_refused_for_60_s(given: Context) {
         given.load(id).await.absent();
         // Nodes of a cluster keep an end until all have heard of it: an id is used once anyway.
         if given.consistency == Consistency::Linearizable {
-            given.store().create(id, &new_record()).await.created();
+            given.create(id, &new_record()).await.created();
         }
     }
 }
@@ -253,11 +242,7 @@ async fn clause_01_sign_in_refuses_an_id_outside_its_subjects_shard(given: Conte
     let ticket = given.ticket(&subject).await;
     for number in [own ^ 1, own ^ 0x8000, !own] {
         let id = SessionId::generate(Shard::new(number));
-        let limit = SignInLimit {
-            max: std::num::NonZeroUsize::MIN,
-            policy: LimitPolicy::EndOldest,
-        };
-        let sign_in = given.sign_in(&ticket, id, Some(limit));
+        let sign_in = given.sign_in(&ticket, id, end_oldest(1));
         sign_in.await.refused(ErrorKind::Config);
         given.store().load(id, Freshness::Source).await.absent();
     }

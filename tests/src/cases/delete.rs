@@ -10,6 +10,7 @@ use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
 use crate::sample::{
     json_of, millis, mins, name, new_record, promote, renew, renew_softly, set, together, touch,
+    try_sign_in,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -64,10 +65,8 @@ async fn clause_13_delete_works_whatever_the_limits_in_time(given: Context) {
 async fn clause_13_delete_works_on_a_session_never_touched_and_on_one_much_used(given: Context) {
     let subject = fresh_subject();
     let before = given.user(&subject).await;
-    let id = given.id_of(&subject);
     let new = new_record().with_predecessor(Some(before.id));
-    let ticket = given.ticket(&subject).await;
-    let admission = given.store().sign_in(&ticket, id, &new, None).await;
+    let (id, admission) = try_sign_in(given.store(), &subject, &new, None).await;
     admission.admitted_alone();
     can_be_deleted(&given, id).await;
     given.load(before.id).await.live();
@@ -93,7 +92,7 @@ async fn clause_13_delete_works_on_a_huge_session(given: Context) {
     let large = json_of((1 << 20) - 16);
     let entries = ["a", "b", "c", "d"].map(|entry| (name(entry), large.clone()));
     let new = NewRecord::new(fresh_secret(), Timeouts::default()).with_entries(entries);
-    given.store().create(id, &new).await.created();
+    given.create(id, &new).await.created();
     can_be_deleted(&given, id).await;
 }
 

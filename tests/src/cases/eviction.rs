@@ -3,11 +3,11 @@
 use session_core::store::record::UNPRESENTED_GRACE;
 use session_core::store::{SessionId, SignInLimit, Subject};
 
-use super::limit::{end_oldest, is_refused, presented, refuse, sign_in, try_sign_in};
+use super::limit::{end_oldest, is_refused, presented, refuse, sign_in};
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded};
-use crate::sample::{millis, new_record, promote, renew, secs, sorted};
+use crate::sample::{millis, new_record, promote, renew, secs, sorted, try_sign_in};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![

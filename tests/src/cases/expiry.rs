@@ -1,13 +1,14 @@
 //! Clause 8: expiry is derived, and honoured at read, to the millisecond.
 
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use session_core::store::{
-    Change, Clock as _, Consistency, NewRecord, Record, SessionId, SessionStore, SignInLimit,
+    Change, Clock as _, Consistency, NewRecord, Record, SessionId, SessionStore,
 };
-use session_core::{LimitPolicy, SystemClock, Timeouts};
+use session_core::{SystemClock, Timeouts};
+use tokio::time::sleep;
 
+use super::limit::refuse;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded};
@@ -43,7 +44,7 @@ async fn expires_at(given: &Context, session: &Session) {
     given.clock().set(expiry);
     given.load(session.id).await.absent();
     let late = set("late", "1").touch();
-    given.store().apply(session.id, &late, None).await.absent();
+    given.apply(session.id, &late, None).await.absent();
     assert!(!given.delete(session.id).await);
     given.load(session.id).await.dead();
 }
@@ -85,16 +86,9 @@ async fn clause_08_no_verb_sees_an_expired_session(given: Context) {
     given.advance(secs(30));
     assert_eq!(given.listed(&subject).await, [lives.id]);
 
-    let limit = SignInLimit {
-        max: NonZeroUsize::new(2).unwrap(),
-        policy: LimitPolicy::Refuse,
-    };
     let ticket = given.ticket(&subject).await;
     let id = given.id_of(&subject);
-    given
-        .sign_in(&ticket, id, Some(limit))
-        .await
-        .admitted_alone();
+    given.sign_in(&ticket, id, refuse(2)).await.admitted_alone();
     let ended = given.store().revoke(&subject, None).await.unwrap();
     assert_eq!(sorted(ended), sorted([lives.id, id]));
 }
@@ -154,7 +148,7 @@ async fn clause_08_a_life_shortened_to_nothing_ends_at_once(given: Context) {
         .change(user.id, Change::new().shorten(Duration::ZERO))
         .await;
     given.load(user.id).await.dead();
-    given.store().apply(user.id, &touch(), None).await.absent();
+    given.apply(user.id, &touch(), None).await.absent();
     assert_eq!(given.listed(&subject).await, []);
 }
 
@@ -197,7 +191,7 @@ async fn clause_08_a_session_without_limits_at_all_is_expired_at_once(given: Con
     ] {
         let (id, subject) = (fresh_id(), fresh_subject());
         let new = NewRecord::new(fresh_secret(), timeouts);
-        given.store().create(id, &new).await.created();
+        given.create(id, &new).await.created();
         given.load(id).await.dead();
         let user = given.user_for(&subject, timeouts).await;
         given.load(user.id).await.dead();
@@ -218,11 +212,6 @@ async fn clause_08_a_clock_that_steps_back_ends_nothing(given: Context) {
     assert_eq!(given.load(user.id).await.live(), record);
 }
 
-/// Sleeps by the real clock, by which the store's server goes.
-async fn sleep(duration: Duration) {
-    tokio::time::sleep(duration).await;
-}
-
 async fn clause_08_a_session_expires_by_a_clock_that_runs(given: Context) {
     let timeouts = [
         Timeouts::new(mins(60)).with_idle(millis(400)),
@@ -235,7 +224,7 @@ async fn clause_08_a_session_expires_by_a_clock_that_runs(given: Context) {
         sleep(millis(500)).await;
         for id in [user.id, visitor.id] {
             given.load(id).await.dead();
-            given.store().apply(id, &touch(), None).await.absent();
+            given.apply(id, &touch(), None).await.absent();
             assert!(!given.delete(id).await);
         }
         assert_eq!(given.listed(&subject).await, []);
@@ -263,7 +252,7 @@ async fn clause_08_no_use_outlives_the_deadline_by_a_clock_that_runs(given: Cont
     let id = given.visitor_for(timeouts).await.id;
     for _ in 0..5 {
         sleep(millis(500)).await;
-        given.store().apply(id, &touch(), None).await.unwrap();
+        given.apply(id, &touch(), None).await.unwrap();
     }
     given.load(id).await.dead();
 }
@@ -313,7 +302,7 @@ async fn purge_removes_at_most_a_batch(given: Context) {
     for _ in 0..7 {
         let (id, entries) = (fresh_id(), [(name("a"), json("1"))]);
         let new = NewRecord::new(fresh_secret(), timeouts).with_entries(entries);
-        given.store().create(id, &new).await.created();
+        given.create(id, &new).await.created();
     }
     given.advance(mins(1));
     let mut removed = 0;

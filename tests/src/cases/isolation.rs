@@ -1,12 +1,15 @@
 //! Clause 15: stores with different names never see each other. Clause 16: handles share state.
 
 use session_core::store::feed::FeedItem;
-use session_core::store::{Consistency, Freshness, Remember, SessionStore, SharedStore};
+use session_core::store::{Consistency, Freshness, Remember, SessionStore};
 
+use super::limit::end_oldest;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded};
-use crate::sample::{listed, new_record, promote, renew, set, sorted, together, touch};
+use crate::sample::{
+    listed, new_record, promote, renew, set, sorted, together, touch, try_sign_in, user_of,
+};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -67,16 +70,6 @@ async fn clause_15_a_neighbour_neither_reads_nor_ends_anything(given: Context) {
     for session in [user, visitor] {
         assert_eq!(given.load(session.id).await.live(), session.record);
     }
-}
-
-async fn user_of(store: &SharedStore, subject: &session_core::Subject) -> session_core::SessionId {
-    let id = session_core::SessionId::generate(store.facts().sharding.shard_of(subject));
-    let ticket = store.ticket(subject).await.unwrap();
-    store
-        .sign_in(&ticket, id, &new_record(), None)
-        .await
-        .admitted_alone();
-    id
 }
 
 async fn clause_15_a_subject_is_two_subjects_in_two_stores(given: Context) {
@@ -181,15 +174,10 @@ async fn clause_16_what_one_handle_ended_is_dead_to_the_other(given: Context) {
 
 async fn clause_16_a_limit_holds_over_all_handles(given: Context) {
     let subject = fresh_subject();
-    let limit = session_core::SignInLimit {
-        max: std::num::NonZeroUsize::MIN,
-        policy: session_core::LimitPolicy::EndOldest,
-    };
     let mut before = None;
     for round in 0..6 {
         let store = given.handle(round);
-        let (ticket, id) = (store.ticket(&subject).await.unwrap(), given.id_of(&subject));
-        let admission = store.sign_in(&ticket, id, &new_record(), Some(limit)).await;
+        let (id, admission) = try_sign_in(&store, &subject, &new_record(), end_oldest(1)).await;
         assert_eq!(admission.admitted().1, Vec::from_iter(before.replace(id)));
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use session_core::store::{
-    ErrorKind, NewRecord, SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError, Subject,
+    ErrorKind, NewRecord, SessionId, SessionStore, SignInLimit, SignInOutcome, Subject,
 };
 use session_core::{LimitPolicy, Timeouts};
 use tokio::task::yield_now;
@@ -16,7 +16,7 @@ use crate::context::{Context, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded, ExpectRefusal};
 use crate::sample::{
     Session, json_of, listed, millis, mins, name, new_record, promote, secs, sorted, together,
-    touch,
+    touch, try_sign_in,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -51,17 +51,6 @@ pub(super) const fn refuse(max: usize) -> Option<SignInLimit> {
     at_most(max, LimitPolicy::Refuse)
 }
 
-pub(super) async fn try_sign_in(
-    store: &dyn SessionStore,
-    subject: &Subject,
-    new: &NewRecord,
-    limit: Option<SignInLimit>,
-) -> (SessionId, Result<SignInOutcome, StoreError>) {
-    let id = SessionId::generate(store.facts().sharding.shard_of(subject));
-    let ticket = store.ticket(subject).await.unwrap();
-    (id, store.sign_in(&ticket, id, new, limit).await)
-}
-
 /// A presented session, signed in without a limit, with `predecessor`.
 pub(super) async fn presented(
     given: &Context,
@@ -78,9 +67,8 @@ pub(super) async fn presented(
 
 /// Another presented session, which begins measurably later where there is a clock that says so.
 async fn later(given: &Context, subject: &Subject) -> Session {
-    match &given.clock {
-        Some(_) => {}
-        None => tokio::time::sleep(millis(3)).await,
+    if given.clock.is_none() {
+        tokio::time::sleep(millis(3)).await;
     }
     presented(given, subject, None).await
 }
@@ -150,15 +138,10 @@ async fn clause_11_the_oldest_is_the_one_that_signed_in_first(given: Context) {
 
 async fn clause_11_one_too_many_is_refused_and_changes_nothing(given: Context) {
     let subject = fresh_subject();
-    let mut sessions = Vec::new();
     for _ in 0..3 {
-        let (_, admission) =
-            try_sign_in(&**given.store(), &subject, &new_record(), refuse(3)).await;
-        admission.admitted_alone();
+        assert_eq!(sign_in(&given, &subject, refuse(3)).await.1, []);
     }
-    for (id, record) in given.store().sessions_of(&subject).await.unwrap() {
-        sessions.push((id, record));
-    }
+    let sessions = given.store().sessions_of(&subject).await.unwrap();
     for _ in 0..3 {
         is_refused(&given, &subject, refuse(3)).await;
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use session_core::Timeouts;
-use session_core::store::{Change, NewRecord, Record, Remember, SessionId, Subject};
+use session_core::store::{Change, NewRecord, Record, Remember, Subject};
 use tokio::task::yield_now;
 
 use super::limit::end_oldest;
@@ -12,7 +12,7 @@ use crate::case::Case;
 use crate::context::{Context, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
 use crate::sample::{
-    json, json_of, listed, mins, name, new_record, promote, renew, set, sorted, together,
+    json, json_of, listed, mins, name, new_record, promote, renew, set, sorted, together, user_of,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -114,10 +114,7 @@ async fn clause_10_a_list_has_no_entries_of_the_application_however_large(given:
 
 async fn clause_10_what_ended_is_listed_no_more(given: Context) {
     let subject = fresh_subject();
-    let mut ids = Vec::new();
-    for _ in 0..4 {
-        ids.push(given.user(&subject).await.id);
-    }
+    let mut ids = given.users(&subject, 4).await;
     while let Some(id) = ids.pop() {
         assert!(given.delete(id).await);
         assert_eq!(given.listed(&subject).await, sorted(ids.clone()));
@@ -134,7 +131,7 @@ async fn clause_10_an_anonymous_session_is_never_listed(given: Context) {
     let subject = fresh_subject();
     let id = given.id_of(&subject);
     let new = new_record().with_predecessor(Some(given.id_of(&subject)));
-    given.store().create(id, &new).await.created();
+    given.create(id, &new).await.created();
     assert_eq!(given.listed(&subject).await, []);
     assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
     given.load(id).await.live();
@@ -170,10 +167,7 @@ async fn clause_10_three_hundred_sessions_are_all_listed(given: Context) {
 
 async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Context) {
     let subject = fresh_subject();
-    let mut steady = Vec::new();
-    for _ in 0..3 {
-        steady.push(given.user(&subject).await.id);
-    }
+    let steady = given.users(&subject, 3).await;
     let is_over = Arc::new(AtomicBool::new(false));
     let lists = together(8, |task| {
         let (given, subject) = (given.clone(), subject.clone());
@@ -205,12 +199,7 @@ async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Conte
 async fn churn(given: &Context, subject: &Subject, task: usize) {
     let store = given.handle(task);
     for _ in 0..12 {
-        let ticket = store.ticket(subject).await.unwrap();
-        let id = given.id_of(subject);
-        store
-            .sign_in(&ticket, id, &new_record(), None)
-            .await
-            .admitted_alone();
+        let id = user_of(&store, subject).await;
         store.apply(id, &set("a", "1").touch(), None).await.unwrap();
         yield_now().await;
         assert!(store.delete(id, Remember::Id).await.unwrap());
@@ -224,12 +213,7 @@ async fn clause_10_a_session_is_listed_once_its_sign_in_has_returned(given: Cont
         async move {
             let (store, other) = (given.handle(task), given.handle(task + 1));
             for _ in 0..8 {
-                let ticket = store.ticket(&subject).await.unwrap();
-                let id: SessionId = given.id_of(&subject);
-                store
-                    .sign_in(&ticket, id, &new_record(), None)
-                    .await
-                    .admitted_alone();
+                let id = user_of(&store, &subject).await;
                 assert!(listed(&*other, &subject).await.contains(&id));
             }
         }
@@ -240,10 +224,7 @@ async fn clause_10_a_session_is_listed_once_its_sign_in_has_returned(given: Cont
 
 async fn clause_10_a_session_is_not_listed_once_its_end_has_returned(given: Context) {
     let subject = fresh_subject();
-    let mut ids = Vec::new();
-    for _ in 0..24 {
-        ids.push(given.user(&subject).await.id);
-    }
+    let ids = given.users(&subject, 24).await;
     let answers = together(12, |task| {
         let (store, other) = (given.handle(task), given.handle(task + 1));
         let (subject, own) = (subject.clone(), [ids[task * 2], ids[task * 2 + 1]]);

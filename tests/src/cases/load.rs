@@ -4,7 +4,7 @@ use fastrand::Rng;
 use session_core::Timeouts;
 use session_core::store::record::{OVERLAP, Renewal, SecretHash};
 use session_core::store::{
-    Change, Freshness, LoadOutcome, NewRecord, REMEMBERED, Record, Remember, SessionId, Timestamp,
+    Change, Freshness, LoadOutcome, REMEMBERED, Record, Remember, SessionId, Timestamp,
 };
 
 use crate::case::Case;
@@ -109,7 +109,7 @@ async fn walk(given: &Context, between: impl Fn(&mut Rng)) {
             let change = walk.change(&last);
             let seen = [None, Some(&last), Some(&older)][walk.rng.usize(..3)];
             if let session_core::store::ApplyOutcome::Applied { previous, record } =
-                given.store().apply(id, &change, seen).await.unwrap()
+                given.apply(id, &change, seen).await.unwrap()
             {
                 assert_eq!(previous, last, "the record before the change");
                 older = std::mem::replace(&mut last, record);
@@ -130,13 +130,13 @@ async fn clause_02_load_returns_exactly_what_was_last_applied_as_time_passes(giv
 async fn clause_02_apply_returns_the_records_before_and_after(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let change = set("a", "1");
-    let (previous, first) = given.store().apply(id, &change, None).await.step();
+    let (previous, first) = given.apply(id, &change, None).await.step();
     assert_eq!(previous, record);
     assert_eq!(first.get("a"), Some("1"));
     assert_eq!(first.revision(), change.revision());
     let change = set("b", "2");
     let stale = Some(&record);
-    let (previous, second) = given.store().apply(id, &change, stale).await.step();
+    let (previous, second) = given.apply(id, &change, stale).await.step();
     assert_eq!(previous, first);
     assert_eq!(
         second.entries().collect::<Vec<_>>(),
@@ -337,13 +337,7 @@ async fn clause_03_no_end_is_told_of_another_session(given: Context) {
     let other = given.id_of(&subject);
     assert!(matches!(given.load(other).await, Ok(LoadOutcome::Absent)));
     let ticket = given.ticket(&subject).await;
-    let new = NewRecord::new(fresh_secret(), Timeouts::default());
-    let admission = given.store().sign_in(&ticket, other, &new, None).await;
-    admission.admitted_alone();
-    given
-        .store()
-        .create(fresh_id(), &new_record())
-        .await
-        .created();
+    given.sign_in(&ticket, other, None).await.admitted_alone();
+    given.create(fresh_id(), &new_record()).await.created();
     given.load(other).await.live();
 }

@@ -31,14 +31,10 @@ async fn clause_05_changes_from_one_seen_copy_are_both_kept(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let seen = Some(&record);
     for (entry, value) in [("a", "1"), ("b", "2"), ("c", "3")] {
-        given
-            .store()
-            .apply(id, &set(entry, value), seen)
-            .await
-            .applied();
+        given.apply(id, &set(entry, value), seen).await.applied();
     }
     let removal = Change::new().remove(name("b"));
-    given.store().apply(id, &removal, seen).await.applied();
+    given.apply(id, &removal, seen).await.applied();
     let record = given.load(id).await.live();
     assert_eq!(
         record.entries().collect::<Vec<_>>(),
@@ -167,7 +163,7 @@ async fn clause_05_of_one_entry_the_last_change_wins(given: Context) {
     for value in 0..10 {
         let seen = (value % 2 == 0).then_some(&record);
         let change = set("a", value.to_string());
-        given.store().apply(id, &change, seen).await.applied();
+        given.apply(id, &change, seen).await.applied();
         assert_eq!(
             given.load(id).await.live().get("a"),
             Some(&*value.to_string())
@@ -217,7 +213,7 @@ async fn clause_05_a_guarded_change_applies_to_its_revision_only(given: Context)
     for wrong in [record.revision(), Revision::random(), Revision::from_u64(0)] {
         for change in [set("b", "2"), touch(), Change::new().clear()] {
             let change = change.touch().guarded_by(wrong);
-            given.store().apply(id, &change, None).await.conflict();
+            given.apply(id, &change, None).await.conflict();
             assert_eq!(given.load(id).await.live(), second);
         }
     }
@@ -233,18 +229,10 @@ async fn clause_05_a_guard_is_judged_on_a_fresh_copy(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let second = given.change(id, set("a", "1")).await;
     let late = set("a", "2").guarded_by(record.revision());
-    given
-        .store()
-        .apply(id, &late, Some(&record))
-        .await
-        .conflict();
+    given.apply(id, &late, Some(&record)).await.conflict();
     assert_eq!(given.load(id).await.live(), second);
     let in_time = set("a", "3").guarded_by(second.revision());
-    given
-        .store()
-        .apply(id, &in_time, Some(&record))
-        .await
-        .applied();
+    given.apply(id, &in_time, Some(&record)).await.applied();
     assert_eq!(given.load(id).await.live().get("a"), Some("3"));
 }
 
@@ -255,11 +243,7 @@ async fn clause_05_of_concurrent_guarded_changes_exactly_one_is_applied(given: C
             let (store, seen) = (given.handle(task), record.clone());
             async move {
                 let change = set("winner", task.to_string()).guarded_by(seen.revision());
-                match store.apply(id, &change, Some(&seen)).await.unwrap() {
-                    ApplyOutcome::Applied { record, .. } => Some(record),
-                    ApplyOutcome::Conflict => None,
-                    ApplyOutcome::Absent => panic!("the session lives"),
-                }
+                store.apply(id, &change, Some(&seen)).await.if_applied()
             }
         });
         let applied: Vec<_> = applied.await.into_iter().flatten().collect();
@@ -318,9 +302,6 @@ async fn increment(store: &SharedStore, id: SessionId) -> bool {
         .map_or(0, |count| count.parse::<u32>().unwrap());
     let change = set("count", (count + 1).to_string()).guarded_by(seen.revision());
     yield_now().await;
-    match store.apply(id, &change, Some(&seen)).await.unwrap() {
-        ApplyOutcome::Applied { .. } => true,
-        ApplyOutcome::Conflict => false,
-        ApplyOutcome::Absent => panic!("the session lives"),
-    }
+    let outcome = store.apply(id, &change, Some(&seen)).await;
+    outcome.if_applied().is_some()
 }

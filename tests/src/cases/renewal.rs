@@ -44,6 +44,23 @@ fn long() -> Timeouts {
     Timeouts::new(mins(24 * 60)).without_idle()
 }
 
+/// Renews the session's first secret softly, and returns the new one.
+async fn issue(given: &Context, session: &Session) -> SecretHash {
+    let next = fresh_secret();
+    let change = renew_softly(session.secret, next);
+    given.change(session.id, change).await;
+    next
+}
+
+/// Issues two secrets, and lets the grace of each pass.
+async fn issue_two(given: &Context, session: &Session) -> [SecretHash; 2] {
+    let earlier = issue(given, session).await;
+    given.advance(UNPRESENTED_GRACE);
+    let later = issue(given, session).await;
+    given.advance(UNPRESENTED_GRACE);
+    [earlier, later]
+}
+
 /// The verdict of the stored session on a secret, by the test clock.
 async fn verdict(given: &Context, session: &Session, secret: SecretHash) -> SecretVerdict {
     let record = given.load(session.id).await.live();
@@ -76,10 +93,7 @@ async fn clause_09_a_soft_renewal_adds_a_secret_and_takes_none_away(given: Conte
 
 async fn clause_09_a_renewal_whose_answer_was_lost_costs_nothing(given: Context) {
     let session = given.visitor_for(long()).await;
-    let lost = fresh_secret();
-    given
-        .change(session.id, renew_softly(session.secret, lost))
-        .await;
+    let lost = issue(&given, &session).await;
     for _ in 0..10 {
         given.advance(mins(90));
         given
@@ -96,10 +110,7 @@ async fn clause_09_a_renewal_whose_answer_was_lost_costs_nothing(given: Context)
 /// SECURITY 30
 async fn clause_09_the_first_presentation_starts_an_overlap_of_30_s(given: Context) {
     let session = given.visitor_for(long()).await;
-    let next = fresh_secret();
-    given
-        .change(session.id, renew_softly(session.secret, next))
-        .await;
+    let next = issue(&given, &session).await;
     given.advance(mins(5));
     let change = promote(next);
     let record = given.change(session.id, change.clone()).await;
@@ -120,10 +131,7 @@ async fn clause_09_the_first_presentation_starts_an_overlap_of_30_s(given: Conte
 
 async fn clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap(given: Context) {
     let session = given.visitor_for(long()).await;
-    let next = fresh_secret();
-    given
-        .change(session.id, renew_softly(session.secret, next))
-        .await;
+    let next = issue(&given, &session).await;
     given.change(session.id, promote(next)).await;
     given.advance(OVERLAP + REMEMBERED - millis(1));
     let old = verdict(&given, &session, session.secret).await;
@@ -135,10 +143,7 @@ async fn clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap(given:
 
 async fn clause_09_presenting_again_changes_nothing(given: Context) {
     let session = given.visitor_for(long()).await;
-    let next = fresh_secret();
-    given
-        .change(session.id, renew_softly(session.secret, next))
-        .await;
+    let next = issue(&given, &session).await;
     let slots = given.change(session.id, promote(next)).await.header().slots;
     for secret in [next, session.secret, next] {
         given.advance(secs(7));
@@ -160,12 +165,7 @@ async fn clause_09_an_unknown_secret_is_not_promoted(given: Context) {
 
 async fn clause_09_a_secret_after_its_overlap_is_not_promoted(given: Context) {
     let session = given.visitor_for(long()).await;
-    let (unused, used) = (fresh_secret(), fresh_secret());
-    for secret in [unused, used] {
-        let change = renew_softly(session.secret, secret);
-        given.change(session.id, change).await;
-        given.advance(UNPRESENTED_GRACE);
-    }
+    let [unused, used] = issue_two(&given, &session).await;
     let slots = given.change(session.id, promote(used)).await.header().slots;
     given.advance(OVERLAP);
     for late in [unused, session.secret] {
@@ -196,23 +196,14 @@ async fn clause_09_a_sign_in_counts_as_presented_once_its_secret_is(given: Conte
 /// SECURITY 27
 async fn clause_09_a_renewal_of_a_secret_that_may_not_be_replaced_conflicts(given: Context) {
     let session = given.visitor_for(long()).await;
-    let (unused, next) = (fresh_secret(), fresh_secret());
-    for secret in [unused, next] {
-        let change = renew_softly(session.secret, secret);
-        given.change(session.id, change).await;
-        given.advance(UNPRESENTED_GRACE);
-    }
+    let [unused, next] = issue_two(&given, &session).await;
     given.change(session.id, promote(next)).await;
     let refused = async |replaces| {
         let before = given.load(session.id).await.live();
         let change = renew(replaces, fresh_secret())
             .touch()
             .set(name("a"), json("1"));
-        given
-            .store()
-            .apply(session.id, &change, None)
-            .await
-            .conflict();
+        given.apply(session.id, &change, None).await.conflict();
         assert_eq!(given.load(session.id).await.live(), before);
     };
     refused(session.secret).await;
@@ -229,9 +220,8 @@ async fn clause_09_a_renewal_of_a_secret_that_may_not_be_replaced_conflicts(give
 
 async fn clause_09_an_explicit_renewal_waits_for_no_other(given: Context) {
     let session = given.visitor().await;
-    let (first, second) = (fresh_secret(), fresh_secret());
-    let change = renew_softly(session.secret, first);
-    given.change(session.id, change).await;
+    issue(&given, &session).await;
+    let second = fresh_secret();
     given
         .change(session.id, renew(session.secret, second))
         .await;
@@ -264,9 +254,7 @@ async fn clause_09_an_explicit_renewal_refuses_the_secrets_before_it_at_once(giv
 
 async fn clause_09_an_explicit_renewal_cuts_an_overlap_short(given: Context) {
     let session = given.visitor_for(long()).await;
-    let (next, last) = (fresh_secret(), fresh_secret());
-    let change = renew_softly(session.secret, next);
-    given.change(session.id, change).await;
+    let (next, last) = (issue(&given, &session).await, fresh_secret());
     given.change(session.id, promote(next)).await;
     given.advance(secs(10));
     let old = verdict(&given, &session, session.secret).await;
@@ -287,9 +275,7 @@ async fn clause_09_an_explicit_renewal_cuts_an_overlap_short(given: Context) {
 
 async fn clause_09_a_soft_renewal_mints_none_while_a_younger_one_waits(given: Context) {
     let session = given.visitor_for(long()).await;
-    let (first, second, third) = (fresh_secret(), fresh_secret(), fresh_secret());
-    let change = renew_softly(session.secret, first);
-    given.change(session.id, change).await;
+    let (first, second) = (issue(&given, &session).await, fresh_secret());
     assert_eq!(verdict(&given, &session, first).await, ACCEPTED_UNPRESENTED);
 
     given.advance(UNPRESENTED_GRACE - millis(1));
@@ -306,8 +292,7 @@ async fn clause_09_a_soft_renewal_mints_none_while_a_younger_one_waits(given: Co
     );
 
     given.advance(millis(1));
-    let change = renew_softly(session.secret, third);
-    given.change(session.id, change).await;
+    let third = issue(&given, &session).await;
     assert_eq!(verdict(&given, &session, third).await, ACCEPTED_UNPRESENTED);
     assert_eq!(verdict(&given, &session, first).await, ACCEPTED_UNPRESENTED);
 
@@ -337,12 +322,10 @@ async fn clause_09_a_soft_renewal_of_a_replaced_secret_is_no_conflict(given: Con
 
 async fn clause_09_every_unpresented_secret_stays_accepted(given: Context) {
     let session = given.visitor_for(long()).await;
-    let issued: Vec<_> = (0..3).map(|_| fresh_secret()).collect();
-    for secret in &issued {
+    let mut issued = Vec::new();
+    for _ in 0..3 {
         given.advance(mins(30));
-        given
-            .change(session.id, renew_softly(session.secret, *secret))
-            .await;
+        issued.push(issue(&given, &session).await);
     }
     given.advance(mins(600));
     for secret in &issued {
@@ -424,12 +407,7 @@ async fn clause_09_a_renewal_keeps_id_entries_creation_and_deadline(given: Conte
 
 async fn clause_09_presenting_an_earlier_of_two_leaves_the_later_accepted(given: Context) {
     let session = given.visitor_for(long()).await;
-    let (earlier, later) = (fresh_secret(), fresh_secret());
-    for secret in [earlier, later] {
-        let change = renew_softly(session.secret, secret);
-        given.change(session.id, change).await;
-        given.advance(UNPRESENTED_GRACE);
-    }
+    let [earlier, later] = issue_two(&given, &session).await;
     given.change(session.id, promote(earlier)).await;
     given.advance(mins(60));
     assert_eq!(verdict(&given, &session, earlier).await, ACCEPTED_CURRENT);

@@ -1,6 +1,5 @@
 //! Clause 9, when several renew or present at once.
 
-use session_core::store::ApplyOutcome;
 use session_core::store::record::SecretState;
 
 use crate::case::Case;
@@ -52,21 +51,13 @@ async fn clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds(given: Co
                 let issue = fresh_secret();
                 let seen = &session.record;
                 let change = renew(session.secret, issue).guarded_by(seen.revision());
-                match store.apply(session.id, &change, Some(seen)).await.unwrap() {
-                    ApplyOutcome::Applied { .. } => Some(issue),
-                    ApplyOutcome::Conflict => None,
-                    ApplyOutcome::Absent => panic!("the session lives"),
-                }
+                let outcome = store.apply(session.id, &change, Some(seen)).await;
+                outcome.if_applied().map(|_| issue)
             }
         });
         let issued: Vec<_> = issued.await.into_iter().flatten().collect();
-        let hashes: Vec<_> = given
-            .load(session.id)
-            .await
-            .live()
-            .slots()
-            .map(|slot| slot.hash)
-            .collect();
+        let record = given.load(session.id).await.live();
+        let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();
         assert_eq!(hashes, [&[session.secret], &*issued].concat());
         assert_eq!(issued.len(), 1, "exactly one guarded renewal succeeds");
     }
@@ -81,11 +72,8 @@ async fn clause_09_of_concurrent_explicit_renewals_exactly_one_succeeds(given: C
             async move {
                 let issue = fresh_secret();
                 let change = renew(session.secret, issue);
-                match store.apply(session.id, &change, None).await.unwrap() {
-                    ApplyOutcome::Applied { .. } => Some(issue),
-                    ApplyOutcome::Conflict => None,
-                    ApplyOutcome::Absent => panic!("the session lives"),
-                }
+                let outcome = store.apply(session.id, &change, None).await;
+                outcome.if_applied().map(|_| issue)
             }
         });
         let issued: Vec<_> = issued.await.into_iter().flatten().collect();

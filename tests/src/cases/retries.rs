@@ -1,10 +1,8 @@
 //! Clause 11, its last sentence: retries of a sign-in under one ticket.
 
-use std::num::NonZeroUsize;
-
-use session_core::LimitPolicy;
 use session_core::store::{SessionId, SignInLimit, SignInOutcome, Ticket};
 
+use super::limit::refuse;
 use crate::case::Case;
 use crate::context::{Context, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded};
@@ -21,21 +19,13 @@ pub(super) fn cases() -> Vec<Case> {
     ]
 }
 
-const ONE: Option<SignInLimit> = Some(SignInLimit {
-    max: NonZeroUsize::MIN,
-    policy: LimitPolicy::Refuse,
-});
-
 async fn sign_in(
     given: &Context,
     ticket: &Ticket,
     limit: Option<SignInLimit>,
 ) -> (SessionId, Vec<SessionId>) {
     let id = given.id_of(ticket.subject());
-    let admission = given
-        .store()
-        .sign_in(ticket, id, &new_record(), limit)
-        .await;
+    let admission = given.sign_in(ticket, id, limit).await;
     let (record, ended) = admission.admitted();
     let owner = record.header().owner.unwrap();
     assert_eq!(
@@ -47,7 +37,7 @@ async fn sign_in(
 
 async fn is_refused(given: &Context, ticket: &Ticket) {
     let id = given.id_of(ticket.subject());
-    let late = given.store().sign_in(ticket, id, &new_record(), ONE).await;
+    let late = given.sign_in(ticket, id, refuse(1)).await;
     late.revoked();
     given.load(id).await.absent();
 }
@@ -70,8 +60,8 @@ async fn clause_11_a_later_try_ends_what_an_earlier_one_made(given: Context) {
 async fn clause_11_a_later_try_takes_the_place_of_an_earlier_one_under_refuse(given: Context) {
     let subject = fresh_subject();
     let ticket = given.ticket(&subject).await;
-    let (first, _) = sign_in(&given, &ticket, ONE).await;
-    let (second, ended) = sign_in(&given, &ticket.next_attempt(), ONE).await;
+    let (first, _) = sign_in(&given, &ticket, refuse(1)).await;
+    let (second, ended) = sign_in(&given, &ticket.next_attempt(), refuse(1)).await;
     assert_eq!(ended, [first]);
     assert_eq!(given.listed(&subject).await, [second]);
 }
@@ -107,7 +97,7 @@ async fn clause_11_a_later_try_that_is_refused_ends_nothing(given: Context) {
     let (first, _) = sign_in(&given, &ticket, None).await;
     let id = given.id_of(&subject);
     let again = ticket.next_attempt();
-    let refused = given.store().sign_in(&again, id, &new_record(), ONE).await;
+    let refused = given.sign_in(&again, id, refuse(1)).await;
     refused.limit_reached();
     given.load(first).await.live();
     assert_eq!(given.listed(&subject).await.len(), 2);
@@ -126,7 +116,7 @@ async fn clause_11_of_concurrent_tries_the_last_one_is_left(given: Context) {
             let id = given.id_of(&subject);
             async move {
                 match store
-                    .sign_in(&ticket, id, &new_record(), ONE)
+                    .sign_in(&ticket, id, &new_record(), refuse(1))
                     .await
                     .unwrap()
                 {

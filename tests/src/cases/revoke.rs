@@ -32,7 +32,7 @@ pub(super) fn cases() -> Vec<Case> {
 
 async fn sign_in(given: &Context, ticket: &Ticket) -> SessionId {
     let id = given.id_of(ticket.subject());
-    let admission = given.store().sign_in(ticket, id, &new_record(), None).await;
+    let admission = given.sign_in(ticket, id, None).await;
     admission.admitted_alone();
     id
 }
@@ -40,7 +40,7 @@ async fn sign_in(given: &Context, ticket: &Ticket) -> SessionId {
 async fn is_refused(given: &Context, ticket: &Ticket) {
     let id = given.id_of(ticket.subject());
     let before = given.listed(ticket.subject()).await;
-    let late = given.store().sign_in(ticket, id, &new_record(), None).await;
+    let late = given.sign_in(ticket, id, None).await;
     late.revoked();
     given.load(id).await.absent();
     assert_eq!(given.listed(ticket.subject()).await, before);
@@ -50,11 +50,8 @@ async fn clause_12_revoking_ends_every_session_of_the_subject_and_no_other(given
     let (other, others) = given.some_user().await;
     let subject = fresh_subject();
     let visitor = given.id_of(&subject);
-    given.store().create(visitor, &new_record()).await.created();
-    let mut ids = Vec::new();
-    for _ in 0..5 {
-        ids.push(given.user(&subject).await.id);
-    }
+    given.create(visitor, &new_record()).await.created();
+    let ids = given.users(&subject, 5).await;
     let ended = given.store().revoke(&subject, None).await.unwrap();
     assert_eq!(sorted(ended), sorted(ids.clone()));
     for id in ids {
@@ -277,24 +274,20 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
                 Some((ticket, id, admitted))
             }
         });
-        let listed = {
-            let answers = answers.await;
-            let mut expected = Vec::new();
-            for (ticket, id, admitted) in answers.into_iter().flatten() {
-                let is_younger = ticket.fence() != before.fence();
-                assert!(
-                    admitted || !is_younger,
-                    "a ticket of after the revoke was refused"
-                );
-                if is_younger {
-                    expected.push(id);
-                } else {
-                    given.load(id).await.dead();
-                }
+        let mut expected = Vec::new();
+        for (ticket, id, admitted) in answers.await.into_iter().flatten() {
+            let is_younger = ticket.fence() != before.fence();
+            assert!(
+                admitted || !is_younger,
+                "a ticket of after the revoke was refused"
+            );
+            if is_younger {
+                expected.push(id);
+            } else {
+                given.load(id).await.dead();
             }
-            sorted(expected)
-        };
-        assert_eq!(given.listed(&subject).await, listed);
+        }
+        assert_eq!(given.listed(&subject).await, sorted(expected));
         // Whatever was under way: a ticket of now is good.
         let ticket = given.ticket(&subject).await;
         sign_in(&given, &ticket).await;
@@ -304,10 +297,7 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
 async fn clause_12_concurrent_revokes_end_each_session_once(given: Context) {
     for _ in 0..8 {
         let subject = fresh_subject();
-        let mut ids = Vec::new();
-        for _ in 0..10 {
-            ids.push(given.user(&subject).await.id);
-        }
+        let ids = given.users(&subject, 10).await;
         let ended = together(6, |task| {
             let (store, subject) = (given.handle(task), subject.clone());
             async move {

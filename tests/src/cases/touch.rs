@@ -50,17 +50,9 @@ async fn clause_07_a_touch_keeps_the_revision(given: Context) {
     assert_eq!(touched.revision(), record.revision());
     assert_eq!(given.load(id).await.live().revision(), record.revision());
     let guarded = set("a", "1").guarded_by(record.revision());
-    given
-        .store()
-        .apply(id, &guarded, Some(&record))
-        .await
-        .applied();
+    given.apply(id, &guarded, Some(&record)).await.applied();
     let guarded_touch = touch().guarded_by(record.revision());
-    given
-        .store()
-        .apply(id, &guarded_touch, None)
-        .await
-        .conflict();
+    given.apply(id, &guarded_touch, None).await.conflict();
 }
 
 /// SECURITY 32
@@ -97,11 +89,7 @@ async fn clause_07_a_touch_never_passes_the_absolute_deadline(given: Context) {
     given.load(session.id).await.live();
     given.advance(millis(1));
     given.load(session.id).await.absent();
-    given
-        .store()
-        .apply(session.id, &touch(), None)
-        .await
-        .absent();
+    given.apply(session.id, &touch(), None).await.absent();
 }
 
 async fn clause_07_a_touch_keeps_a_session_alive(given: Context) {
@@ -120,11 +108,7 @@ async fn clause_07_a_touch_keeps_a_session_alive(given: Context) {
 async fn clause_07_a_touch_from_a_stale_copy_rewrites_nothing(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let edited = given.change(id, set("a", "1")).await;
-    let touched = given
-        .store()
-        .apply(id, &touch(), Some(&record))
-        .await
-        .applied();
+    let touched = given.apply(id, &touch(), Some(&record)).await.applied();
     assert_eq!(touched, last_seen(&edited, touched.last_seen_at()));
     assert_eq!(given.load(id).await.live(), touched);
 }
@@ -168,7 +152,7 @@ async fn clause_07_an_edit_from_a_copy_before_a_touch_keeps_the_last_use(given: 
         let Session { id, record, .. } = given.visitor().await;
         given.advance(millis(wait));
         let touched = given.change(id, touch()).await;
-        let answer = given.store().apply(id, &set("a", "1"), Some(&record)).await;
+        let answer = given.apply(id, &set("a", "1"), Some(&record)).await;
         assert_eq!(answer.applied().last_seen_at(), touched.last_seen_at());
         let stored = given.load(id).await.live();
         assert_eq!(stored.last_seen_at(), touched.last_seen_at());

@@ -85,7 +85,7 @@ async fn clause_14_every_json_text_comes_back_byte_for_byte(given: Context) {
     };
     let created = fresh_id();
     let new = new_record().with_entries(entries.clone());
-    given.store().create(created, &new).await.created();
+    given.create(created, &new).await.created();
     is_exact(created).await;
 
     let applied = given.visitor().await.id;

@@ -1,20 +1,18 @@
 //! The optional `Watch`: a feed of what ended or was renewed.
 
 use std::collections::HashSet;
-use std::num::NonZeroUsize;
 
 use fastrand::Rng;
 use futures_util::future::join_all;
+use session_core::Timeouts;
 use session_core::store::feed::{Feed, FeedItem};
-use session_core::store::{Change, Remember, SessionId, SharedStore, SignInLimit};
-use session_core::{LimitPolicy, Timeouts};
+use session_core::store::{Change, Remember, SessionId, SharedStore};
 
+use super::limit::{end_oldest, refuse};
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded};
-use crate::sample::{
-    millis, mins, new_record, promote, renew, renew_softly, secs, set, sorted, touch,
-};
+use crate::sample::{millis, mins, promote, renew, renew_softly, secs, set, sorted, touch};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -86,23 +84,13 @@ async fn watch_tells_of_every_way_to_end_once(given: Context) {
         assert!(given.delete(id).await);
         ends(&mut feed, [id]).await;
     }
-    let (first, second, kept) = (
-        given.user(&subject).await.id,
-        given.user(&subject).await.id,
-        given.user(&subject).await.id,
-    );
+    let revoked = given.users(&subject, 2).await;
+    let kept = given.user(&subject).await.id;
     given.store().revoke(&subject, Some(kept)).await.unwrap();
-    ends(&mut feed, [first, second]).await;
+    ends(&mut feed, revoked).await;
 
-    let limit = SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    };
     let (ticket, id) = (given.ticket(&subject).await, given.id_of(&subject));
-    let admission = given
-        .store()
-        .sign_in(&ticket, id, &new_record(), Some(limit))
-        .await;
+    let admission = given.sign_in(&ticket, id, end_oldest(1)).await;
     assert_eq!(admission.admitted().1, [kept]);
     ends(&mut feed, [kept]).await;
 
@@ -160,28 +148,17 @@ async fn watch_tells_nothing_of_what_did_not_happen(given: Context) {
     ends(&mut feed, [ended.id]).await;
     assert!(!given.delete(ended.id).await);
     assert!(!given.delete(fresh_id()).await);
-    given
-        .store()
-        .apply(ended.id, &set("a", "1"), None)
-        .await
-        .unwrap();
+    given.apply(ended.id, &set("a", "1"), None).await.unwrap();
     given.change(user.id, set("a", "1")).await;
     given.change(user.id, touch()).await;
     given.change(user.id, promote(fresh_secret())).await;
     given.change(user.id, Change::new().clear()).await;
     let conflict = renew(fresh_secret(), fresh_secret());
-    given.store().apply(user.id, &conflict, None).await.unwrap();
+    given.apply(user.id, &conflict, None).await.unwrap();
     given.store().revoke(&fresh_subject(), None).await.unwrap();
     given.store().revoke(&subject, Some(user.id)).await.unwrap();
-    let limit = SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::Refuse,
-    };
     let (ticket, id) = (given.ticket(&subject).await, given.id_of(&subject));
-    let refused = given
-        .store()
-        .sign_in(&ticket, id, &new_record(), Some(limit))
-        .await;
+    let refused = given.sign_in(&ticket, id, refuse(1)).await;
     refused.limit_reached();
     expect_nothing_more(&given, &mut feed).await;
 }

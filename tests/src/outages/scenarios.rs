@@ -21,8 +21,8 @@ use super::responses::Seen;
 use super::{Event, Surroundings};
 use crate::browser::application;
 use crate::context::{fresh_id, fresh_secret, fresh_subject};
-use crate::expect::{ExpectAdmission, ExpectCreation};
-use crate::sample::{new_record, touch};
+use crate::expect::ExpectCreation;
+use crate::sample::{touch, user_of};
 use crate::suite::{Outcome, message};
 
 pub(super) type ScenarioResult = Result<Seen, Unsupported>;
@@ -275,11 +275,7 @@ async fn an_unreadable_session(fixture: &mut Fixture) -> ScenarioResult {
     let alice = fresh_subject();
     let mut ids = Vec::new();
     for _ in 0..3 {
-        let ticket = store.ticket(&alice).await.unwrap();
-        let id = SessionId::generate(store.facts().sharding.shard_of(&alice));
-        let signed_in = store.sign_in(&ticket, id, &new_record(), None).await;
-        signed_in.admitted_alone();
-        ids.push(id);
+        ids.push(user_of(&store, &alice).await);
     }
     let purge = store.abilities().purge;
     let mut expiring = Vec::new();
