@@ -72,9 +72,7 @@ pub(crate) fn planted() -> Vec<Planted> {
 }
 
 fn settles_no_predecessor(step: &Step<'_>) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    let predecessor = step.previous.predecessor();
-    Ok(with_header(next, |header| header.predecessor = predecessor))
+    step.with_header(|header| header.predecessor = step.previous.predecessor())
 }
 
 /// Marks a record even when it refuses the change.

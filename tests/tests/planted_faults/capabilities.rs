@@ -18,7 +18,7 @@ use session_core::store::{
 use test_histories::ReferenceStore;
 use test_intercept::{Intercept, Interceptor};
 
-use crate::fault::suite;
+use crate::fault::{live, stored, suite};
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
@@ -103,7 +103,7 @@ pub(crate) fn planted() -> Vec<Planted> {
             "ScansInNoOrder",
             || {
                 suite(Scans(|sound, after, limit| {
-                    let mut page = ids_after(sound, after);
+                    let mut page = ids_after(live(sound, |_| true), after);
                     page.truncate(limit);
                     page.reverse();
                     page
@@ -113,19 +113,19 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "ScansWithoutMeasure",
-            || suite(Scans(|sound, after, _| ids_after(sound, after))),
+            || {
+                suite(Scans(|sound, after, _| {
+                    ids_after(live(sound, |_| true), after)
+                }))
+            },
             &["scan_keeps_to_its_limit"],
         ),
         caught(
             "ScansTheExpired",
             || {
                 suite(Scans(|sound, after, limit| {
-                    let mut page = sound.step(|state, _| {
-                        let all = state.sessions.iter().filter(|(id, _)| Some(**id) > after);
-                        all.map(|(id, record)| (*id, record.clone()))
-                            .collect::<Vec<_>>()
-                    });
-                    page.sort_by_key(|(id, _)| *id);
+                    let all = sound.step(|state, _| stored(state, |_| true));
+                    let mut page = ids_after(all, after);
                     page.truncate(limit);
                     page
                 }))
@@ -177,16 +177,8 @@ pub(crate) fn planted() -> Vec<Planted> {
     ]
 }
 
-fn ids_after(sound: &ReferenceStore, after: Option<SessionId>) -> Vec<(SessionId, Record)> {
-    let mut page = sound.step(|state, now| {
-        let live = state
-            .sessions
-            .iter()
-            .filter(|(_, record)| record.is_live(now));
-        live.filter(|(id, _)| Some(**id) > after)
-            .map(|(id, record)| (*id, record.clone()))
-            .collect::<Vec<_>>()
-    });
+fn ids_after(mut page: Page, after: Option<SessionId>) -> Page {
+    page.retain(|(id, _)| Some(*id) > after);
     page.sort_by_key(|(id, _)| *id);
     page
 }
@@ -196,11 +188,7 @@ struct Purges(fn(&ReferenceStore, usize) -> Vec<(SessionId, Record)>);
 
 #[async_trait]
 impl Interceptor<ReferenceStore> for Purges {
-    async fn purge(
-        &self,
-        sound: &ReferenceStore,
-        batch: usize,
-    ) -> Result<Vec<(SessionId, Record)>, StoreError> {
+    async fn purge(&self, sound: &ReferenceStore, batch: usize) -> Result<Page, StoreError> {
         Ok((self.0)(sound, batch))
     }
 }

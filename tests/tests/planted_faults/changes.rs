@@ -23,7 +23,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "UnlockedReadModifyWrite",
-            || suite(UnlockedReadModifyWrite),
+            || suite(ReadsThenWrites { upserts: false }),
             &[
                 "clause_05_concurrent_changes_to_different_entries_are_all_kept",
                 "clause_05_concurrent_removals_and_insertions_are_all_kept",
@@ -178,18 +178,15 @@ fn judges_guards_on_what_was_seen(step: &Step<'_>) -> Result<Record, Refusal> {
 }
 
 fn touch_is_an_edit(step: &Step<'_>) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    let revision = step.change.revision();
-    Ok(with_header(next, |header| header.revision = revision))
+    step.with_header(|header| header.revision = step.change.revision())
 }
 
 fn touch_moves_back(step: &Step<'_>) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    Ok(with_header(next, |header| {
+    step.with_header(|header| {
         if step.change.touches() {
             header.last_seen_at = step.now;
         }
-    }))
+    })
 }
 
 fn touch_extends_the_deadline(step: &Step<'_>) -> Result<Record, Refusal> {
@@ -201,11 +198,7 @@ fn touch_extends_the_deadline(step: &Step<'_>) -> Result<Record, Refusal> {
 }
 
 fn ignores_touches(step: &Step<'_>) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    let last_seen_at = step.previous.last_seen_at();
-    Ok(with_header(next, |header| {
-        header.last_seen_at = last_seen_at;
-    }))
+    step.with_header(|header| header.last_seen_at = step.previous.last_seen_at())
 }
 
 fn touch_rewrites(step: &Step<'_>) -> Result<Record, Refusal> {
@@ -225,11 +218,15 @@ fn every_change_touches(step: &Step<'_>) -> Result<Record, Refusal> {
     step.apply(&step.change.clone().touch())
 }
 
+/// Holds no lock between the read and the write of a change.
 #[derive(Clone, Debug)]
-struct UnlockedReadModifyWrite;
+pub(crate) struct ReadsThenWrites {
+    /// It writes even if the session has ended meanwhile.
+    pub(crate) upserts: bool,
+}
 
 #[async_trait]
-impl Interceptor<ReferenceStore> for UnlockedReadModifyWrite {
+impl Interceptor<ReferenceStore> for ReadsThenWrites {
     async fn apply(
         &self,
         sound: &ReferenceStore,
@@ -244,7 +241,7 @@ impl Interceptor<ReferenceStore> for UnlockedReadModifyWrite {
         let next = previous.apply(change, now, &sound.facts().bounds);
         pause().await;
         sound.step(|state, now| {
-            if state.live(id, now).is_none() {
+            if !self.upserts && state.live(id, now).is_none() {
                 return Ok(ApplyOutcome::Absent);
             }
             put(state, id, previous, next)

@@ -11,7 +11,7 @@ use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
 use crate::fault::{ReadsAs, pause, suite, with_edits};
-use crate::rules::{SOUND, SignsInBy};
+use crate::rules::{Mistake, SOUND};
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
@@ -23,12 +23,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "SignsInOverAnything",
-            || {
-                suite(SignsInBy {
-                    checks_id: false,
-                    ..SOUND
-                })
-            },
+            || suite(SOUND.but(Mistake::IgnoresTakenIds)),
             &[
                 "clause_01_sign_in_never_overwrites_a_live_session",
                 "clause_01_an_ended_id_is_refused",
@@ -36,12 +31,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "EndsBeforeItRefuses",
-            || {
-                suite(SignsInBy {
-                    ends_first: true,
-                    ..SOUND
-                })
-            },
+            || suite(SOUND.but(Mistake::EndsFirst)),
             &[
                 "clause_01_a_sign_in_on_a_taken_id_ends_nothing",
                 "clause_11_a_later_try_that_is_refused_ends_nothing",
@@ -96,12 +86,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "SignsInToAnyShard",
-            || {
-                suite(SignsInBy {
-                    checks_shard: false,
-                    ..SOUND
-                })
-            },
+            || suite(SOUND.but(Mistake::IgnoresTheShard)),
             &["clause_01_sign_in_refuses_an_id_outside_its_subjects_shard"],
         ),
         caught(
@@ -178,10 +163,7 @@ impl Interceptor<ReferenceStore> for ChecksThenSignsIn {
             return Ok(SignInOutcome::Exists);
         }
         pause().await;
-        let lax = SignsInBy {
-            checks_id: false,
-            ..SOUND
-        };
+        let lax = SOUND.but(Mistake::IgnoresTakenIds);
         lax.sign_in(sound, ticket, id, new, limit).await
     }
 }

@@ -9,8 +9,8 @@ use session_core::store::{
 use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
-use crate::fault::{AppliesBy, Step, running_suite, suite, with_header};
-use crate::reads::ReadsTheExpired;
+use crate::fault::{AppliesBy, Step, running_suite, suite};
+use crate::listing::ListsBy;
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
@@ -27,7 +27,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "ExpiresWhenReaped",
-            || suite(ReadsTheExpired),
+            || suite(LivesIf(|_, _| true)),
             &[
                 "clause_08_at_the_very_millisecond_of_its_idle_timeout_a_session_is_expired",
                 "clause_08_a_shortened_life_ends_at_its_millisecond",
@@ -38,12 +38,12 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "ExpiresWhenReapedByAClockThatRuns",
-            || running_suite(ReadsTheExpired),
+            || running_suite(LivesIf(|_, _| true)),
             &["clause_08_a_session_expires_by_a_clock_that_runs"],
         ),
         caught(
             "ListsTheExpired",
-            || suite(ListsTheExpired),
+            || suite(ListsBy(lists_the_expired)),
             &["clause_08_no_verb_sees_an_expired_session"],
         ),
         caught(
@@ -104,7 +104,7 @@ const AT_THE_MILLISECOND: &[&str] = &[
 
 /// Reads a session as live by another rule.
 #[derive(Clone, Debug)]
-struct LivesIf(fn(&Record, Timestamp) -> bool);
+pub(crate) struct LivesIf(pub(crate) fn(&Record, Timestamp) -> bool);
 
 #[async_trait]
 impl Interceptor<ReferenceStore> for LivesIf {
@@ -114,58 +114,36 @@ impl Interceptor<ReferenceStore> for LivesIf {
         id: SessionId,
         freshness: Freshness,
     ) -> Result<LoadOutcome, StoreError> {
-        let found = sound.step(|state, now| {
-            let record = state.sessions.get(&id).cloned()?;
-            Some(if (self.0)(&record, now) {
-                LoadOutcome::Live(record)
-            } else {
-                LoadOutcome::Absent
-            })
-        });
-        match found {
-            Some(found) => Ok(found),
+        let (stored, now) = sound.step(|state, now| (state.sessions.get(&id).cloned(), now));
+        match stored {
+            Some(record) if (self.0)(&record, now) => Ok(LoadOutcome::Live(record)),
+            Some(_) => Ok(LoadOutcome::Absent),
             None => sound.load(id, freshness).await,
         }
     }
 }
 
-#[derive(Clone, Debug)]
-struct ListsTheExpired;
-
-#[async_trait]
-impl Interceptor<ReferenceStore> for ListsTheExpired {
-    async fn sessions_of(
-        &self,
-        sound: &ReferenceStore,
-        subject: &Subject,
-    ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        Ok(sound.step(|state, _| state.live_of(subject, Timestamp::MIN)))
-    }
+fn lists_the_expired(sound: &ReferenceStore, subject: &Subject) -> Vec<(SessionId, Record)> {
+    sound.step(|state, _| state.live_of(subject, Timestamp::MIN))
 }
 
 fn shortens_to_whole_seconds(step: &Step<'_>) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    let life = step.change.shortening();
-    Ok(with_header(next, |header| {
-        if let Some(life) = life {
+    step.with_header(|header| {
+        if let Some(life) = step.change.shortening() {
             let seconds = std::time::Duration::from_secs(life.as_secs());
             header.deadline = header.deadline.min(step.now + seconds);
         }
-    }))
+    })
 }
 
 fn ignores_shortenings(step: &Step<'_>) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    let deadline = step.previous.deadline();
-    Ok(with_header(next, |header| header.deadline = deadline))
+    step.with_header(|header| header.deadline = step.previous.deadline())
 }
 
 fn moves_deadlines_out(step: &Step<'_>) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    let life = step.change.shortening();
-    Ok(with_header(next, |header| {
-        if let Some(life) = life {
+    step.with_header(|header| {
+        if let Some(life) = step.change.shortening() {
             header.deadline = step.now + life;
         }
-    }))
+    })
 }

@@ -55,6 +55,11 @@ impl Step<'_> {
         self.apply(self.change)
     }
 
+    /// That result with another header.
+    pub(crate) fn with_header(&self, edit: impl FnOnce(&mut Header)) -> Result<Record, Refusal> {
+        Ok(with_header(self.soundly()?, edit))
+    }
+
     pub(crate) fn apply(&self, change: &Change) -> Result<Record, Refusal> {
         self.previous.apply(change, self.now, self.bounds)
     }
@@ -109,6 +114,23 @@ pub(crate) fn put(
     }
 }
 
+/// The stored sessions that meet a condition, whether they live or not.
+pub(crate) fn stored(
+    state: &StateMachine,
+    is_wanted: impl Fn(&Record) -> bool,
+) -> Vec<(SessionId, Record)> {
+    let wanted = state.sessions.iter().filter(|(_, it)| is_wanted(it));
+    wanted.map(|(id, record)| (*id, record.clone())).collect()
+}
+
+/// The live sessions that meet a condition.
+pub(crate) fn live(
+    sound: &ReferenceStore,
+    is_wanted: impl Fn(&Record) -> bool,
+) -> Vec<(SessionId, Record)> {
+    sound.step(|state, now| stored(state, |it| it.is_live(now) && is_wanted(it)))
+}
+
 /// The list of a subject's sessions without some of them.
 pub(crate) async fn listed(
     sound: &ReferenceStore,
@@ -146,14 +168,15 @@ pub(crate) fn with_header(record: Record, edit: impl FnOnce(&mut Header)) -> Rec
     Record::from_parts(&header, record.entries_block()).unwrap_or(record)
 }
 
+pub(crate) const UNBOUNDED: Bounds = Bounds {
+    value_bytes: usize::MAX,
+    session_bytes: usize::MAX,
+    entries: usize::MAX,
+};
+
 /// `record` with the entries that `edits` makes of its own, and nothing else changed.
 pub(crate) fn with_edits(record: &Record, edits: &Change) -> Record {
-    let bounds = Bounds {
-        value_bytes: usize::MAX,
-        session_bytes: usize::MAX,
-        entries: usize::MAX,
-    };
-    let edited = record.apply(edits, record.last_seen_at(), &bounds);
+    let edited = record.apply(edits, record.last_seen_at(), &UNBOUNDED);
     let block = edited.as_ref().map_or(record, |edited| edited);
     Record::from_parts(&record.header(), block.entries_block()).unwrap_or_else(|_| record.clone())
 }

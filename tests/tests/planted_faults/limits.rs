@@ -16,17 +16,11 @@ use session_core::store::{
 use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
-use crate::fault::{pause, suite, with_header};
-use crate::rules::{Admit, Attempt, Ended, Live, SOUND, SignsInBy};
+use crate::fault::{pause, stored, suite, with_header};
+use crate::rules::{Admit, Attempt, Ended, Live, Mistake, SOUND, SignsInBy};
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
-    let mut planted = limiting();
-    planted.extend(trying());
-    planted
-}
-
-fn limiting() -> Vec<Planted> {
     vec![
         caught(
             "EndsTheNewest",
@@ -57,13 +51,7 @@ fn limiting() -> Vec<Planted> {
             "LimitsEverybodyTogether",
             || {
                 suite(SignsInBy {
-                    live_of: |state, _, now| {
-                        let all = state
-                            .sessions
-                            .iter()
-                            .filter(|(_, record)| record.is_live(now));
-                        all.map(|(id, record)| (*id, record.clone())).collect()
-                    },
+                    live_of: |state, _, now| stored(state, |record| record.is_live(now)),
                     ..SOUND
                 })
             },
@@ -142,22 +130,12 @@ fn limiting() -> Vec<Planted> {
         ),
         caught(
             "JudgesTheSizeOfASignInFirst",
-            || {
-                suite(SignsInBy {
-                    sizes_first: true,
-                    ..SOUND
-                })
-            },
+            || suite(SOUND.but(Mistake::SizesFirst)),
             &[
                 "clause_11_refused_sign_ins_are_refused_before_their_size_is_judged",
                 "clause_12_a_stale_ticket_is_refused_before_anything_else_is_judged",
             ],
         ),
-    ]
-}
-
-fn trying() -> Vec<Planted> {
-    vec![
         caught(
             "KeepsWhatAnEarlierTryMade",
             || admitting(keeps_what_an_earlier_try_made),
@@ -168,12 +146,7 @@ fn trying() -> Vec<Planted> {
         ),
         caught(
             "AdmitsEarlierTriesLate",
-            || {
-                suite(SignsInBy {
-                    checks_tries: false,
-                    ..SOUND
-                })
-            },
+            || suite(SOUND.but(Mistake::IgnoresLaterTries)),
             &[
                 "clause_11_an_earlier_try_that_arrives_after_a_later_one_is_refused",
                 "clause_11_of_concurrent_tries_the_last_one_is_left",

@@ -12,18 +12,14 @@ use session_core::store::{
 use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
-use crate::fault::{listed, pause, suite};
+use crate::fault::{listed, live, pause, suite};
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
     vec![
         caught(
             "ListsEverybody",
-            || {
-                suite(ListsBy(|sound, _| {
-                    all(sound, |record| record.subject().is_some())
-                }))
-            },
+            || suite(ListsBy(|sound, _| live(sound, |it| it.subject().is_some()))),
             &["clause_10_every_live_session_of_the_subject_is_listed_and_no_other"],
         ),
         caught(
@@ -31,7 +27,7 @@ pub(crate) fn planted() -> Vec<Planted> {
             || {
                 suite(ListsBy(|sound, subject| {
                     let shard = sound.facts().sharding.shard_of(subject);
-                    let mut listed = all(sound, |_| true);
+                    let mut listed = live(sound, |_| true);
                     listed.retain(|(id, _)| id.shard() == shard);
                     listed
                 }))
@@ -120,26 +116,14 @@ pub(crate) fn planted() -> Vec<Planted> {
     ]
 }
 
-fn all(sound: &ReferenceStore, is_listed: impl Fn(&Record) -> bool) -> Vec<(SessionId, Record)> {
-    sound.step(|state, now| {
-        let live = state
-            .sessions
-            .iter()
-            .filter(|(_, record)| record.is_live(now));
-        live.filter(|(_, record)| is_listed(record))
-            .map(|(id, record)| (*id, record.clone()))
-            .collect()
-    })
-}
-
 /// The whole sessions of a subject.
 fn of(sound: &ReferenceStore, subject: &Subject) -> Vec<(SessionId, Record)> {
-    all(sound, |record| record.subject() == Some(subject.as_str()))
+    live(sound, |record| record.subject() == Some(subject.as_str()))
 }
 
 /// Lists by another rule.
 #[derive(Clone, Debug)]
-struct ListsBy(fn(&ReferenceStore, &Subject) -> Vec<(SessionId, Record)>);
+pub(crate) struct ListsBy(pub(crate) fn(&ReferenceStore, &Subject) -> Vec<(SessionId, Record)>);
 
 #[async_trait]
 impl Interceptor<ReferenceStore> for ListsBy {

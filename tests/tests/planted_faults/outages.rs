@@ -31,7 +31,7 @@ pub(crate) fn planted() -> Vec<Planted> {
     vec![
         caught(
             "UsesDeadConnections",
-            || on(|server| pool().connect_lazy_with(server), sound),
+            || on_pool(|server| pool().connect_lazy_with(server)),
             &[
                 "surroundings_connections_forgotten_while_idle",
                 "surroundings_connections_closed_while_idle",
@@ -49,72 +49,44 @@ pub(crate) fn planted() -> Vec<Planted> {
                         .max_lifetime(Duration::ZERO)
                         .connect_lazy_with(server)
                 };
-                on(of_one_call, sound)
+                on_pool(of_one_call)
             },
             &["surroundings_further_connections_refused"],
         ),
         caught(
             "StaysOnTheOldPrimary",
-            || {
-                on(
-                    |server| PgPoolOptions::new().connect_lazy_with(server),
-                    sound,
-                )
-            },
+            || on_pool(|server| PgPoolOptions::new().connect_lazy_with(server)),
             &["surroundings_a_switchover_in_steps"],
         ),
         caught(
             "ConnectsWithoutABound",
-            || {
-                on(
-                    |server| pool().max_connections(300).connect_lazy_with(server),
-                    sound,
-                )
-            },
+            || on_pool(|server| pool().max_connections(300).connect_lazy_with(server)),
             &["surroundings_commits_that_hang_for_long"],
         ),
         caught(
             "KeepsLocksAfterItVanished",
-            || {
-                on(
-                    |server| pool().connect_lazy_with(server.options([("lock_timeout", "5s")])),
-                    sound,
-                )
-            },
+            || on_pool(|server| pool().connect_lazy_with(server.options([("lock_timeout", "5s")]))),
             &["surroundings_a_client_that_vanishes"],
         ),
         caught(
             "NeedsStartupParameters",
-            || {
-                on(
-                    |server| connections(server.options([("lock_timeout", "5s")])),
-                    sound,
-                )
-            },
+            || on_pool(|server| connections(server.options([("lock_timeout", "5s")]))),
             &["surroundings_a_pooler"],
         ),
         caught(
             "GivesUpAtOnce",
-            || {
-                on(connections, |_, store| {
-                    Arc::new(store.time_limit(Duration::from_millis(60)))
-                })
-            },
+            || on_store(|_, store| Arc::new(store.time_limit(Duration::from_millis(60)))),
             &["surroundings_a_slow_server"],
         ),
         caught(
             "WaitsForEver",
-            || {
-                on(connections, |_, store| {
-                    Arc::new(store.time_limit(Duration::MAX))
-                })
-            },
+            || on_store(|_, store| Arc::new(store.time_limit(Duration::MAX))),
             &["surroundings_a_frozen_server", "surroundings_hung_changes"],
         ),
         caught(
             "TakesAFailureForAbsence",
             || {
-                on(connections, |_, store| {
+                on_store(|_, store| {
                     Arc::new(Intercept::new(store, Answers(|_| Ok(ApplyOutcome::Absent))))
                 })
             },
@@ -122,7 +94,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "KeepsSessionsToItself",
-            || on(connections, |_, _| Arc::new(ReferenceStore::default())),
+            || on_store(|_, _| Arc::new(ReferenceStore::default())),
             &[
                 "surroundings_a_backup_taken_while_running",
                 "surroundings_answers_lost_to_dependent_sessions",
@@ -131,7 +103,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         caught(
             "SaysNoToAFailedCommit",
             || {
-                on(connections, |_, store| {
+                on_store(|_, store| {
                     Arc::new(Intercept::new(
                         store,
                         Answers(|error| Err(error.unchanged())),
@@ -142,12 +114,12 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "ReadsTheTimeBeforeTheLock",
-            || on_database(Mistake::EarlyTime),
+            || on_store(|pool, store| mistaken(pool, &store, Mistake::EarlyTime)),
             &["surroundings_changes_held_past_the_expiry"],
         ),
         caught(
             "StopsAtWhatItCannotRead",
-            || on_database(Mistake::StopsAtUnreadable),
+            || on_store(|pool, store| mistaken(pool, &store, Mistake::StopsAtUnreadable)),
             &["surroundings_an_unreadable_session"],
         ),
         caught(
@@ -169,8 +141,14 @@ fn pool() -> PgPoolOptions {
     PgPoolOptions::new().test_before_acquire(false)
 }
 
-fn sound(_: PgPool, store: MyStore) -> SharedStore {
-    Arc::new(store)
+/// The suite on a sound store whose pool has a fault.
+fn on_pool(pool: fn(PgConnectOptions) -> PgPool) -> Suite {
+    on(pool, |_, store| Arc::new(store))
+}
+
+/// The suite on a store with a fault, whose pool is sound.
+fn on_store(with: fn(PgPool, MyStore) -> SharedStore) -> Suite {
+    on(connections, with)
 }
 
 /// The suite, with outage scenarios, on the store that `with` makes of a sound one.
@@ -205,21 +183,10 @@ enum Mistake {
     StopsAtUnreadable,
 }
 
-fn on_database(mistake: Mistake) -> Suite {
-    match mistake {
-        Mistake::EarlyTime => on(connections, |pool, store| {
-            Arc::new(mistaken(pool, &store, Mistake::EarlyTime))
-        }),
-        _ => on(connections, |pool, store| {
-            Arc::new(mistaken(pool, &store, Mistake::StopsAtUnreadable))
-        }),
-    }
-}
-
-fn mistaken(pool: PgPool, store: &MyStore, mistake: Mistake) -> DatabaseStore<Mistaken> {
+fn mistaken(pool: PgPool, store: &MyStore, mistake: Mistake) -> SharedStore {
     let database = MyDatabase(pool);
     let facts = store.facts().clone();
-    DatabaseStore::new(Mistaken { database, mistake }, facts).time_limit(LIMIT)
+    Arc::new(DatabaseStore::new(Mistaken { database, mistake }, facts).time_limit(LIMIT))
 }
 
 #[derive(Debug)]

@@ -14,6 +14,8 @@ use session_core::store::{
 use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
+use crate::changes::ReadsThenWrites;
+use crate::expiry::LivesIf;
 use crate::fault::{ReadsAs, pause, put, suite, with_header};
 use crate::{Planted, caught};
 
@@ -87,7 +89,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "ReadsTheExpired",
-            || suite(ReadsTheExpired),
+            || suite(LivesIf(|_, _| true)),
             &["clause_03_an_expired_session_reads_absent"],
         ),
         caught(
@@ -107,7 +109,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "ReadsThenUpserts",
-            || suite(ReadsThenUpserts),
+            || suite(ReadsThenWrites { upserts: true }),
             &[
                 "clause_04_a_destroyed_session_stays_dead_among_concurrent_changes",
                 "clause_04_a_revoked_session_stays_dead_among_concurrent_changes",
@@ -242,24 +244,6 @@ impl Interceptor<ReferenceStore> for AbsentIsAnError {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct ReadsTheExpired;
-
-#[async_trait]
-impl Interceptor<ReferenceStore> for ReadsTheExpired {
-    async fn load(
-        &self,
-        sound: &ReferenceStore,
-        id: SessionId,
-        freshness: Freshness,
-    ) -> Result<LoadOutcome, StoreError> {
-        match sound.step(|state, _| state.sessions.get(&id).cloned()) {
-            Some(record) => Ok(LoadOutcome::Live(record)),
-            None => sound.load(id, freshness).await,
-        }
-    }
-}
-
-#[derive(Clone, Debug)]
 struct LateSaveRevives;
 
 #[async_trait]
@@ -301,28 +285,6 @@ impl Interceptor<ReferenceStore> for LateSaveRevivesTheExpired {
             let next = previous.apply(change, previous.last_seen_at(), &sound.facts().bounds);
             put(state, id, previous, next)
         })
-    }
-}
-
-#[derive(Clone, Debug)]
-struct ReadsThenUpserts;
-
-#[async_trait]
-impl Interceptor<ReferenceStore> for ReadsThenUpserts {
-    async fn apply(
-        &self,
-        sound: &ReferenceStore,
-        id: SessionId,
-        change: &Change,
-        _: Option<&Record>,
-    ) -> Result<ApplyOutcome, StoreError> {
-        let (previous, now) = sound.step(|state, now| (state.live(id, now), now));
-        let Some(previous) = previous else {
-            return Ok(ApplyOutcome::Absent);
-        };
-        let next = previous.apply(change, now, &sound.facts().bounds);
-        pause().await;
-        sound.step(|state, _| put(state, id, previous, next))
     }
 }
 

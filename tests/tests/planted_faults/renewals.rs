@@ -1,5 +1,7 @@
 //! Faults in how one secret follows another: clause 9.
 
+use std::time::Duration;
+
 use session_core::store::record::{Header, OVERLAP, Renewal, SecretHash, SecretState, Slot};
 use session_core::store::{Record, Refusal, Timestamp};
 
@@ -23,7 +25,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "OverlapOfAMinute",
-            || suite(AppliesBy(overlap_of_a_minute)),
+            || suite(AppliesBy(|step| overlap_of(step, 2 * OVERLAP))),
             &[
                 "clause_09_the_first_presentation_starts_an_overlap_of_30_s",
                 "clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap",
@@ -31,7 +33,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "NoOverlap",
-            || suite(AppliesBy(no_overlap)),
+            || suite(AppliesBy(|step| overlap_of(step, Duration::ZERO))),
             &["clause_09_the_first_presentation_starts_an_overlap_of_30_s"],
         ),
         caught(
@@ -141,11 +143,10 @@ fn if_issued(step: &Step<'_>, edit: impl FnOnce(&mut Header)) -> Result<Record, 
 
 /// The record after the change, with other slots where the change presents a secret.
 fn if_presented(step: &Step<'_>, edit: impl FnOnce(&mut Header)) -> Result<Record, Refusal> {
-    let next = step.soundly()?;
-    Ok(match step.change.promotion() {
-        Some(_) => with_header(next, edit),
-        None => next,
-    })
+    match step.change.promotion() {
+        Some(_) => step.with_header(edit),
+        None => step.soundly(),
+    }
 }
 
 fn knows(record: &Record, secret: &SecretHash) -> bool {
@@ -169,15 +170,7 @@ fn overlap_starts_at_the_renewal(step: &Step<'_>) -> Result<Record, Refusal> {
     })
 }
 
-fn overlap_of_a_minute(step: &Step<'_>) -> Result<Record, Refusal> {
-    overlap_of(step, 2 * OVERLAP)
-}
-
-fn no_overlap(step: &Step<'_>) -> Result<Record, Refusal> {
-    overlap_of(step, std::time::Duration::ZERO)
-}
-
-fn overlap_of(step: &Step<'_>, overlap: std::time::Duration) -> Result<Record, Refusal> {
+fn overlap_of(step: &Step<'_>, overlap: Duration) -> Result<Record, Refusal> {
     if_presented(step, |header| {
         for slot in &mut header.slots {
             if slot.accepted_until == step.now + OVERLAP {
@@ -315,14 +308,11 @@ fn drops_the_oldest_even_if_current(step: &Step<'_>) -> Result<Record, Refusal> 
 
 fn renews_before_it_promotes(step: &Step<'_>) -> Result<Record, Refusal> {
     match (step.change.promotion(), step.change.renewal()) {
-        (Some(_), Some(_)) => {
-            let unpresented = step.soundly()?;
-            Ok(with_header(unpresented, |header| {
-                if let [.., before, last] = &mut *header.slots {
-                    (before.state, last.state) = (SecretState::Former, SecretState::Current);
-                }
-            }))
-        }
+        (Some(_), Some(_)) => step.with_header(|header| {
+            if let [.., before, last] = &mut *header.slots {
+                (before.state, last.state) = (SecretState::Former, SecretState::Current);
+            }
+        }),
         _ => step.soundly(),
     }
 }

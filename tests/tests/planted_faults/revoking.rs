@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use session_core::store::sign_in::TICKET_LIFE;
 use session_core::store::{
     Fence, NewRecord, Remember, SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError,
     Subject, Ticket, Timestamp,
@@ -14,7 +15,7 @@ use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
 use crate::fault::{pause, suite};
-use crate::rules::{SOUND, SignsInBy};
+use crate::rules::{Mistake, SOUND};
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
@@ -36,12 +37,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "NoFence",
-            || {
-                suite(SignsInBy {
-                    checks_fence: false,
-                    ..SOUND
-                })
-            },
+            || suite(SOUND.but(Mistake::IgnoresTheFence)),
             &[
                 "clause_12_an_older_ticket_is_refused",
                 "clause_12_a_fence_outlives_every_ticket_older_than_it",
@@ -77,12 +73,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "TicketsForEver",
-            || {
-                suite(SignsInBy {
-                    checks_age: false,
-                    ..SOUND
-                })
-            },
+            || suite(SOUND.but(Mistake::IgnoresTheAge)),
             &["clause_12_a_ticket_is_good_for_its_life_and_no_longer"],
         ),
         caught(
@@ -92,11 +83,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "DropsFencesWithTheirOlderTickets",
-            || {
-                suite(DropsFences::after(
-                    session_core::store::sign_in::TICKET_LIFE,
-                ))
-            },
+            || suite(DropsFences::after(TICKET_LIFE)),
             &[
                 "clause_12_a_forgotten_fence_refuses_no_younger_ticket",
                 "clause_12_a_fence_never_takes_an_older_value_again",

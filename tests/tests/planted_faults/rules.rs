@@ -36,36 +36,41 @@ impl Attempt<'_> {
     }
 }
 
+/// A check of a sign-in that is left out, or made at the wrong time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mistake {
+    IgnoresTheShard,
+    IgnoresTheAge,
+    IgnoresTheFence,
+    IgnoresLaterTries,
+    IgnoresTakenIds,
+    /// Evicts sessions before anything is refused.
+    EndsFirst,
+    /// Judges the size before anything else.
+    SizesFirst,
+}
+
 /// The rules that a sign-in keeps to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SignsInBy {
-    pub(crate) checks_shard: bool,
-    pub(crate) checks_age: bool,
-    pub(crate) checks_fence: bool,
-    pub(crate) checks_tries: bool,
-    pub(crate) checks_id: bool,
-    /// Evicts sessions before anything is refused.
-    pub(crate) ends_first: bool,
-    /// Judges the size before anything else.
-    pub(crate) sizes_first: bool,
+    pub(crate) mistake: Option<Mistake>,
     pub(crate) live_of: LiveOf,
     pub(crate) admit: Admit,
 }
 
 /// The contract's rules.
 pub(crate) const SOUND: SignsInBy = SignsInBy {
-    checks_shard: true,
-    checks_age: true,
-    checks_fence: true,
-    checks_tries: true,
-    checks_id: true,
-    ends_first: false,
-    sizes_first: false,
+    mistake: None,
     live_of: |state, subject, now| state.live_of(subject, now),
     admit: |attempt| attempt.soundly(),
 };
 
 impl SignsInBy {
+    pub(crate) fn but(self, mistake: Mistake) -> Self {
+        let mistake = Some(mistake);
+        Self { mistake, ..self }
+    }
+
     fn step(
         &self,
         sound: &ReferenceStore,
@@ -73,24 +78,25 @@ impl SignsInBy {
         now: Timestamp,
         (ticket, id, new, limit): (&Ticket, SessionId, &NewRecord, Option<SignInLimit>),
     ) -> Result<SignInOutcome, StoreError> {
+        let makes = |mistake| self.mistake == Some(mistake);
         let facts = sound.facts();
         let size = new
             .check(&facts.bounds)
             .map_err(|reason| StoreError::too_large("reference", reason));
-        if self.sizes_first {
+        if makes(Mistake::SizesFirst) {
             size?;
         }
         let in_shard = id.shard() == facts.sharding.shard_of(ticket.subject());
-        if self.checks_shard && !in_shard {
+        if !makes(Mistake::IgnoresTheShard) && !in_shard {
             return Err(StoreError::new("reference", ErrorKind::Config));
         }
         let live = (self.live_of)(state, ticket.subject(), now);
         let owners = live.iter().filter_map(|(_, record)| record.header().owner);
         let tries = owners.filter(|owner| owner.nonce == ticket.nonce());
         let latest = tries.map(|owner| owner.attempt).max();
-        if self.checks_age && ticket.is_stale(now, facts.ticket_life)
-            || self.checks_fence && *ticket.fence() != state.fence(ticket.subject())
-            || self.checks_tries && latest > Some(ticket.attempt())
+        if !makes(Mistake::IgnoresTheAge) && ticket.is_stale(now, facts.ticket_life)
+            || !makes(Mistake::IgnoresTheFence) && *ticket.fence() != state.fence(ticket.subject())
+            || !makes(Mistake::IgnoresLaterTries) && latest > Some(ticket.attempt())
         {
             return Ok(SignInOutcome::Revoked);
         }
@@ -106,13 +112,13 @@ impl SignsInBy {
             limit,
             now,
         });
-        if self.ends_first {
+        if makes(Mistake::EndsFirst) {
             let tried = admit(ticket, None, &live, None, now).unwrap_or_default();
             for id in ended.iter().flatten().chain(&tried) {
                 state.delete(*id, Remember::Id, now);
             }
         }
-        if self.checks_id && state.is_taken(id, now) {
+        if !makes(Mistake::IgnoresTakenIds) && state.is_taken(id, now) {
             return Ok(SignInOutcome::Exists);
         }
         let Some(ended) = ended else {

@@ -4,13 +4,13 @@ use async_trait::async_trait;
 use session_core::JsonText;
 use session_core::store::record::{EntryName, Size};
 use session_core::store::{
-    Bounds, Change, Record, Refusal, SessionId, SessionStore, StoreError, StoreFacts, Subject,
-    TooLarge,
+    Change, Record, Refusal, SessionId, SessionStore, StoreError, StoreFacts, Subject, TooLarge,
 };
 use test_histories::ReferenceStore;
 use test_intercept::Interceptor;
 
-use crate::fault::{AppliesBy, ReadsAs, Step, suite, with_edits};
+use crate::fault::{AppliesBy, ReadsAs, Step, UNBOUNDED, live, suite, with_edits};
+use crate::listing::ListsBy;
 use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
@@ -45,7 +45,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "FoldsTheCaseOfSubjects",
-            || suite(FoldsTheCaseOfSubjects),
+            || suite(ListsBy(folds_the_case)),
             &["clause_14_every_subject_is_kept_apart"],
         ),
         caught(
@@ -108,12 +108,7 @@ fn renames(step: &Step<'_>, rename: impl Fn(&str) -> String) -> Result<Record, R
 }
 
 fn counts_nothing(step: &Step<'_>) -> Result<Record, Refusal> {
-    let bounds = Bounds {
-        value_bytes: usize::MAX,
-        session_bytes: usize::MAX,
-        entries: usize::MAX,
-    };
-    step.previous.apply(step.change, step.now, &bounds)
+    step.previous.apply(step.change, step.now, &UNBOUNDED)
 }
 
 fn counts_what_is_removed(step: &Step<'_>) -> Result<Record, Refusal> {
@@ -134,29 +129,9 @@ fn counts_what_is_removed(step: &Step<'_>) -> Result<Record, Refusal> {
 }
 
 /// Lists by subjects without regard to case, as a database's collation may.
-#[derive(Clone, Debug)]
-struct FoldsTheCaseOfSubjects;
-
-#[async_trait]
-impl Interceptor<ReferenceStore> for FoldsTheCaseOfSubjects {
-    async fn sessions_of(
-        &self,
-        sound: &ReferenceStore,
-        subject: &Subject,
-    ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let folded = subject.as_str().to_lowercase();
-        let is_theirs =
-            |record: &Record| record.subject().map(str::to_lowercase).as_ref() == Some(&folded);
-        Ok(sound.step(|state, now| {
-            let live = state
-                .sessions
-                .iter()
-                .filter(|(_, record)| record.is_live(now));
-            live.filter(|(_, record)| is_theirs(record))
-                .map(|(id, record)| (*id, record.clone()))
-                .collect()
-        }))
-    }
+fn folds_the_case(sound: &ReferenceStore, subject: &Subject) -> Vec<(SessionId, Record)> {
+    let folded = Some(subject.as_str().to_lowercase());
+    live(sound, |it| it.subject().map(str::to_lowercase) == folded)
 }
 
 /// States, and keeps to, bounds below what is legal everywhere.
