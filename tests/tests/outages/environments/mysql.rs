@@ -15,6 +15,8 @@ use store_mysql::sqlx::{
 };
 use test_servers::MySqlServer;
 
+use crate::support::time::skip;
+
 pub(crate) struct Environment {
     server: MySqlServer,
     /// The server that is going to take over.
@@ -156,9 +158,7 @@ impl session_conformance::Surroundings for Environment {
     }
 
     async fn quiet_minute(&mut self) {
-        tokio::time::pause();
-        tokio::time::advance(Duration::from_secs(60)).await;
-        tokio::time::resume();
+        skip(Duration::from_secs(60)).await;
     }
 
     async fn begin(&mut self, event: Event) -> bool {
@@ -241,9 +241,7 @@ impl session_conformance::Surroundings for Environment {
 
     async fn spoil(&mut self, id: SessionId) -> bool {
         let spoil = format!("UPDATE session_records SET data = x'07' WHERE id = x'{id}'");
-        let mut connection = connect(&self.server).await;
-        let spoil = raw_sql(AssertSqlSafe(spoil));
-        spoil.execute(&mut connection).await.unwrap();
+        self.run(&spoil).await;
         true
     }
 

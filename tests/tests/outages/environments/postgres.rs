@@ -141,14 +141,6 @@ impl Environment {
         this
     }
 
-    async fn open_at(&self, port: u16) -> Result<SharedStore, StoreError> {
-        let options: PgConnectOptions = self.server.url().parse().unwrap();
-        let options = options.port(port).username("app").password(self.password);
-        let pool = (self.store.pool)(options.extra_float_digits(None));
-        self.pools.lock().push(pool.clone());
-        (self.store.open)(pool).await
-    }
-
     async fn run(&self, statements: &str) {
         run(&self.server.url(), statements).await;
     }
@@ -198,7 +190,11 @@ impl session_conformance::Surroundings for Environment {
     }
 
     async fn open(&self, port: u16) -> Result<SharedStore, StoreError> {
-        self.open_at(port).await
+        let options: PgConnectOptions = self.server.url().parse().unwrap();
+        let options = options.port(port).username("app").password(self.password);
+        let pool = (self.store.pool)(options.extra_float_digits(None));
+        self.pools.lock().push(pool.clone());
+        (self.store.open)(pool).await
     }
 
     fn time_limit(&self) -> Duration {
@@ -277,8 +273,7 @@ impl session_conformance::Surroundings for Environment {
 
     async fn open_pooled(&mut self) -> Option<SharedStore> {
         let pooler = Pooler::start(self.server.port(), &["pool_mode = session"]);
-        let options: PgConnectOptions = pooler.url().parse().unwrap();
-        let store = self.open_at(options.get_port()).await;
+        let store = self.open(pooler.port()).await;
         self.pooler = Some(pooler);
         Some(store.unwrap())
     }
@@ -287,7 +282,7 @@ impl session_conformance::Surroundings for Environment {
         let (from, server) = (self.server.url(), PostgresServer::start(&[]));
         run(&server.url(), ROLE).await;
         copy(from, server.url()).await;
-        let store = self.open_at(server.port()).await;
+        let store = self.open(server.port()).await;
         self.others.push(server);
         Some(store.unwrap())
     }

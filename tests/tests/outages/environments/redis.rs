@@ -10,6 +10,8 @@ use session_core::store::{SessionId, SharedStore, StoreError};
 use store_redis::RedisStore;
 use test_servers::{RedisSentinel, RedisServer, until};
 
+use crate::support::time::skip;
+
 pub(crate) struct Environment {
     server: RedisServer,
     /// If there is one, faults of the network hit the connections to it.
@@ -132,9 +134,7 @@ impl session_conformance::Surroundings for Environment {
     }
 
     async fn quiet_minute(&mut self) {
-        tokio::time::pause();
-        tokio::time::advance(Duration::from_secs(60)).await;
-        tokio::time::resume();
+        skip(Duration::from_secs(60)).await;
     }
 
     async fn begin(&mut self, event: Event) -> bool {

@@ -50,8 +50,7 @@ async fn a_server_that_is_killed_and_restarted_has_all_that_it_acknowledged(kind
     none_but_unavailable(&calls.await.unwrap());
     all_unavailable(&fixture.every_operation(&mut users).await);
     fixture.machine.restart();
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_server_that_closes_all_connections(kind: Kind) {
@@ -60,8 +59,7 @@ async fn a_server_that_closes_all_connections(kind: Kind) {
     let proxies: &[Proxy] = &[];
     Fault::Dismissed.inject(&mut fixture.machine, proxies).await;
     none_but_unavailable(&fixture.every_operation(&mut users).await);
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 /// SECURITY 42
@@ -89,22 +87,18 @@ async fn an_unreachable_server(kind: Kind) {
 }
 
 async fn a_truncated_request_is_not_partly_applied(kind: Kind) {
-    let fixture = Fixture::on(kind).await;
-    for after in [0, 1, 20, 150] {
-        let mut users = fixture.users().await;
-        fixture.proxy.set(Traffic::RequestCut(after));
-        none_but_unavailable(&fixture.every_operation(&mut users).await);
-        fixture.proxy.set(Traffic::Passes);
-        fixture.recovers().await;
-    }
-    fixture.holds().await;
+    survives_cuts(kind, &[0, 1, 20, 150].map(Traffic::RequestCut)).await;
 }
 
 async fn a_truncated_reply_leaves_the_outcome_unknown(kind: Kind) {
+    survives_cuts(kind, &[0, 3, 40].map(Traffic::AnswerCut)).await;
+}
+
+async fn survives_cuts(kind: Kind, cuts: &[Traffic]) {
     let fixture = Fixture::on(kind).await;
-    for after in [0, 3, 40] {
+    for cut in cuts {
         let mut users = fixture.users().await;
-        fixture.proxy.set(Traffic::AnswerCut(after));
+        fixture.proxy.set(*cut);
         none_but_unavailable(&fixture.every_operation(&mut users).await);
         fixture.proxy.set(Traffic::Passes);
         fixture.recovers().await;
@@ -166,8 +160,7 @@ async fn no_increment_is_done_twice_when_answers_are_lost(kind: Kind) {
         task.await.unwrap();
     }
     assert!(fixture.limit.in_doubt() > 0, "no answer was lost");
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_sign_in_whose_answer_is_lost_is_tried_again_and_leaves_one_session(kind: Kind) {

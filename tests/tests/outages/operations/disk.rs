@@ -43,9 +43,7 @@ async fn a_redis_whose_disk_is_full_refuses_writes_until_space_is_freed() {
     assert_eq!(until_refused(&fixture).await, ErrorKind::Unavailable);
     assert!(fixture.store.look(users.reader.id()).await.unwrap());
     disk.empty();
-    fixture.recovers().await;
-    fixture.holds().await;
-    drop(fixture);
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_postgres_whose_disk_is_full_refuses_writes_until_space_is_freed() {
@@ -64,7 +62,5 @@ async fn a_postgres_whose_disk_is_full_refuses_writes_until_space_is_freed() {
     assert_eq!(until_refused(&fixture).await, ErrorKind::Full);
     assert!(fixture.store.look(users.reader.id()).await.unwrap());
     disk.empty();
-    fixture.recovers().await;
-    fixture.holds().await;
-    drop(fixture);
+    fixture.recovers_without_loss().await;
 }

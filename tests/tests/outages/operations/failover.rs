@@ -9,11 +9,11 @@ use parking_lot::Mutex;
 use session_core::ErrorKind;
 use test_servers::{RedisCluster, RedisSentinel, RedisServer, until};
 use test_soak::worker::{self, Load};
-use test_soak::{Findings, Ledger, Recorded, open};
+use test_soak::{Ledger, Recorded};
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 
-use super::fixture::{connected, damage, every_operation, recovers, refused, users};
+use super::fixture::{audited, connected, damage, every_operation, recovers, refused, users};
 use crate::GENEROUS;
 
 tests![
@@ -21,12 +21,6 @@ tests![
     a_replica_of_a_cluster_takes_over_under_load,
     a_replica_that_lagged_behind_takes_over_without_the_last_writes,
 ];
-
-async fn audited(ledger: &Arc<Mutex<Ledger>>, url: &str) -> Findings {
-    let store = open(url, GENEROUS).await.unwrap();
-    Ledger::audit(ledger, store).await.unwrap();
-    ledger.lock().findings()
-}
 
 /// Mixed load while `fails` happens; then the store works again by itself.
 async fn under_load(store: &Recorded, fails: impl FnOnce()) {

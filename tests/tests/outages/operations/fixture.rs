@@ -108,25 +108,30 @@ impl Fixture {
         none_but_unavailable(&self.every_operation(&mut users).await);
     }
 
-    /// Looks at all sessions and returns the findings of the ledger.
-    pub(crate) async fn findings(&self) -> Findings {
-        let store = open(&self.machine.url(), GENEROUS).await.unwrap();
-        Ledger::audit(&self.ledger, store).await.unwrap();
-        self.ledger.lock().findings()
-    }
-
     /// Nothing that was acknowledged is missing, nothing that ended lives, nothing hung.
     pub(crate) async fn holds(&self) {
-        let findings = self.findings().await;
+        let findings = audited(&self.ledger, &self.machine.url()).await;
         assert!(findings.broken.is_empty(), "{findings}");
         assert!(findings.acknowledged > 20, "{findings}");
     }
 
+    pub(crate) async fn recovers_without_loss(&self) {
+        self.recovers().await;
+        self.holds().await;
+    }
+
     /// The server lost what it had acknowledged, and the ledger sees it; nothing else is broken.
     pub(crate) async fn lost(&self) -> (usize, usize) {
-        let findings = self.findings().await;
+        let findings = audited(&self.ledger, &self.machine.url()).await;
         damage(&findings)
     }
+}
+
+/// Looks at all sessions and returns the findings of the ledger.
+pub(crate) async fn audited(ledger: &Arc<Mutex<Ledger>>, url: &str) -> Findings {
+    let store = open(url, GENEROUS).await.unwrap();
+    Ledger::audit(ledger, store).await.unwrap();
+    ledger.lock().findings()
 }
 
 /// The number of losses and of revivals; nothing else may be found.

@@ -48,8 +48,7 @@ async fn a_row_that_somebody_else_has_locked_is_waited_for_within_the_limit() {
     let outcomes = fixture.every_operation(&mut users).await;
     refused(&outcomes, &["write"], ErrorKind::Unavailable);
     other.execute(raw_sql("ROLLBACK")).await.unwrap();
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn tables_that_somebody_else_has_locked() {
@@ -67,8 +66,7 @@ async fn tables_that_somebody_else_has_locked() {
         assert_eq!(kind, expected, "{operation}");
     }
     other.execute(raw_sql("ROLLBACK")).await.unwrap();
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_statement_that_takes_too_long_is_given_up_and_undone() {
@@ -87,8 +85,7 @@ async fn a_statement_that_takes_too_long_is_given_up_and_undone() {
     let outcomes = fixture.every_operation(&mut users).await;
     refused(&outcomes, &WRITES, ErrorKind::Unavailable);
     run(&fixture, "DROP TRIGGER slow ON session_records").await;
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_server_whose_connections_are_all_taken() {
@@ -112,18 +109,14 @@ async fn a_server_whose_connections_are_all_taken() {
     fixture.proxy.set(Traffic::Passes);
     all_unavailable(&fixture.every_operation(&mut users).await);
     drop(others);
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_server_that_comes_back_empty_says_so_until_it_has_tables() {
     let fixture = Fixture::on(Kind::Postgres).await;
     let mut users = fixture.users().await;
     run(&fixture, "DROP SCHEMA public CASCADE; CREATE SCHEMA public").await;
-    for (operation, refusal) in fixture.every_operation(&mut users).await {
-        let kind = refusal.map(|refusal| refusal.kind);
-        assert_eq!(kind, Some(ErrorKind::Unavailable), "{operation}");
-    }
+    all_unavailable(&fixture.every_operation(&mut users).await);
     prepare(&fixture.machine.url()).await.unwrap();
     assert!(!fixture.store.look(users.reader.id()).await.unwrap());
     fixture.recovers().await;

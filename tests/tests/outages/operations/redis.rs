@@ -41,8 +41,7 @@ async fn a_server_out_of_memory_refuses_what_is_new_and_ends_what_is_to_end() {
     assert_eq!(error.kind(), ErrorKind::Full);
     done(&fixture, &["CONFIG", "SET", "maxmemory", "0"]);
     tokio::time::sleep(Duration::from_secs(1)).await;
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_read_only_replica_is_read_and_writes_wait_for_a_master() {
@@ -64,8 +63,7 @@ async fn a_read_only_replica_is_read_and_writes_wait_for_a_master() {
         );
     }
     done(&fixture, &["REPLICAOF", "NO", "ONE"]);
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_server_whose_connections_are_all_taken() {
@@ -98,8 +96,7 @@ async fn a_server_whose_connections_are_all_taken() {
     fixture.proxy.set(Traffic::Passes);
     all_unavailable(&fixture.every_operation(&mut users).await);
     drop(others);
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn a_server_that_is_busy_with_a_script() {
@@ -120,8 +117,7 @@ async fn a_server_that_is_busy_with_a_script() {
     all_unavailable(&fixture.every_operation(&mut users).await);
     done(&fixture, &["SCRIPT", "KILL"]);
     assert!(busy.join().unwrap().contains("killed by user"));
-    fixture.recovers().await;
-    fixture.holds().await;
+    fixture.recovers_without_loss().await;
 }
 
 async fn scripts_are_loaded_again_after_a_flush() {
