@@ -64,7 +64,7 @@ pub use provider::Provider;
 pub use redis::{RedisServer, redis};
 pub use redis_cluster::{RedisCluster, redis_cluster};
 pub use redis_sentinel::{RedisSentinel, redis_sentinel};
-pub use server::{Origin, Server};
+pub use server::Server;
 
 /// Returns the path of a program.
 ///

@@ -130,17 +130,17 @@ impl PostgresServer {
 
     /// Freezes it (`SIGSTOP` to all its processes): it accepts connections and answers nothing.
     pub fn pause(&mut self) {
-        self.control("pause");
+        self.process.control("pause").unwrap();
     }
 
     /// Resumes it.
     pub fn resume(&mut self) {
-        self.control("resume");
+        self.process.control("resume").unwrap();
     }
 
     /// Kills it (`SIGKILL` to all its processes).
     pub fn kill(&mut self) {
-        self.control("kill");
+        self.process.control("kill").unwrap();
     }
 
     /// Starts it again on its data, after [`PostgresServer::kill`], and waits until it is ready.
@@ -150,7 +150,7 @@ impl PostgresServer {
     /// If it does not start.
     pub fn restart(&mut self) {
         let is_up = until(|| {
-            self.control("start");
+            self.process.control("start").unwrap();
             // It refuses to start while what is left of the one before goes on.
             (0..50).any(|_| {
                 std::thread::sleep(std::time::Duration::from_millis(20));
@@ -194,10 +194,6 @@ impl PostgresServer {
             chown(&file, Some(owner), None).unwrap();
         }
         self.restart();
-    }
-
-    fn control(&mut self, action: &str) {
-        self.process.control(action).unwrap();
     }
 
     fn is_ready(&self) -> bool {

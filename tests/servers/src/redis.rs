@@ -169,17 +169,17 @@ impl RedisServer {
 
     /// Freezes it (`SIGSTOP`): it accepts connections and answers nothing.
     pub fn pause(&mut self) {
-        self.control("pause");
+        self.process.control("pause").unwrap();
     }
 
     /// Resumes it.
     pub fn resume(&mut self) {
-        self.control("resume");
+        self.process.control("resume").unwrap();
     }
 
     /// Kills it (`SIGKILL`).
     pub fn kill(&mut self) {
-        self.control("kill");
+        self.process.control("kill").unwrap();
     }
 
     /// Starts it again, after [`RedisServer::kill`], with what its arguments made it keep.
@@ -188,12 +188,8 @@ impl RedisServer {
     ///
     /// If it does not start.
     pub fn restart(&mut self) {
-        self.control("start");
+        self.process.control("start").unwrap();
         self.wait_until_ready().unwrap();
-    }
-
-    fn control(&mut self, action: &str) {
-        self.process.control(action).unwrap();
     }
 
     fn wait_until_ready(&self) -> Result<(), String> {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 
-use crate::process::{free_port, until};
+use crate::process::{on_free_port, until};
 use crate::redis::{RedisServer, follows};
 use crate::resp::asked;
 use crate::server::{Kind, Server};
@@ -146,9 +146,7 @@ fn node() -> RedisServer {
         ["--cluster-config-file", "nodes.conf"],
         ["--save", ""],
     ];
-    let start = || RedisServer::run(free_port()?, arguments.as_flattened(), "");
-    // Between the choice of a port and its use another process may take it.
-    start().or_else(|_| start()).unwrap()
+    on_free_port(|port| RedisServer::run(port, arguments.as_flattened(), "")).unwrap()
 }
 
 fn done(node: SocketAddr, words: &[&str]) {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 
-use crate::process::{free_port, until};
+use crate::process::{on_free_port, until};
 use crate::redis::{RedisServer, follows};
 use crate::resp::asked;
 use crate::server::{Kind, Server};
@@ -176,15 +176,10 @@ fn wait_until_up(replicas: &[SocketAddr], sentinels: &[SocketAddr]) {
 }
 
 fn sentinel(master: &str) -> RedisServer {
-    let start = || {
-        let port = free_port()?;
-        let configuration = format!(
-            "sentinel monitor {NAME} 127.0.0.1 {master} 2\n\
-             sentinel down-after-milliseconds {NAME} 1000\n\
-             sentinel failover-timeout {NAME} 3000\n"
-        );
-        RedisServer::run(port, &["--sentinel"], &configuration)
-    };
-    // Between the choice of a port and its use another process may take it.
-    start().or_else(|_: String| start()).unwrap()
+    let configuration = format!(
+        "sentinel monitor {NAME} 127.0.0.1 {master} 2\n\
+         sentinel down-after-milliseconds {NAME} 1000\n\
+         sentinel failover-timeout {NAME} 3000\n"
+    );
+    on_free_port(|port| RedisServer::run(port, &["--sentinel"], &configuration)).unwrap()
 }

@@ -1,7 +1,7 @@
 //! A server that tests share, and the choice between the ways to get one.
 
 use std::env;
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 use std::io::{BufRead, BufReader, Error};
 use std::process::{Child, Command, Stdio};
 
@@ -11,20 +11,8 @@ use crate::images;
 #[derive(Debug)]
 pub struct Server {
     url: String,
-    origin: Origin,
     /// Ends the server when the process ends.
     _guard: Option<Guard>,
-}
-
-/// The way in which a server was found.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Origin {
-    /// The variable of this name.
-    Variable(&'static str),
-    /// A container.
-    Container,
-    /// A program on this machine.
-    Local,
 }
 
 type Guard = Box<dyn Debug + Send + Sync>;
@@ -52,33 +40,23 @@ impl Server {
         &self.url
     }
 
-    /// The way in which it was found.
-    #[must_use]
-    pub const fn origin(&self) -> &Origin {
-        &self.origin
-    }
-
     /// Finds a server, or starts one.
     pub(crate) fn find(kind: &Kind) -> Self {
-        match Self::try_find(kind) {
-            Ok(server) => {
-                eprintln!("{} for tests: {}", kind.name, server.origin);
-                server
-            }
-            Err(why) => panic!(
+        Self::try_find(kind).unwrap_or_else(|why| {
+            panic!(
                 "no {} for tests ({why}): install it, run Docker, or set {}",
                 kind.name, kind.variable
-            ),
-        }
+            )
+        })
     }
 
     fn try_find(kind: &Kind) -> Result<Self, String> {
         if let Some(url) = env::var(kind.variable).ok().filter(|url| !url.is_empty()) {
-            return Ok(Self {
-                url,
-                origin: Origin::Variable(kind.variable),
-                _guard: None,
-            });
+            eprintln!(
+                "{} for tests: the one that {} names",
+                kind.name, kind.variable
+            );
+            return Ok(Self { url, _guard: None });
         }
         let is_contained = match env::var("SESSION_TEST_SERVERS").as_deref() {
             _ if kind.images.is_empty() => false,
@@ -91,18 +69,14 @@ impl Server {
                 ));
             }
         };
-        let (url, guard) = if is_contained {
-            Containers::start(kind.argument)?
+        let (origin, (url, guard)) = if is_contained {
+            ("a container", Containers::start(kind.argument)?)
         } else {
-            (kind.local)()?
+            ("a local program, in a temporary directory", (kind.local)()?)
         };
+        eprintln!("{} for tests: {origin}", kind.name);
         Ok(Self {
             url,
-            origin: if is_contained {
-                Origin::Container
-            } else {
-                Origin::Local
-            },
             _guard: Some(guard),
         })
     }
@@ -140,15 +114,5 @@ impl Drop for Containers {
     fn drop(&mut self) {
         self.0.stdin = None;
         let _ = self.0.wait();
-    }
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Variable(name) => write!(f, "the one that {name} names"),
-            Self::Container => f.write_str("a container"),
-            Self::Local => f.write_str("a local program, in a temporary directory"),
-        }
     }
 }
