@@ -32,6 +32,13 @@ fn error_chain(error: &StoreError) -> String {
     text
 }
 
+/// The URL of the shared PostgreSQL, with more options.
+fn postgres_with(query: &str) -> String {
+    let postgres = test_servers::postgres().url();
+    let separator = if postgres.contains('?') { '&' } else { '?' };
+    format!("{postgres}{separator}{query}")
+}
+
 /// Connects once through a store's own builder.
 async fn by_builder(url: &str) -> Result<(), StoreError> {
     match url.split_once(':').unwrap().0 {
@@ -131,9 +138,7 @@ async fn servers_open_in_places_of_their_own() {
     let redis = test_servers::redis().url().to_owned();
     open(&format!("{redis}?prefix={own}:")).await.unwrap();
 
-    let postgres = test_servers::postgres().url().to_owned();
-    let separator = if postgres.contains('?') { '&' } else { '?' };
-    let url = format!("{postgres}{separator}schema={own}");
+    let url = postgres_with(&format!("schema={own}"));
     let error = AnyStore::open_existing(&url).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Config);
     open(&url).await.unwrap();

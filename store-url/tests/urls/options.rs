@@ -6,7 +6,7 @@ use session_core::{ErrorKind, StoreError};
 use store_mysql::sqlx::{Connection as _, MySqlConnection, query_scalar, raw_sql};
 use test_servers::{MySqlServer, Pooler, PostgresServer, RedisServer};
 
-use crate::{by_builder, error_chain, open};
+use crate::{by_builder, error_chain, open, postgres_with};
 
 /// What is wrong with an outcome, unless it is a refusal that has these words and no password.
 fn fault(url: &str, outcome: Result<(), StoreError>, words: &[&str]) -> Option<String> {
@@ -21,11 +21,7 @@ fn fault(url: &str, outcome: Result<(), StoreError>, words: &[&str]) -> Option<S
 #[tokio::test]
 async fn an_unsupported_option_is_refused_before_connecting() {
     let mysql = format!("{}?", test_servers::mysql().url());
-    let postgres = test_servers::postgres().url();
-    let postgres = format!(
-        "{postgres}{}",
-        if postgres.contains('?') { '&' } else { '?' }
-    );
+    let postgres = postgres_with("");
     let redis = test_servers::redis().url().to_owned();
     let [cluster, sentinel] =
         ["redis-cluster:", "redis-sentinel:"].map(|scheme| redis.replace("redis:", scheme));
@@ -226,17 +222,13 @@ async fn the_options_of_the_applications_own_client_are_accepted() {
     ] {
         by_builder(&format!("{mysql}?{query}")).await.expect(query);
     }
-    let postgres = test_servers::postgres().url();
-    let separator = if postgres.contains('?') { '&' } else { '?' };
     for query in [
         "schema=public&connection_limit=5&pgbouncer=true",
         "serverVersion=16&charset=utf8",
         "currentSchema=shop&ApplicationName=shop&reWriteBatchedInserts=true",
         "connect_timeout=10&target_session_attrs=read-write&options=-c%20work_mem%3D8MB&",
     ] {
-        by_builder(&format!("{postgres}{separator}{query}"))
-            .await
-            .expect(query);
+        by_builder(&postgres_with(query)).await.expect(query);
     }
 }
 
