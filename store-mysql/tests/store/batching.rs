@@ -5,8 +5,9 @@ use session_core::store::{Record, Remember, SessionStore as _};
 use store_mysql::sqlx::{AssertSqlSafe, Connection as _, MySqlConnection, Row as _, raw_sql};
 use test_servers::MySqlServer;
 
+use crate::support::sessions::live;
 use crate::support::time::TIME_LIMIT;
-use crate::support::{HOUR, add, add_side_by_side, live, open, visitor};
+use crate::support::{HOUR, add, add_side_by_side, open, visitor};
 
 /// The number of statements of a kind that the server has run.
 async fn statements(server: &MySqlServer, kind: &str) -> u32 {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use store_mysql::sqlx::query_scalar;
 use test_servers::{MySqlServer, eventually};
 
-use crate::support::{HOUR, builder, live, run, try_open, visitor};
+use crate::support::sessions::live;
+use crate::support::{HOUR, builder, run, try_open, visitor};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commits_that_hang_take_no_more_connections_than_allowed_and_loads_go_on() {

@@ -3,8 +3,9 @@
 use session_core::store::{Freshness, Remember, SessionStore as _};
 use test_servers::MySqlServer;
 
+use crate::support::sessions::live;
 use crate::support::time::after_outage;
-use crate::support::{HOUR, add, add_side_by_side, live, open, visitor};
+use crate::support::{HOUR, add, add_side_by_side, open, visitor};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_node_of_galera_takes_over_with_every_change_and_every_end() {

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use session_core::store::SessionStore as _;
 use session_core::store::feed::FeedItem;
-use session_core::store::{SessionId, SessionStore as _, Shard};
 use test_servers::MySqlServer;
 
+use crate::support::sessions::fresh_id;
 use crate::support::time::in_time;
 use crate::support::{builder, run, try_open};
 
@@ -17,7 +18,7 @@ async fn an_end_that_is_committed_late_is_reported_once() {
     let store = try_open(builder).await.unwrap();
     let watch = store.abilities().watch.unwrap();
     let mut feed = watch.watch();
-    let id = SessionId::generate(Shard::random());
+    let id = fresh_id();
     let late =
         format!("INSERT INTO session_news VALUES ((UNIX_TIMESTAMP() - 25) * 1000, x'{id}', 1)");
     run(&server, &late).await;

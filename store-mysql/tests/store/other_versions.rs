@@ -3,8 +3,9 @@
 use store_mysql::MySqlStore;
 use test_servers::MySqlServer;
 
+use crate::support::sessions::live;
 use crate::support::time::TIME_LIMIT;
-use crate::support::{HOUR, live, run, try_open, visitor};
+use crate::support::{HOUR, run, try_open, visitor};
 
 /// A restart empties the cache of `caching_sha2_password`.
 #[tokio::test(flavor = "multi_thread")]

@@ -2,21 +2,11 @@
 //! an outage, until somebody fixes it.
 
 use futures_util::future::join_all;
-use session_core::store::{
-    Applied, Change, ErrorKind, Freshness, LoadOutcome, SessionId, SessionStore, Subject,
-};
+use session_core::store::{Applied, Change, ErrorKind, SessionStore, Subject};
 use test_servers::MySqlServer;
 
-use crate::support::{HOUR, add, builder, live, open, run, try_open, visitor};
-
-/// The kind of the error of a read; `None` if it found the session.
-async fn error(store: &dyn SessionStore, id: SessionId) -> Option<ErrorKind> {
-    match store.load(id, Freshness::Source).await {
-        Ok(LoadOutcome::Live(_)) => None,
-        Ok(other) => panic!("{other:?}"),
-        Err(error) => Some(error.kind()),
-    }
-}
+use crate::support::sessions::{live, load_error};
+use crate::support::{HOUR, add, builder, open, run, try_open, visitor};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_or_a_privilege_that_is_refused_later_is_an_outage() {
@@ -27,13 +17,13 @@ async fn a_login_or_a_privilege_that_is_refused_later_is_an_outage() {
     let store = try_open(builder.clone()).await.unwrap();
     let id = visitor(&store, HOUR).await;
     run("REVOKE ALL ON app.* FROM shop; KILL USER shop").await;
-    assert_eq!(error(&store, id).await, Some(ErrorKind::Unavailable));
+    assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
     run("GRANT ALL ON app.* TO shop; ALTER USER shop IDENTIFIED BY 'second'; KILL USER shop").await;
-    assert_eq!(error(&store, id).await, Some(ErrorKind::Unavailable));
+    assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
     let started = builder.connect().await.unwrap_err();
     assert_eq!(started.kind(), ErrorKind::Config);
     run("ALTER USER shop IDENTIFIED BY 'first'").await;
-    assert_eq!(error(&store, id).await, None);
+    assert!(live(&store, id).await.is_some());
 }
 
 /// `read_only` does not bind an administrator, whose changes would be lost in a switchover.

@@ -6,8 +6,9 @@ use session_core::store::{Change, ErrorKind, SessionStore as _, StoreError};
 use store_mysql::MySqlStore;
 use test_servers::MySqlServer;
 
+use crate::support::sessions::live;
 use crate::support::time::in_time;
-use crate::support::{HOUR, add, builder, live, open, run, try_open, visitor};
+use crate::support::{HOUR, add, builder, open, run, try_open, visitor};
 
 fn assert_refused(outcome: Result<MySqlStore, StoreError>, words: &str) {
     let error = outcome.unwrap_err();

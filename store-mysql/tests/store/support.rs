@@ -3,22 +3,24 @@
 #[path = "../../../tests/tests/support/rewrite.rs"]
 pub(crate) mod rewrite;
 #[allow(dead_code, reason = "each test program uses some of it")]
+#[path = "../../../tests/tests/support/sessions.rs"]
+pub(crate) mod sessions;
+#[allow(dead_code, reason = "each test program uses some of it")]
 #[path = "../../../tests/tests/support/time.rs"]
 pub(crate) mod time;
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use session_core::store::record::{EntryName, SessionSecret};
+use session_core::Timeouts;
 use session_core::store::{
-    ApplyOutcome, Change, Freshness, LoadOutcome, NewRecord, Record, SessionId, SessionStore as _,
-    Shard, StoreError,
+    ApplyOutcome, NewRecord, Record, SessionId, SessionStore as _, StoreError,
 };
-use session_core::{JsonText, Timeouts};
 use store_mysql::sqlx::{AssertSqlSafe, Connection as _, MySqlConnection, raw_sql};
 use store_mysql::{MySqlStore, MySqlStoreBuilder};
 use test_servers::MySqlServer;
 
+use self::sessions::{create, fresh_secret, live, set};
 use self::time::TIME_LIMIT;
 
 pub(crate) const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -46,17 +48,8 @@ pub(crate) async fn run(server: &MySqlServer, statements: &str) -> MySqlConnecti
 }
 
 pub(crate) async fn visitor(store: &MySqlStore, life: Duration) -> SessionId {
-    let id = SessionId::generate(Shard::random());
-    let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::new(life));
-    store.create(id, &record).await.unwrap();
-    id
-}
-
-pub(crate) async fn live(store: &MySqlStore, id: SessionId) -> Option<Record> {
-    match store.load(id, Freshness::Source).await.unwrap() {
-        LoadOutcome::Live(record) => Some(record),
-        LoadOutcome::Ended(_) | LoadOutcome::Absent => None,
-    }
+    let record = NewRecord::new(fresh_secret(), Timeouts::new(life));
+    create(store, &record).await.0
 }
 
 /// Adds an entry, and returns whether the session was live.
@@ -66,8 +59,7 @@ pub(crate) async fn add(
     name: &str,
     seen: Option<&Record>,
 ) -> bool {
-    let change = Change::new().set(EntryName::new(name).unwrap(), JsonText::encode(&1).unwrap());
-    let outcome = store.apply(id, &change, seen).await.unwrap();
+    let outcome = store.apply(id, &set(name, "1"), seen).await.unwrap();
     matches!(outcome, ApplyOutcome::Applied { .. })
 }
 

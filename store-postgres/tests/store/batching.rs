@@ -2,63 +2,32 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use session_core::store::batch::Batching;
-use session_core::store::record::{EntryName, SecretHash, SessionSecret};
 use session_core::store::{
-    Applied, ApplyOutcome, Change, CreateOutcome, ErrorKind, Freshness, LoadOutcome, NewRecord,
-    Record, SessionId, SessionStore, Shard, StoreError,
+    Applied, ApplyOutcome, ErrorKind, Record, SessionId, SessionStore, StoreError,
 };
-use session_core::{JsonText, Timeouts};
 use sqlx::{Connection as _, Executor as _, PgConnection};
 use store_postgres::{PostgresStore, sqlx};
 use tokio::task::JoinHandle;
 
 use crate::support::postgres::Schema;
-
-fn secret() -> SecretHash {
-    SessionSecret::generate().hash()
-}
-
-fn edit(value: usize) -> Change {
-    let value = JsonText::parse(value.to_string()).unwrap();
-    Change::new()
-        .set(EntryName::new("a").unwrap(), value)
-        .touch()
-}
-
-async fn created(store: &PostgresStore) -> (SessionId, Record) {
-    let id = SessionId::generate(Shard::random());
-    let record = NewRecord::new(secret(), Timeouts::default());
-    match store.create(id, &record).await.unwrap() {
-        CreateOutcome::Created(record) => (id, record),
-        other => panic!("{other:?}"),
-    }
-}
+use crate::support::sessions::{applied, assert_refused, create, fresh_id, live, new_record, set};
 
 async fn many(store: &PostgresStore, number: usize) -> Vec<(SessionId, Record)> {
-    let creating = (0..number).map(|_| {
-        let store = store.clone();
-        tokio::spawn(async move { created(&store).await })
-    });
-    let mut sessions = Vec::new();
-    for session in creating.collect::<Vec<_>>() {
-        sessions.push(session.await.unwrap());
-    }
-    sessions
+    join_all((0..number).map(async |_| create(store, &new_record()).await)).await
 }
 
 async fn value(store: &PostgresStore, id: SessionId) -> Option<String> {
-    match store.load(id, Freshness::Source).await.unwrap() {
-        LoadOutcome::Live(record) => record.get("a").map(str::to_owned),
-        other => panic!("{other:?}"),
-    }
+    live(store, id).await.unwrap().get("a").map(str::to_owned)
 }
 
 type Changing = JoinHandle<Result<ApplyOutcome, StoreError>>;
 
 fn begin_edit(store: &PostgresStore, session: &(SessionId, Record), value: usize) -> Changing {
     let (store, (id, seen)) = (store.clone(), session.clone());
-    tokio::spawn(async move { store.apply(id, &edit(value), Some(&seen)).await })
+    let edit = set("a", &value.to_string()).touch();
+    tokio::spawn(async move { store.apply(id, &edit, Some(&seen)).await })
 }
 
 /// The table locked, so that every statement that changes it waits until this is dropped.
@@ -68,9 +37,8 @@ impl Gate {
     /// Closed, with one statement of the store in flight, so that further calls are batched.
     async fn closed(schema: &Schema, store: &PostgresStore) -> (Self, Vec<Changing>) {
         let sessions = many(store, 2).await;
-        let mut connection = schema.connection().await;
-        let lock = schema.sql("BEGIN; LOCK TABLE {}.session_records IN EXCLUSIVE MODE");
-        connection.execute(sqlx::raw_sql(lock)).await.unwrap();
+        let lock = "LOCK TABLE {}.session_records IN EXCLUSIVE MODE";
+        let connection = schema.begin(lock).await;
         let mut on_their_way = Vec::new();
         for (number, session) in sessions.iter().enumerate() {
             on_their_way.push(begin_edit(store, session, 0));
@@ -135,10 +103,7 @@ async fn a_poisoned_change_among_64_fails_alone() {
         .collect();
     settle().await;
     gate.open().await;
-    for change in on_their_way {
-        change.await.unwrap().unwrap();
-    }
-    for change in changing {
+    for change in on_their_way.into_iter().chain(changing) {
         change.await.unwrap().unwrap();
     }
 
@@ -147,10 +112,7 @@ async fn a_poisoned_change_among_64_fails_alone() {
     schema.watch(poisoned).await;
     let mut fresh = Vec::new();
     for (id, _) in &sessions {
-        match store.load(*id, Freshness::Source).await.unwrap() {
-            LoadOutcome::Live(record) => fresh.push((*id, record)),
-            other => panic!("{other:?}"),
-        }
+        fresh.push((*id, live(&store, *id).await.unwrap()));
     }
     let (gate, on_their_way) = Gate::closed(&schema, &store).await;
     let changing: Vec<_> = (100..)
@@ -181,13 +143,11 @@ async fn a_poisoned_change_among_64_fails_alone() {
 async fn a_poisoned_new_session_among_many_fails_alone() {
     let schema = Schema::new();
     let store = schema.narrow().await;
-    let ids: Vec<_> = (0..64)
-        .map(|_| SessionId::generate(Shard::random()))
-        .collect();
+    let ids: Vec<_> = (0..64).map(|_| fresh_id()).collect();
     schema.watch(ids[17]).await;
     let creating = ids.iter().map(|id| {
         let (store, id) = (store.clone(), *id);
-        let record = NewRecord::new(secret(), Timeouts::default());
+        let record = new_record();
         tokio::spawn(async move { store.create(id, &record).await })
     });
     for (id, creation) in ids.iter().zip(creating.collect::<Vec<_>>()) {
@@ -241,7 +201,7 @@ async fn a_full_queue_refuses_at_once_and_keeps_what_it_has() {
     let store = builder.batching(batching).connect().await.unwrap();
     let mut sessions = Vec::new();
     for _ in 0..11 {
-        sessions.push(created(&store).await);
+        sessions.push(create(&store, &new_record()).await);
     }
     let (gate, on_their_way) = Gate::closed(&schema, &store).await;
     let waiting: Vec<_> = sessions[..10]
@@ -250,9 +210,7 @@ async fn a_full_queue_refuses_at_once_and_keeps_what_it_has() {
         .collect();
     settle().await;
     let refused = begin_edit(&store, &sessions[10], 7);
-    let error = refused.await.unwrap().unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Unavailable);
-    assert_eq!(error.applied(), Applied::No);
+    assert_refused(refused.await.unwrap(), ErrorKind::Unavailable);
     // The others still wait: the refusal waited for nothing.
     assert!(waiting.iter().all(|change| !change.is_finished()));
     gate.open().await;
@@ -268,13 +226,7 @@ async fn a_locked_row_blocks_only_its_own_callers() {
     let schema = Schema::new();
     let store = schema.narrow().await;
     let sessions = many(&store, 30).await;
-    let mut holder = schema.connection().await;
-    let hold = "BEGIN; SELECT FROM {}.session_records WHERE id = '\\x{id}' FOR UPDATE";
-    let hold = hold.replace("{id}", &sessions[3].0.to_string());
-    holder
-        .execute(sqlx::raw_sql(schema.sql(&hold)))
-        .await
-        .unwrap();
+    let mut holder = schema.holder(sessions[3].0).await;
     let held = begin_edit(&store, &sessions[3], 3);
     for round in 0..3 {
         for (number, session) in sessions.iter().enumerate() {
@@ -285,10 +237,7 @@ async fn a_locked_row_blocks_only_its_own_callers() {
     }
     assert!(!held.is_finished());
     holder.execute("ROLLBACK").await.unwrap();
-    assert!(matches!(
-        held.await.unwrap(),
-        Ok(ApplyOutcome::Applied { .. })
-    ));
+    applied(held.await.unwrap());
     assert_eq!(value(&store, sessions[3].0).await.unwrap(), "3");
 }
 
@@ -302,14 +251,11 @@ async fn contending_changes_of_a_few_sessions_are_all_kept() {
         .map(|worker: usize| {
             let (store, sessions) = (store.clone(), sessions.clone());
             tokio::spawn(async move {
-                let name = EntryName::new(format!("worker {worker}")).unwrap();
                 for round in 0..10 {
                     for at in 0..sessions.len() {
                         let (id, seen) = &sessions[(at * (2 * worker + 1) + worker) % 8];
-                        let value = JsonText::parse(round.to_string()).unwrap();
-                        let change = Change::new().set(name.clone(), value);
-                        let done = store.apply(*id, &change, Some(seen)).await.unwrap();
-                        assert!(matches!(done, ApplyOutcome::Applied { .. }));
+                        let change = set(&format!("worker {worker}"), &round.to_string());
+                        applied(store.apply(*id, &change, Some(seen)).await);
                     }
                 }
             })
@@ -319,9 +265,7 @@ async fn contending_changes_of_a_few_sessions_are_all_kept() {
         worker.await.unwrap();
     }
     for (id, _) in sessions {
-        let LoadOutcome::Live(record) = store.load(id, Freshness::Source).await.unwrap() else {
-            panic!("it lives");
-        };
+        let record = live(&store, id).await.unwrap();
         assert_eq!(record.entries().count(), 32);
         assert!(record.entries().all(|(_, value)| value == "9"));
     }

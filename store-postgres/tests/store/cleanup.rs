@@ -2,25 +2,18 @@
 
 use std::time::Duration;
 
-use session_core::store::record::SessionSecret;
-use session_core::store::{
-    Change, Freshness, LoadOutcome, NewRecord, PurgeExpired, Remember, SessionId, SessionStore,
-    Shard,
-};
-use session_core::{ManualClock, Timeouts};
+use session_core::ManualClock;
+use session_core::store::{PurgeExpired, Remember, SessionId, SessionStore};
 use sqlx::Executor as _;
 use store_postgres::{PostgresStore, sqlx};
 
 use crate::support::postgres::Schema;
+use crate::support::sessions::{create, live, record_with_idle, touch};
 
 const IDLE: Duration = Duration::from_secs(60);
 
-async fn visitor(store: &PostgresStore) -> SessionId {
-    let id = SessionId::generate(Shard::random());
-    let timeouts = Timeouts::default().with_idle(IDLE);
-    let record = NewRecord::new(SessionSecret::generate().hash(), timeouts);
-    store.create(id, &record).await.unwrap();
-    id
+async fn brief_visitor(store: &PostgresStore) -> SessionId {
+    create(store, &record_with_idle(IDLE)).await.0
 }
 
 /// A store by a test clock, with its tables made.
@@ -48,16 +41,13 @@ async fn a_purge_removes_what_expired_in_batches_and_hands_over_each_once() {
     let (store, clock) = by_clock(&schema).await;
     let mut expired = Vec::new();
     for _ in 0..30 {
-        expired.push(visitor(&store).await);
+        expired.push(brief_visitor(&store).await);
     }
-    let used = visitor(&store).await;
-    let ended = visitor(&store).await;
+    let used = brief_visitor(&store).await;
+    let ended = brief_visitor(&store).await;
     assert!(store.delete(ended, Remember::Id).await.unwrap());
     clock.advance(IDLE / 2);
-    store
-        .apply(used, &Change::new().touch(), None)
-        .await
-        .unwrap();
+    store.apply(used, &touch(), None).await.unwrap();
     clock.advance(IDLE / 2);
 
     let mut removed = Vec::new();
@@ -69,8 +59,7 @@ async fn a_purge_removes_what_expired_in_batches_and_hands_over_each_once() {
     removed.sort();
     expired.sort();
     assert_eq!(removed, expired);
-    let live = store.load(used, Freshness::Source).await.unwrap();
-    assert!(matches!(live, LoadOutcome::Live(_)));
+    assert!(live(&store, used).await.is_some());
     assert_eq!(
         rows(&schema).await,
         1,
@@ -82,17 +71,12 @@ async fn a_purge_removes_what_expired_in_batches_and_hands_over_each_once() {
 async fn a_purge_skips_locked_rows_and_waits_for_nobody() {
     let schema = Schema::new();
     let (store, clock) = by_clock(&schema).await;
-    let held = visitor(&store).await;
+    let held = brief_visitor(&store).await;
     for _ in 0..5 {
-        visitor(&store).await;
+        brief_visitor(&store).await;
     }
     clock.advance(IDLE);
-    let mut holder = schema.connection().await;
-    let hold = format!("BEGIN; SELECT FROM {{}}.session_records WHERE id = '\\x{held}' FOR UPDATE");
-    holder
-        .execute(sqlx::raw_sql(schema.sql(&hold)))
-        .await
-        .unwrap();
+    let mut holder = schema.holder(held).await;
     assert_eq!(purge(&store, 100).await.len(), 5);
     holder.execute("ROLLBACK").await.unwrap();
     assert_eq!(purge(&store, 100).await, [held]);
@@ -102,15 +86,11 @@ async fn a_purge_skips_locked_rows_and_waits_for_nobody() {
 async fn of_several_servers_one_purges_at_a_time() {
     let schema = Schema::new();
     let (store, clock) = by_clock(&schema).await;
-    visitor(&store).await;
+    brief_visitor(&store).await;
     clock.advance(IDLE);
-    let mut other = schema.connection().await;
     // As a purge under way on another server.
-    let purging = "BEGIN; SELECT * FROM {}.session_purge(0, 1, 1, 0)";
-    other
-        .execute(sqlx::raw_sql(schema.sql(purging)))
-        .await
-        .unwrap();
+    let purging = "SELECT * FROM {}.session_purge(0, 1, 1, 0)";
+    let mut other = schema.begin(purging).await;
     assert!(purge(&store, 100).await.is_empty());
     other.execute("ROLLBACK").await.unwrap();
     assert_eq!(purge(&store, 100).await.len(), 1);
@@ -123,14 +103,13 @@ async fn sessions_that_were_used_since_do_not_stop_a_purge() {
     let (store, clock) = by_clock(&schema).await;
     let mut used = Vec::new();
     for _ in 0..600 {
-        used.push(visitor(&store).await);
+        used.push(brief_visitor(&store).await);
     }
     clock.advance(Duration::from_millis(1));
-    let expired = visitor(&store).await;
+    let expired = brief_visitor(&store).await;
     clock.advance(IDLE / 2);
     for id in used {
-        let touch = Change::new().touch();
-        store.apply(id, &touch, None).await.unwrap();
+        store.apply(id, &touch(), None).await.unwrap();
     }
     clock.advance(IDLE / 2);
     assert_eq!(purge(&store, 1_000).await, [expired]);

@@ -5,20 +5,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use session_core::Timeouts;
-use session_core::store::record::SessionSecret;
-use session_core::store::{
-    Change, ErrorKind, Freshness, LoadOutcome, NewRecord, SessionId, SessionStore, SharedStore,
-    SignInOutcome, Subject,
-};
+use session_core::store::{ErrorKind, Freshness, SessionStore, SharedStore, Subject};
 use sqlx::Executor as _;
 use sqlx::postgres::PgConnectOptions;
 use store_postgres::{PostgresStore, PostgresStoreBuilder, sqlx};
 use test_servers::{Pooler, PostgresServer};
 
+use crate::support::USE_TABLES;
 use crate::support::postgres::Schema;
+use crate::support::sessions::{live, touch, try_visitor, user, visitor};
 use crate::support::time::{TIME_LIMIT, skip, times_out};
-use crate::support::visitor;
 
 /// A store with tables, whose connections the server knows by the schema's name.
 async fn named(schema: &Schema, url: &str) -> PostgresStoreBuilder {
@@ -33,7 +29,7 @@ async fn named(schema: &Schema, url: &str) -> PostgresStoreBuilder {
 /// Visitors keep coming while the server's synchronous standby is down, so that no commit returns.
 /// Returns the largest number of the server's processes that waited for it.
 async fn while_commits_hang(schema: &Schema, store: &PostgresStore) -> i64 {
-    let id = visitor(store).await.unwrap();
+    let id = visitor(store).await;
     schema
         .run("ALTER SYSTEM SET synchronous_standby_names = 'gone'")
         .await;
@@ -44,7 +40,7 @@ async fn while_commits_hang(schema: &Schema, store: &PostgresStore) -> i64 {
             let (store, is_over) = (store.clone(), Arc::clone(&is_over));
             tokio::spawn(async move {
                 while !is_over.load(Ordering::Relaxed) {
-                    let _ = visitor(&store).await;
+                    let _ = try_visitor(&store).await;
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
             })
@@ -64,8 +60,7 @@ async fn while_commits_hang(schema: &Schema, store: &PostgresStore) -> i64 {
         tokio::time::sleep(Duration::from_millis(700)).await;
         most = most.max(schema.value::<i64>(count).await);
         // Reading needs no standby.
-        let loaded = store.load(id, Freshness::Source).await.unwrap();
-        assert!(matches!(loaded, LoadOutcome::Live(_)));
+        assert!(live(store, id).await.is_some());
     }
     schema
         .run("ALTER SYSTEM RESET synchronous_standby_names")
@@ -75,7 +70,7 @@ async fn while_commits_hang(schema: &Schema, store: &PostgresStore) -> i64 {
     for visitor in visitors {
         visitor.await.unwrap();
     }
-    visitor(store).await.unwrap();
+    visitor(store).await;
     most
 }
 
@@ -113,21 +108,15 @@ async fn a_transaction_that_nobody_waited_for_takes_no_later_change_with_it() {
     let builder = named(&schema, schema.url()).await;
     let store = builder.through_transaction_pooler().connections(1);
     let store = store.connect().await.unwrap();
-    let id = visitor(&store).await.unwrap();
-    let mut other = schema.connection().await;
-    let lock = format!("BEGIN; SELECT FROM {{}}.session_records WHERE id = '\\x{id}' FOR UPDATE");
-    other
-        .execute(sqlx::raw_sql(schema.sql(&lock)))
-        .await
-        .unwrap();
+    let id = visitor(&store).await;
+    let mut other = schema.holder(id).await;
     let changing = store.clone();
-    let change =
-        tokio::spawn(async move { changing.apply(id, &Change::new().touch(), None).await });
+    let change = tokio::spawn(async move { changing.apply(id, &touch(), None).await });
     schema.until_waiting(1).await;
     assert!(times_out(change).await.unwrap().is_err());
     other.execute("ROLLBACK").await.unwrap();
     // The connection is free again once the server has answered.
-    visitor(&store).await.unwrap();
+    visitor(&store).await;
     let count = "SELECT count(*) FROM {}.session_records";
     assert_eq!(schema.value::<i64>(count).await, 2);
 }
@@ -145,9 +134,8 @@ fn a_store_outlives_the_runtime_that_opened_it() {
     let store = on_a_new_runtime().block_on(schema.store());
     for _ in 0..4 {
         on_a_new_runtime().block_on(async {
-            let id = visitor(&store).await.unwrap();
-            let loaded = store.load(id, Freshness::Source).await.unwrap();
-            assert!(matches!(loaded, LoadOutcome::Live(_)));
+            let id = visitor(&store).await;
+            assert!(live(&store, id).await.is_some());
         });
     }
 }
@@ -157,18 +145,9 @@ fn a_store_outlives_the_runtime_that_opened_it() {
 async fn calls_wait_for_the_connections_that_the_server_grants() {
     let server = PostgresServer::start(&[]);
     let schema = Schema::on(server.url());
-    let builder = named(&schema, schema.url()).await;
-    schema
-        .run(
-            "CREATE ROLE {role} LOGIN CONNECTION LIMIT 3; GRANT USAGE ON SCHEMA {} TO {role};
-            GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {} TO {role}",
-        )
-        .await;
-    drop(builder);
-    let limited = schema
-        .url()
-        .replace("postgres@", &format!("{}@", schema.role()));
-    let direct = schema.builder_at(limited);
+    schema.builder().migrate().await.unwrap();
+    let direct = schema.builder_at(schema.login(USE_TABLES).await);
+    schema.run("ALTER ROLE {role} CONNECTION LIMIT 3").await;
     let pooler = Pooler::start(
         server.port(),
         &["pool_mode = session", "max_client_conn = 3"],
@@ -195,7 +174,7 @@ async fn a_standby_is_not_taken_for_the_primary() {
     let schema = Schema::on(server.url());
     let builder = named(&schema, schema.url()).await;
     let store = builder.clone().connect().await.unwrap();
-    let id = visitor(&store).await.unwrap();
+    let id = visitor(&store).await;
     server.kill();
     server.restart_as_standby();
     let error = store.load(id, Freshness::Source).await.unwrap_err();
@@ -203,8 +182,7 @@ async fn a_standby_is_not_taken_for_the_primary() {
     let error = builder.connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Config, "{error:?}");
     schema.until("SELECT pg_promote()").await;
-    let loaded = store.load(id, Freshness::Source).await.unwrap();
-    assert!(matches!(loaded, LoadOutcome::Live(_)));
+    assert!(live(&store, id).await.is_some());
 }
 
 /// Without prepared statements of their own, callers would get each other's.
@@ -230,14 +208,6 @@ async fn a_pooler_that_mixes_up_prepared_statements_is_refused_whatever_the_url_
     }
 }
 
-async fn sign_in(store: &dyn SessionStore, subject: &Subject) {
-    let ticket = store.ticket(subject).await.unwrap();
-    let id = SessionId::generate(store.facts().sharding.shard_of(subject));
-    let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
-    let outcome = store.sign_in(&ticket, id, &record, None).await.unwrap();
-    assert!(matches!(outcome, SignInOutcome::Admitted { .. }));
-}
-
 /// sqlx #4393: a caller that is cancelled while a transaction begins leaves the connection in it,
 /// and later calls fail.
 #[tokio::test(flavor = "multi_thread")]
@@ -252,7 +222,7 @@ async fn cancelled_calls_leave_the_connections_usable() {
     ] {
         let alice = Subject::new("alice").unwrap();
         for polls in 0..200 {
-            let mut call = Box::pin(sign_in(&*store, &alice));
+            let mut call = Box::pin(user(&*store, &alice));
             for _ in 0..polls % 12 {
                 if (&mut call).now_or_never().is_some() {
                     break;
@@ -261,7 +231,7 @@ async fn cancelled_calls_leave_the_connections_usable() {
             }
         }
         for _ in 0..30 {
-            sign_in(&*store, &alice).await;
+            user(&*store, &alice).await;
         }
         let idle = "SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE state LIKE 'idle in transaction%')";
         ours.until(idle).await;

@@ -7,8 +7,8 @@ use sqlx::postgres::PgConnectOptions;
 use store_postgres::sqlx;
 
 use crate::support::postgres::Schema;
+use crate::support::sessions::visitor;
 use crate::support::time::{in_time, times_out};
-use crate::support::visitor;
 
 async fn next(feed: &mut Feed) -> FeedItem {
     in_time(feed.next()).await.expect("the store is open")
@@ -26,7 +26,7 @@ async fn a_disconnected_feed_reports_a_gap_and_resumes() {
     // At the loss, and once it listens again.
     assert_eq!(next(&mut feed).await, FeedItem::Gap);
     assert_eq!(next(&mut feed).await, FeedItem::Gap);
-    let id = visitor(&other).await.unwrap();
+    let id = visitor(&other).await;
     assert!(other.delete(id, Remember::Id).await.unwrap());
     assert_eq!(next(&mut feed).await, FeedItem::Ended(id));
 }
@@ -46,7 +46,7 @@ async fn a_feed_whose_connection_hangs_reports_a_gap_and_resumes() {
     // At the loss, and once it listens again.
     assert_eq!(times_out(feed.next()).await, Some(FeedItem::Gap));
     assert_eq!(next(&mut feed).await, FeedItem::Gap);
-    let id = visitor(&other).await.unwrap();
+    let id = visitor(&other).await;
     assert!(other.delete(id, Remember::Id).await.unwrap());
     assert_eq!(next(&mut feed).await, FeedItem::Ended(id));
 }
@@ -58,9 +58,9 @@ async fn a_store_without_a_feed_notifies_nobody() {
     let silent = schema.builder().without_feed().connect().await.unwrap();
     assert!(silent.abilities().watch.is_none(), "a cache would trust it");
     let mut feed = store.watch();
-    let unheard = visitor(&silent).await.unwrap();
+    let unheard = visitor(&silent).await;
     assert!(silent.delete(unheard, Remember::Id).await.unwrap());
-    let heard = visitor(&store).await.unwrap();
+    let heard = visitor(&store).await;
     assert!(store.delete(heard, Remember::Id).await.unwrap());
     assert_eq!(next(&mut feed).await, FeedItem::Ended(heard));
 }

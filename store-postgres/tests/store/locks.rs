@@ -1,42 +1,36 @@
 //! A store on Postgres while others hold a lock, or while its connection is lost.
 
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use session_core::store::record::{EntryName, Renewal, SecretHash, SessionSecret};
+use session_core::Timeouts;
+use session_core::store::record::SecretHash;
 use session_core::store::{
     Applied, ApplyOutcome, Change, ErrorKind, Freshness, LoadOutcome, NewRecord, Record, Remember,
-    SessionId, SessionStore, Shard, Sharding, SignInLimit, SignInOutcome, Subject,
+    SessionId, SessionStore, Sharding, SignInOutcome, Subject,
 };
-use session_core::{JsonText, LimitPolicy, Timeouts};
-use sqlx::{Executor as _, PgConnection};
+use sqlx::Executor as _;
 use store_postgres::{PostgresStore, sqlx};
 
 use crate::support::postgres::Schema;
+use crate::support::sessions::{
+    assert_refused, create, end_oldest, fresh_secret, new_record, renew, set, touch, visitor,
+};
 use crate::support::time::times_out;
-use crate::support::visitor;
 
 /// Long enough to make and lock a session, short enough to wait for.
 const IDLE: Duration = Duration::from_secs(5);
 
-fn secret() -> SecretHash {
-    SessionSecret::generate().hash()
-}
-
 fn edit() -> Change {
-    let (name, value) = (EntryName::new("a").unwrap(), JsonText::parse("1").unwrap());
-    Change::new().set(name, value).touch()
+    set("a", "1").touch()
 }
 
 /// A visitor's session that expires after [`IDLE`], and its secret.
 async fn short(store: &PostgresStore) -> (SessionId, SecretHash, Record) {
-    let (id, secret) = (SessionId::generate(Shard::random()), secret());
-    let record = NewRecord::new(secret, Timeouts::default().with_idle(IDLE));
-    match store.create(id, &record).await.unwrap() {
-        session_core::store::CreateOutcome::Created(record) => (id, secret, record),
-        other => panic!("{other:?}"),
-    }
+    let secret = fresh_secret();
+    let new = NewRecord::new(secret, Timeouts::default().with_idle(IDLE));
+    let (id, record) = create(store, &new).await;
+    (id, secret, record)
 }
 
 async fn load(store: &PostgresStore, id: SessionId) -> LoadOutcome {
@@ -44,18 +38,6 @@ async fn load(store: &PostgresStore, id: SessionId) -> LoadOutcome {
 }
 
 impl Schema {
-    /// A connection that holds the row of a session.
-    async fn holder(&self, id: SessionId) -> PgConnection {
-        let mut connection = self.connection().await;
-        let hold = "BEGIN; SELECT FROM {}.session_records WHERE id = '\\x{id}' FOR UPDATE";
-        let hold = hold.replace("{id}", &id.to_string());
-        connection
-            .execute(sqlx::raw_sql(self.sql(&hold)))
-            .await
-            .unwrap();
-        connection
-    }
-
     async fn until_expired(&self, id: SessionId) {
         let sleep = "SELECT pg_sleep(
                 (LEAST(deadline, last_seen_at + idle) - {}.session_now(NULL) + 10) / 1000.0)
@@ -122,12 +104,8 @@ async fn no_change_that_waited_past_the_expiry_revives_a_session() {
     join_all(cases.into_iter().flatten().map(async |(end, kind)| {
         let (id, replaces, seen) = short(&store).await;
         let change = match kind {
-            "touch" => Change::new().touch(),
-            "renewal" => Change::new().touch().renew(Renewal {
-                issue: secret(),
-                replaces,
-                soft: false,
-            }),
+            "touch" => touch(),
+            "renewal" => renew(replaces).touch(),
             _ => edit(),
         };
         let copy = (kind == "edit of a copy").then_some(seen);
@@ -186,24 +164,22 @@ async fn a_load_waits_for_the_touch_that_keeps_the_session_alive() {
 async fn a_locked_row_ends_in_time_with_what_is_known_and_reads_go_on() {
     let schema = Schema::new();
     let other = schema.store().await;
-    join_all(
-        [Some(Change::new().touch()), Some(edit()), None].map(async |change| {
-            let builder = schema.builder().time_limit(Duration::from_secs(10));
-            let store = builder.connections(1).connect().await.unwrap();
-            let id = visitor(&other).await.unwrap();
-            let mut holder = schema.holder(id).await;
-            let error = match change {
-                Some(change) => store.apply(id, &change, None).await.unwrap_err(),
-                None => store.delete(id, Remember::Id).await.unwrap_err(),
-            };
-            assert_eq!(error.kind(), ErrorKind::Unavailable);
-            assert_eq!(error.applied(), Applied::No, "{error:?}");
-            // The only connection is still good.
-            assert!(matches!(load(&store, id).await, LoadOutcome::Live(_)));
-            holder.execute("ROLLBACK").await.unwrap();
-            assert!(store.delete(id, Remember::Id).await.unwrap());
-        }),
-    )
+    join_all([Some(touch()), Some(edit()), None].map(async |change| {
+        let builder = schema.builder().time_limit(Duration::from_secs(10));
+        let store = builder.connections(1).connect().await.unwrap();
+        let id = visitor(&other).await;
+        let mut holder = schema.holder(id).await;
+        let error = match change {
+            Some(change) => store.apply(id, &change, None).await.unwrap_err(),
+            None => store.delete(id, Remember::Id).await.unwrap_err(),
+        };
+        assert_eq!(error.kind(), ErrorKind::Unavailable);
+        assert_eq!(error.applied(), Applied::No, "{error:?}");
+        // The only connection is still good.
+        assert!(matches!(load(&store, id).await, LoadOutcome::Live(_)));
+        holder.execute("ROLLBACK").await.unwrap();
+        assert!(store.delete(id, Remember::Id).await.unwrap());
+    }))
     .await;
 }
 
@@ -212,12 +188,12 @@ async fn calls_beyond_the_connections_wait_and_end_in_time() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
     let store = schema.builder().connections(1).connect().await.unwrap();
-    let id = visitor(&store).await.unwrap();
+    let id = visitor(&store).await;
     let mut holder = schema.holder(id).await;
     let calls: Vec<_> = (0..8)
         .map(|_| {
             let store = store.clone();
-            tokio::spawn(async move { store.apply(id, &Change::new().touch(), None).await })
+            tokio::spawn(async move { store.apply(id, &touch(), None).await })
         })
         .collect();
     schema.until_waiting(1).await;
@@ -234,9 +210,8 @@ async fn calls_beyond_the_connections_wait_and_end_in_time() {
 async fn a_connection_lost_while_a_change_waits_leaves_it_unknown_and_the_store_recovers() {
     let schema = Schema::new();
     let store = schema.store().await;
-    let id = visitor(&store).await.unwrap();
-    let touch = Change::new().touch();
-    for change in [edit(), touch.clone()] {
+    let id = visitor(&store).await;
+    for change in [edit(), touch()] {
         let mut holder = schema.holder(id).await;
         let changing = store.clone();
         let change = tokio::spawn(async move { changing.apply(id, &change, None).await });
@@ -253,11 +228,10 @@ async fn a_connection_lost_while_a_change_waits_leaves_it_unknown_and_the_store_
         }
     }
 
-    let mut connection = schema.connection().await;
-    let lock = schema.sql("BEGIN; LOCK TABLE {}.session_records IN EXCLUSIVE MODE");
-    connection.execute(sqlx::raw_sql(lock)).await.unwrap();
+    let lock = "LOCK TABLE {}.session_records IN EXCLUSIVE MODE";
+    let mut connection = schema.begin(lock).await;
     let changing = store.clone();
-    let change = tokio::spawn(async move { changing.apply(id, &touch, None).await });
+    let change = tokio::spawn(async move { changing.apply(id, &touch(), None).await });
     schema.until_waiting(1).await;
     cut(&schema).await;
     let error = change.await.unwrap().unwrap_err();
@@ -282,7 +256,7 @@ async fn no_load_fails_because_the_server_closed_all_idle_connections() {
     let options: sqlx::postgres::PgConnectOptions = schema.url().parse().unwrap();
     let builder = schema.builder_at(options.application_name(schema.name()));
     let store = builder.connect().await.unwrap();
-    let id = visitor(&store).await.unwrap();
+    let id = visitor(&store).await;
     let many: Vec<_> = (0..10)
         .map(|_| {
             let store = store.clone();
@@ -305,28 +279,19 @@ async fn no_load_fails_because_the_server_closed_all_idle_connections() {
 async fn the_limit_holds_whatever_isolation_level_the_role_has() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
-    schema
-        .run(
-            "CREATE ROLE {role} LOGIN SUPERUSER PASSWORD 'secret';
-            ALTER ROLE {role} SET default_transaction_isolation = 'serializable'",
-        )
-        .await;
-    let options: sqlx::postgres::PgConnectOptions = schema.url().parse().unwrap();
-    let options = options.username(&schema.role()).password("secret");
-    let builder = schema.builder_at(options).connections(20);
+    let role = "ALTER ROLE {role} SUPERUSER;
+        ALTER ROLE {role} SET default_transaction_isolation = 'serializable'";
+    let builder = schema.builder_at(schema.login(role).await).connections(20);
     let store = builder.clone().connect().await.unwrap();
     let alice = Subject::new("alice").unwrap();
-    let limit = SignInLimit {
-        max: NonZeroUsize::new(3).unwrap(),
-        policy: LimitPolicy::EndOldest,
-    };
+    let limit = end_oldest(3);
     let ticket = store.ticket(&alice).await.unwrap();
     let sign_ins: Vec<_> = (0..50)
         .map(|_| {
             let (store, ticket) = (store.clone(), ticket.clone());
             let id = SessionId::generate(Sharding::default().shard_of(ticket.subject()));
-            let record = NewRecord::new(secret(), Timeouts::default());
-            tokio::spawn(async move { store.sign_in(&ticket, id, &record, Some(limit)).await })
+            let record = new_record();
+            tokio::spawn(async move { store.sign_in(&ticket, id, &record, limit).await })
         })
         .collect();
     for sign_in in sign_ins {
@@ -343,11 +308,6 @@ async fn the_limit_holds_whatever_isolation_level_the_role_has() {
         .await
         .unwrap();
     let id = SessionId::generate(Sharding::default().shard_of(&alice));
-    let record = NewRecord::new(secret(), Timeouts::default());
-    let error = pooled
-        .sign_in(&ticket, id, &record, Some(limit))
-        .await
-        .unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Unavailable);
-    assert_eq!(error.applied(), Applied::No);
+    let outcome = pooled.sign_in(&ticket, id, &new_record(), limit).await;
+    assert_refused(outcome, ErrorKind::Unavailable);
 }

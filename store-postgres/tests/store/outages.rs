@@ -5,24 +5,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::future::join_all;
 use session_conformance::Proxy;
-use session_core::JsonText;
-use session_core::store::record::EntryName;
-use session_core::store::{
-    Change, ErrorKind, Freshness, LoadOutcome, Remember, SessionStore, Subject,
-};
+use session_core::store::{ErrorKind, Remember, SessionStore, Subject};
 use sqlx::Executor as _;
 use sqlx::postgres::PgConnectOptions;
 use store_postgres::{PostgresStore, sqlx};
 use test_servers::{PostgresServer, eventually};
 
 use crate::support::postgres::Schema;
+use crate::support::sessions::{live, load_error, try_visitor, visitor, write};
 use crate::support::time::{after_outage, fast_forward, times_out};
-use crate::support::visitor;
-
-fn set(value: usize) -> Change {
-    let value = JsonText::parse(value.to_string()).unwrap();
-    Change::new().set(EntryName::new("a").unwrap(), value)
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_kill_no_acknowledged_write_is_missing_and_nothing_ended_lives() {
@@ -35,13 +26,13 @@ async fn after_a_kill_no_acknowledged_write_is_missing_and_nothing_ended_lives()
     for _ in 0..8 {
         let (store, busy) = (store.clone(), Arc::clone(&busy));
         writers.push(tokio::spawn(async move {
-            let (id, mut acknowledged, mut ended) = (visitor(&store).await.unwrap(), 0, Vec::new());
-            for value in 1.. {
-                if store.apply(id, &set(value), None).await.is_err() {
+            let (id, mut acknowledged, mut ended) = (visitor(&store).await, 0, Vec::new());
+            for value in 1_usize.. {
+                if write(&store, id, "a", &value.to_string()).await.is_err() {
                     return (id, acknowledged, ended);
                 }
                 acknowledged = value;
-                let Ok(other) = visitor(&store).await else {
+                let Ok(other) = try_visitor(&store).await else {
                     return (id, acknowledged, ended);
                 };
                 let Ok(was_live) = store.delete(other, Remember::Id).await else {
@@ -60,19 +51,15 @@ async fn after_a_kill_no_acknowledged_write_is_missing_and_nothing_ended_lives()
     for writer in writers {
         done.push(writer.await.unwrap());
     }
-    let error = store.load(done[0].0, Freshness::Source).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Unavailable);
+    assert_eq!(load_error(&store, done[0].0).await, ErrorKind::Unavailable);
     server.restart();
     for (id, acknowledged, ended) in done {
-        let LoadOutcome::Live(record) = store.load(id, Freshness::Source).await.unwrap() else {
-            panic!("the session lives");
-        };
+        let record = live(&store, id).await.unwrap();
         let value = record.get("a").map_or(0, |value| value.parse().unwrap());
         // The one in flight may have been committed as well.
         assert!((acknowledged..=acknowledged + 1).contains(&value));
         for id in ended {
-            let loaded = store.load(id, Freshness::Source).await.unwrap();
-            assert!(!matches!(loaded, LoadOutcome::Live(_)));
+            assert!(live(&store, id).await.is_none());
         }
     }
 }
@@ -98,9 +85,8 @@ async fn connections_that_hang_in_the_middle_of_calls_are_replaced() {
     let schema = Schema::new();
     let (store, proxy) = open_with_idle_connections(&schema).await;
     let alice = Subject::new("alice").unwrap();
-    let mut holder = schema.connection().await;
-    let lock = schema.sql("BEGIN; LOCK TABLE {}.session_fences IN ACCESS EXCLUSIVE MODE");
-    holder.execute(sqlx::raw_sql(lock)).await.unwrap();
+    let lock = "LOCK TABLE {}.session_fences IN ACCESS EXCLUSIVE MODE";
+    let mut holder = schema.begin(lock).await;
     let mut calls = join_all((0..10).map(|_| store.ticket(&alice)));
     tokio::select! {
         tickets = &mut calls => panic!("{tickets:?}"),

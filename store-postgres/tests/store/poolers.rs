@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::support::postgres::Schema;
-use crate::support::visitor;
+use crate::support::sessions::visitor;
 
 const POOL_SIZE: usize = 3;
 
@@ -96,7 +96,7 @@ async fn transaction_poolers_behind_a_load_balancer_get_no_settings() {
     });
     let builder = schema.builder_at(url).time_limit(Duration::from_secs(20));
     let store = builder.connect().await.unwrap();
-    visitor(&store).await.unwrap();
+    visitor(&store).await;
     for pooler in &poolers {
         assert_has_no_settings(pooler).await;
     }
@@ -125,5 +125,5 @@ async fn behind_a_session_pooler_the_store_has_its_settings() {
         &["pool_mode = session", "server_round_robin = 1"],
     );
     let store = schema.builder_at(pooler.url()).connect().await.unwrap();
-    visitor(&store).await.unwrap();
+    visitor(&store).await;
 }

@@ -1,51 +1,37 @@
 //! Servers that refuse a login, or a privilege, while the application runs. For its users that is
 //! an outage, until somebody fixes it.
 
-use session_core::store::{Applied, ErrorKind, Freshness, LoadOutcome, SessionId, SessionStore};
+use session_core::store::ErrorKind;
 use test_servers::PostgresServer;
 
+use crate::support::USE_TABLES;
 use crate::support::postgres::Schema;
-use crate::support::visitor;
-
-/// The kind of the error of a read; `None` if it found the session.
-async fn error(store: &dyn SessionStore, id: SessionId) -> Option<ErrorKind> {
-    match store.load(id, Freshness::Source).await {
-        Ok(LoadOutcome::Live(_)) => None,
-        Ok(other) => panic!("{other:?}"),
-        Err(error) => Some(error.kind()),
-    }
-}
+use crate::support::sessions::{assert_refused, live, load_error, try_visitor, visitor};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_or_a_privilege_that_is_refused_later_is_an_outage() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
-    schema
-        .run(
-            "CREATE ROLE {role} LOGIN; GRANT USAGE ON SCHEMA {} TO {role};
-            GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {} TO {role}",
-        )
-        .await;
-    let role = format!("{}@", schema.role());
-    let builder = schema.builder_at(schema.url().replace("postgres@", &role));
+    let login = schema.login(USE_TABLES).await;
+    let builder = schema.builder_at(login);
     let store = builder.clone().connect().await.unwrap();
-    let id = visitor(&store).await.unwrap();
+    let id = visitor(&store).await;
     let records = "SELECT ON {}.session_records";
     schema.run(&format!("REVOKE {records} FROM {{role}}")).await;
-    assert_eq!(error(&store, id).await, Some(ErrorKind::Unavailable));
+    assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
     schema.run(&format!("GRANT {records} TO {{role}}")).await;
-    assert_eq!(error(&store, id).await, None);
+    assert!(live(&store, id).await.is_some());
 
     let end = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
         WHERE usename = '{role}'";
     schema.run("ALTER ROLE {role} NOLOGIN").await;
     schema.run(end).await;
-    assert_eq!(error(&store, id).await, Some(ErrorKind::Unavailable));
+    assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
     // At start-up, it is a configuration error.
     let started = builder.connect().await.unwrap_err();
     assert_eq!(started.kind(), ErrorKind::Config);
     schema.run("ALTER ROLE {role} LOGIN").await;
-    assert_eq!(error(&store, id).await, None);
+    assert!(live(&store, id).await.is_some());
 }
 
 /// Supabase advises to turn row-level security on for all tables. Without a policy, the role then
@@ -54,22 +40,13 @@ async fn a_login_or_a_privilege_that_is_refused_later_is_an_outage() {
 async fn row_level_security_is_an_outage_and_signs_nobody_out() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
-    schema
-        .run(
-            "CREATE ROLE {role} LOGIN; GRANT USAGE ON SCHEMA {} TO {role};
-            GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {} TO {role}",
-        )
-        .await;
-    let url = schema
-        .url()
-        .replace("postgres@", &format!("{}@", schema.role()));
-    let store = schema.builder_at(url).connect().await.unwrap();
-    let id = visitor(&store).await.unwrap();
+    let login = schema.login(USE_TABLES).await;
+    let store = schema.builder_at(login).connect().await.unwrap();
+    let id = visitor(&store).await;
     schema
         .run("ALTER TABLE {}.session_records ENABLE ROW LEVEL SECURITY")
         .await;
-    let loaded = store.load(id, Freshness::Source).await;
-    assert_eq!(loaded.unwrap_err().kind(), ErrorKind::Unavailable);
+    assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
 }
 
 /// supabase #32689: a provider lets a database that fills its disk only be read, until there is
@@ -79,7 +56,7 @@ async fn a_read_only_database_signs_nobody_out() {
     let server = PostgresServer::start(&[]);
     let schema = Schema::on(server.url());
     let store = schema.store().await;
-    let id = visitor(&store).await.unwrap();
+    let id = visitor(&store).await;
     let only_read = async |only: &str| {
         let set = format!("ALTER DATABASE postgres SET default_transaction_read_only = {only}");
         schema
@@ -93,11 +70,8 @@ async fn a_read_only_database_signs_nobody_out() {
             .await;
     };
     only_read("on").await;
-    let loaded = store.load(id, Freshness::Source).await.unwrap();
-    assert!(matches!(loaded, LoadOutcome::Live(_)));
-    let refused = visitor(&store).await.unwrap_err();
-    assert_eq!(refused.kind(), ErrorKind::Unavailable);
-    assert_eq!(refused.applied(), Applied::No);
+    assert!(live(&store, id).await.is_some());
+    assert_refused(try_visitor(&store).await, ErrorKind::Unavailable);
     only_read("off").await;
-    visitor(&store).await.unwrap();
+    visitor(&store).await;
 }

@@ -3,19 +3,19 @@
 //!
 //! `SESSION_TEST_ROWS` sets the number of sessions, 20,000 unless set.
 
-use std::num::NonZeroUsize;
-
-use session_core::store::record::{EntryName, Renewal, SecretHash, SessionSecret};
+use session_core::Timeouts;
 use session_core::store::{
-    ApplyOutcome, Change, Freshness, LoadOutcome, NewRecord, PurgeExpired, Remember, Scan,
-    SessionId, SessionStore, Shard, Sharding, SignInLimit, SignInOutcome, Subject,
+    NewRecord, PurgeExpired, Remember, Scan, SessionId, SessionStore, Sharding, SignInOutcome,
+    Subject,
 };
-use session_core::{JsonText, LimitPolicy, Timeouts};
 use sqlx::Connection as _;
 use store_postgres::{PostgresStore, sqlx};
 use test_servers::PostgresServer;
 
 use crate::support::postgres::Schema;
+use crate::support::sessions::{
+    applied, create, end_oldest, entry, fresh_secret, live, new_record, renew, set, touch,
+};
 
 /// Sessions, ten for each subject, a few of them due to be removed; as many fences.
 const FILL: &str = "
@@ -51,15 +51,6 @@ async fn filled(schema: &Schema) -> PostgresStore {
     store
 }
 
-fn secret() -> SecretHash {
-    SessionSecret::generate().hash()
-}
-
-fn new_record() -> NewRecord {
-    let entry = (EntryName::new("a").unwrap(), JsonText::parse("1").unwrap());
-    NewRecord::new(secret(), Timeouts::default()).with_entries([entry])
-}
-
 /// The number of scans of each table from end to end, and by an index, once the store's connections
 /// have reported them.
 async fn scans(schema: &Schema) -> Vec<(String, i64, i64)> {
@@ -83,38 +74,25 @@ async fn exercise(store: &PostgresStore) {
     // Each connection plans a statement anew for the first five times: both kinds of plan are
     // tried.
     for round in 0..12 {
-        let (visitor, first) = (SessionId::generate(Shard::random()), secret());
-        let record = NewRecord::new(first, Timeouts::default());
-        store.create(visitor, &record).await.unwrap();
-        let LoadOutcome::Live(seen) = store.load(visitor, Freshness::Source).await.unwrap() else {
-            panic!("the session lives");
-        };
-        let (name, value) = (EntryName::new("b").unwrap(), JsonText::parse("2").unwrap());
-        let edit = Change::new().set(name, value).touch();
-        let renewal = Change::new().renew(Renewal {
-            issue: secret(),
-            replaces: first,
-            soft: false,
-        });
+        let first = fresh_secret();
+        let (visitor, _) = create(store, &NewRecord::new(first, Timeouts::default())).await;
+        let seen = live(store, visitor).await.unwrap();
+        let edit = set("b", "2").touch();
+        let renewal = renew(first);
         for (change, seen) in [(&edit, Some(&seen)), (&renewal, None), (&edit, None)] {
-            let applied = store.apply(visitor, change, seen).await.unwrap();
-            assert!(matches!(applied, ApplyOutcome::Applied { .. }));
+            applied(store.apply(visitor, change, seen).await);
         }
-        let touch = Change::new().touch();
-        store.apply(visitor, &touch, None).await.unwrap();
+        store.apply(visitor, &touch(), None).await.unwrap();
         assert!(store.delete(visitor, Remember::Id).await.unwrap());
 
         let subject = Subject::new(format!("user {round}")).unwrap();
-        for max in [None, Some(3), Some(12)] {
-            let limit = max.and_then(NonZeroUsize::new).map(|max| SignInLimit {
-                max,
-                policy: LimitPolicy::EndOldest,
-            });
+        for limit in [None, end_oldest(3), end_oldest(12)] {
             let ticket = store.ticket(&subject).await.unwrap();
             for ticket in [ticket.clone(), ticket.next_attempt()] {
                 let id = SessionId::generate(Sharding::default().shard_of(&subject));
                 let before = store.sessions_of(&subject).await.unwrap();
-                let record = new_record().with_predecessor(before.first().map(|(id, _)| *id));
+                let record = new_record().with_entries([entry("a", "1")]);
+                let record = record.with_predecessor(before.first().map(|(id, _)| *id));
                 let admission = store.sign_in(&ticket, id, &record, limit).await.unwrap();
                 assert!(matches!(admission, SignInOutcome::Admitted { .. }));
             }
@@ -158,12 +136,10 @@ async fn touches_write_no_index() {
         .await
         .unwrap();
     drop(connection);
-    let touch = Change::new().touch();
     for _ in 0..5 {
         for id in &ids {
             let id = SessionId::from_bytes(id.as_slice().try_into().unwrap());
-            let touched = store.apply(id, &touch, None).await.unwrap();
-            assert!(matches!(touched, ApplyOutcome::Applied { .. }));
+            applied(store.apply(id, &touch(), None).await);
         }
     }
     drop(store);

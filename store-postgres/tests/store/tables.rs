@@ -5,50 +5,32 @@ use std::time::Duration;
 use session_core::adapter::SessionToken;
 use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
-    Change, ErrorKind, Freshness, LoadOutcome, NewRecord, PurgeExpired, Remember, Scan, SessionId,
-    SessionStore, Shard, Sharding, SignInOutcome, Subject,
+    ErrorKind, Freshness, LoadOutcome, NewRecord, PurgeExpired, Remember, Scan, SessionStore,
+    Sharding, Subject,
 };
 use session_core::{JsonText, Timeouts, TokenFormat};
 use sqlx::Row as _;
-use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
+use sqlx::postgres::PgPoolOptions;
 use store_postgres::{PostgresStore, PostgresStoreBuilder, sqlx};
 use tokio::net::TcpSocket;
 
+use crate::support::USE_TABLES;
 use crate::support::postgres::Schema;
+use crate::support::sessions::{
+    create, entry, fresh_secret, fresh_subject, live, load_error, new_record, sign_in, touch, user,
+    visitor,
+};
 
-fn new_record() -> NewRecord {
-    NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
-}
-
-fn id_of(subject: &Subject) -> SessionId {
-    SessionId::generate(Sharding::default().shard_of(subject))
-}
-
-async fn sign_in(store: &PostgresStore, name: &str, record: &NewRecord) -> SessionId {
-    let subject = Subject::new(name).unwrap();
-    let id = id_of(&subject);
-    let ticket = store.ticket(&subject).await.unwrap();
-    let admission = store.sign_in(&ticket, id, record, None).await.unwrap();
-    assert!(matches!(admission, SignInOutcome::Admitted { .. }));
-    id
-}
-
-/// The options of the schema's role, which may log in, and has these `grants`.
-async fn role(schema: &Schema, grants: &str) -> PgConnectOptions {
-    let made = "CREATE ROLE {role} LOGIN PASSWORD 'secret';";
-    schema.run(&format!("{made}{grants}")).await;
-    let options: PgConnectOptions = schema.url().parse().unwrap();
-    options.username(&schema.role()).password("secret")
+fn alice() -> Subject {
+    Subject::new("alice").unwrap()
 }
 
 /// Runs each kind of operation.
-async fn exercise(store: &PostgresStore) {
-    let visitor = SessionId::generate(Shard::random());
-    store.create(visitor, &new_record()).await.unwrap();
-    let change = Change::new().touch();
-    store.apply(visitor, &change, None).await.unwrap();
-    let user = sign_in(store, "alice", &new_record()).await;
-    let subject = Subject::new("alice").unwrap();
+pub(crate) async fn exercise(store: &PostgresStore) {
+    let (visitor, subject) = (visitor(store).await, alice());
+    store.apply(visitor, &touch(), None).await.unwrap();
+    let user = user(store, &subject).await;
+    assert!(live(store, user).await.is_some());
     assert_eq!(store.sessions_of(&subject).await.unwrap().len(), 1);
     assert_eq!(store.revoke(&subject, None).await.unwrap(), [user]);
     assert!(store.delete(visitor, Remember::Id).await.unwrap());
@@ -81,7 +63,8 @@ async fn ten_processes_may_migrate_at_once() {
 async fn an_existing_schema_needs_no_privilege_to_create_one() {
     let schema = Schema::new();
     schema.run("CREATE SCHEMA {}").await;
-    let options = role(&schema, "GRANT USAGE, CREATE ON SCHEMA {} TO {role};").await;
+    let grants = "GRANT USAGE, CREATE ON SCHEMA {} TO {role}";
+    let options = schema.login(grants).await;
     let may_create = schema
         .value::<bool>("SELECT has_database_privilege('{role}', current_database(), 'CREATE')")
         .await;
@@ -94,8 +77,7 @@ async fn an_existing_schema_needs_no_privilege_to_create_one() {
 #[tokio::test]
 async fn a_role_that_may_not_create_the_schema_is_refused() {
     let schema = Schema::new();
-    let options = role(&schema, "").await;
-    let builder = schema.builder_at(options);
+    let builder = schema.builder_at(schema.login("").await);
     let error = builder.migrate().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Config);
 }
@@ -104,10 +86,7 @@ async fn a_role_that_may_not_create_the_schema_is_refused() {
 async fn a_role_needs_only_the_documented_privileges() {
     let schema = Schema::new();
     schema.builder().migrate().await.unwrap();
-    let grants = "GRANT USAGE ON SCHEMA {} TO {role};
-        GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {} TO {role};";
-    let options = role(&schema, grants).await;
-    let builder = schema.builder_at(options);
+    let builder = schema.builder_at(schema.login(USE_TABLES).await);
     // What already exists needs no privilege to create it.
     builder.migrate().await.unwrap();
     exercise(&builder.connect().await.unwrap()).await;
@@ -120,10 +99,7 @@ async fn a_role_that_may_not_call_the_functions_is_refused() {
     schema
         .run("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA {} FROM PUBLIC")
         .await;
-    let grants = "GRANT USAGE ON SCHEMA {} TO {role};
-        GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA {} TO {role};";
-    let options = role(&schema, grants).await;
-    let builder = schema.builder_at(options);
+    let builder = schema.builder_at(schema.login(USE_TABLES).await);
     let error = builder.clone().connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Config);
     schema
@@ -228,14 +204,13 @@ async fn stores_of_other_prefixes_in_one_schema_keep_apart() {
     let other = schema.builder().table_prefix("other_");
     other.migrate().await.unwrap();
     let other = other.connect().await.unwrap();
-    let id = sign_in(&store, "alice", &new_record()).await;
+    let id = user(&store, &alice()).await;
     assert!(matches!(
         other.load(id, Freshness::Source).await.unwrap(),
         LoadOutcome::Absent
     ));
-    let alice = Subject::new("alice").unwrap();
-    assert!(other.revoke(&alice, None).await.unwrap().is_empty());
-    assert_eq!(store.sessions_of(&alice).await.unwrap().len(), 1);
+    assert!(other.revoke(&alice(), None).await.unwrap().is_empty());
+    assert_eq!(store.sessions_of(&alice()).await.unwrap().len(), 1);
 }
 
 /// Clause 10.
@@ -243,7 +218,6 @@ async fn stores_of_other_prefixes_in_one_schema_keep_apart() {
 async fn a_session_that_cannot_be_read_hides_no_other_and_can_be_ended() {
     let schema = Schema::new();
     let store = schema.store().await;
-    let alice = Subject::new("alice").unwrap();
     for damage in [
         "entries = '\\x'",
         "entries = '\\xffffffff'",
@@ -252,16 +226,15 @@ async fn a_session_that_cannot_be_read_hides_no_other_and_can_be_ended() {
     ] {
         let mut ids = Vec::new();
         for _ in 0..5 {
-            ids.push(sign_in(&store, "alice", &new_record()).await);
+            ids.push(user(&store, &alice()).await);
         }
         ids.sort();
         let id = ids.remove(2);
         let update = format!("UPDATE {{}}.session_records SET {damage} WHERE id = '\\x{id}'");
         schema.run(&update).await;
-        let load = store.load(id, Freshness::Source).await;
-        assert_eq!(load.unwrap_err().kind(), ErrorKind::Corrupt, "{damage}");
+        assert_eq!(load_error(&store, id).await, ErrorKind::Corrupt, "{damage}");
 
-        let mut listed: Vec<_> = store.sessions_of(&alice).await.unwrap();
+        let mut listed: Vec<_> = store.sessions_of(&alice()).await.unwrap();
         listed.sort_by_key(|(id, _)| *id);
         let listed: Vec<_> = listed.into_iter().map(|(id, _)| id).collect();
         assert_eq!(listed, ids, "{damage}");
@@ -276,9 +249,9 @@ async fn a_session_that_cannot_be_read_hides_no_other_and_can_be_ended() {
         }
 
         // It keeps nobody from signing in.
-        sign_in(&store, "alice", &new_record()).await;
+        user(&store, &alice()).await;
         assert!(store.delete(id, Remember::Id).await.unwrap());
-        assert_eq!(store.revoke(&alice, None).await.unwrap().len(), 5);
+        assert_eq!(store.revoke(&alice(), None).await.unwrap().len(), 5);
     }
 }
 
@@ -287,13 +260,12 @@ async fn a_session_that_cannot_be_read_hides_no_other_and_can_be_ended() {
 async fn a_session_of_a_newer_release_is_distinguished_from_a_corrupt_one() {
     let schema = Schema::new();
     let store = schema.store().await;
-    let id = sign_in(&store, "alice", &new_record()).await;
+    let id = user(&store, &alice()).await;
     schema
         .run("UPDATE {}.session_records SET secrets = overlay(secrets PLACING '\\x09' FROM 49)")
         .await;
-    let error = store.load(id, Freshness::Source).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Newer);
-    let error = store.apply(id, &Change::new().touch(), None).await;
+    assert_eq!(load_error(&store, id).await, ErrorKind::Newer);
+    let error = store.apply(id, &touch(), None).await;
     assert_eq!(error.unwrap_err().kind(), ErrorKind::Newer);
     assert!(store.delete(id, Remember::Id).await.unwrap());
 }
@@ -320,16 +292,11 @@ async fn a_person_can_read_who_is_signed_in_since_when_until_when() {
     let schema = Schema::new();
     let store = schema.store().await;
     let timeouts = Timeouts::new(Duration::from_secs(3600)).without_idle();
-    let record = NewRecord::new(SessionSecret::generate().hash(), timeouts).with_entries([(
-        EntryName::new("cart").unwrap(),
-        JsonText::parse("[1]").unwrap(),
-    )]);
-    let id = sign_in(&store, "alice", &record).await;
-    let gone = sign_in(&store, "bob", &record).await;
+    let record = NewRecord::new(fresh_secret(), timeouts).with_entries([entry("cart", "[1]")]);
+    let id = sign_in(&store, &alice(), &record, None).await;
+    let gone = sign_in(&store, &fresh_subject(), &record, None).await;
     assert!(store.delete(gone, Remember::Id).await.unwrap());
-    let LoadOutcome::Live(record) = store.load(id, Freshness::Source).await.unwrap() else {
-        panic!("the session lives");
-    };
+    let record = live(&store, id).await.unwrap();
 
     let mut connection = schema.connection().await;
     let rows = sqlx::query(schema.sql(
@@ -361,7 +328,7 @@ async fn a_raw_dump_contains_no_usable_token() {
     let store = schema.store().await;
     let secret = SessionSecret::generate();
     let record = NewRecord::new(secret.hash(), Timeouts::default());
-    let id = sign_in(&store, "alice", &record).await;
+    let id = sign_in(&store, &alice(), &record, None).await;
     let hash: String = secret
         .hash()
         .as_bytes()
@@ -400,9 +367,7 @@ async fn long_entries_are_compressed_by_the_fast_method_if_the_server_has_it() {
     let store = schema.store().await;
     let text = JsonText::encode(&"a book, ".repeat(2_000)).unwrap();
     let entries = [(EntryName::new("cart").unwrap(), text)];
-    let id = SessionId::generate(Shard::random());
-    let record = new_record().with_entries(entries);
-    store.create(id, &record).await.unwrap();
+    create(&store, &new_record().with_entries(entries)).await;
     let is_built_with =
         "SELECT 'lz4' = ANY (enumvals) FROM pg_settings WHERE name = 'default_toast_compression'";
     let method = match schema.value::<bool>(is_built_with).await {

@@ -11,8 +11,9 @@ use session_core::store::{
 use store_redis::RedisStore;
 use test_servers::RedisServer;
 
+use crate::support::sessions::{applied, assert_refused, letters, live, set, visitor, write};
 use crate::support::time::in_time;
-use crate::support::{connect, count, live, set, visitor, write};
+use crate::support::{connect, count, key, start};
 
 const MANY: usize = 64;
 
@@ -30,10 +31,6 @@ async fn visitors(store: &RedisStore) -> Vec<Seen> {
     seen
 }
 
-fn key(id: SessionId) -> String {
-    format!("session:{{{:04x}}}:s:{id}", id.shard().number())
-}
-
 /// Of records.
 fn sets(server: &RedisServer) -> u64 {
     count(server, "commandstats", "cmdstat_set:calls=")
@@ -49,7 +46,7 @@ async fn write_all(
     seen: &[Seen],
     large: bool,
 ) -> Vec<Result<ApplyOutcome, StoreError>> {
-    let value = format!("\"{}\"", "x".repeat(if large { 5000 } else { 5 }));
+    let value = letters(if large { 5000 } else { 5 });
     join_all(seen.iter().map(async |(id, record)| {
         let change = set("n", &value).guarded_by(record.revision());
         store.apply(*id, &change, Some(record)).await
@@ -59,8 +56,7 @@ async fn write_all(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_calls_are_pipelined() {
-    let mut server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (mut server, store) = start().await;
     let seen = visitors(&store).await;
     for large in [false, true] {
         let seen = join_all(seen.iter().map(async |(id, _)| {
@@ -93,12 +89,9 @@ async fn no_command_has_the_keys_of_several_sessions() {
     ]);
     let store = connect(&server.url()).await.unwrap();
     let seen = visitors(&store).await;
-    assert!(
-        write_all(&store, &seen, false)
-            .await
-            .iter()
-            .all(Result::is_ok)
-    );
+    for outcome in write_all(&store, &seen, false).await {
+        applied(outcome);
+    }
     let log = server.ask(&["SLOWLOG", "GET", "9999"]);
     let is_key: Vec<_> = log
         .lines()
@@ -111,10 +104,9 @@ async fn no_command_has_the_keys_of_several_sessions() {
 /// Lua copies and hashes every byte that a script is sent.
 #[tokio::test]
 async fn a_small_change_in_a_large_session_is_sent_as_a_patch() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let id = visitor(&store).await;
-    let large = format!("\"{}\"", "x".repeat(100_000));
+    let large = letters(100_000);
     for (name, json) in [("cart", &*large), ("visits", "10")] {
         assert!(write(&store, id, name, json).await.unwrap());
     }
@@ -123,10 +115,7 @@ async fn a_small_change_in_a_large_session_is_sent_as_a_patch() {
     let before = sent();
     for visits in 11..31 {
         let change = set("visits", &visits.to_string());
-        match store.apply(id, &change, Some(&seen)).await.unwrap() {
-            ApplyOutcome::Applied { record, .. } => seen = record,
-            refused => panic!("{refused:?}"),
-        }
+        seen = applied(store.apply(id, &change, Some(&seen)).await);
     }
     assert!(sent() - before < 100_000);
     assert_eq!(live(&store, id).await, Some(seen));
@@ -137,8 +126,7 @@ async fn a_small_change_in_a_large_session_is_sent_as_a_patch() {
 /// As `Encrypted` has it after a change of keys.
 #[tokio::test]
 async fn a_copy_with_other_bytes_is_never_mixed_with_what_is_stored() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (_server, store) = start().await;
     let id = visitor(&store).await;
     let [stored, other] = ["x", "y"].map(|letter| format!("\"{}\"", letter.repeat(10_000)));
     for (name, json) in [("cart", &*stored), ("visits", "10")] {
@@ -147,23 +135,17 @@ async fn a_copy_with_other_bytes_is_never_mixed_with_what_is_stored() {
     let seen = live(&store, id).await.unwrap();
     let entries = [("cart", &*other), ("visits", "10")];
     let copy = Record::from_entries(&seen.header(), &entries).unwrap();
-    assert!(write_from(&store, id, &copy).await);
+    applied(store.apply(id, &set("visits", "11"), Some(&copy)).await);
     let found = live(&store, id).await.unwrap();
     let entries: Vec<_> = found.entries().collect();
     assert_eq!(entries, [("cart", &*stored), ("visits", "11")]);
-}
-
-async fn write_from(store: &RedisStore, id: SessionId, seen: &Record) -> bool {
-    let applied = store.apply(id, &set("visits", "11"), Some(seen)).await;
-    matches!(applied.unwrap(), ApplyOutcome::Applied { .. })
 }
 
 /// One key has a value of another type: the server refuses that operation, and takes the others,
 /// each once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_poisoned_operation_fails_alone() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     for large in [false, true] {
         let seen = visitors(&store).await;
         let poisoned = 17;
@@ -183,9 +165,7 @@ async fn a_poisoned_operation_fails_alone() {
         .await;
         for (at, (applied, loaded)) in applied.into_iter().zip(loaded).enumerate() {
             if at == poisoned {
-                let error = applied.unwrap_err();
-                let verdict = (error.kind(), error.applied());
-                assert_eq!(verdict, (ErrorKind::Corrupt, Applied::No));
+                assert_refused(applied, ErrorKind::Corrupt);
                 assert_eq!(loaded.unwrap_err().kind(), ErrorKind::Corrupt);
                 continue;
             }
@@ -203,8 +183,7 @@ async fn a_poisoned_operation_fails_alone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_that_comes_too_late_disturbs_no_other() {
-    let mut server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (mut server, store) = start().await;
     let seen = visitors(&store).await;
     assert!(write(&store, seen[20].0, "other", "1").await.unwrap());
     assert!(store.delete(seen[40].0, Remember::Id).await.unwrap());
@@ -222,8 +201,7 @@ async fn a_change_that_comes_too_late_disturbs_no_other() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_operation_does_not_fail_its_batch() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let seen = visitors(&store).await;
     for (id, _) in seen.iter().step_by(2) {
         assert!(store.delete(*id, Remember::Id).await.unwrap());
@@ -250,8 +228,7 @@ async fn a_refused_operation_does_not_fail_its_batch() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cancelled_call_affects_no_other() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (_server, store) = start().await;
     for round in 0..20 {
         let seen = visitors(&store).await;
         let calls = seen.iter().enumerate().map(async |(at, (id, record))| {
@@ -289,8 +266,7 @@ async fn a_cancelled_call_affects_no_other() {
 async fn a_full_queue_refuses_at_once() {
     const WAITING: usize = 1 << 14;
     const BEYOND: usize = 1000;
-    let mut server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (mut server, store) = start().await;
     let id = visitor(&store).await;
     server.pause();
     let calls = WAITING + 3 * MANY + BEYOND;
@@ -300,9 +276,7 @@ async fn a_full_queue_refuses_at_once() {
     let mut refused = 0;
     while refused < BEYOND {
         let reply = in_time(calls.next()).await;
-        let error = reply.unwrap().unwrap_err();
-        let verdict = (error.kind(), error.applied());
-        assert_eq!(verdict, (ErrorKind::Unavailable, Applied::No));
+        assert_refused(reply.unwrap(), ErrorKind::Unavailable);
         refused += 1;
     }
     server.resume();
@@ -322,17 +296,15 @@ async fn a_full_queue_refuses_at_once() {
 
 #[tokio::test]
 async fn a_large_change_meets_others_an_ended_session_and_a_full_server() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let seen = visitors(&store).await;
     let (id, record) = &seen[0];
-    let large = format!("\"{}\"", "x".repeat(5000));
+    let large = letters(5000);
 
     // It conflicts with another change, and is retried; its session has ended.
     assert!(write(&store, *id, "a", "1").await.unwrap());
     let change = set("b", &large);
-    let met = store.apply(*id, &change, Some(record)).await.unwrap();
-    assert!(matches!(met, ApplyOutcome::Applied { .. }));
+    applied(store.apply(*id, &change, Some(record)).await);
     let stored = live(&store, *id).await.unwrap();
     assert_eq!(stored.get("a"), Some("1"));
     assert_eq!(stored.get("b"), Some(&*large));
@@ -345,11 +317,8 @@ async fn a_large_change_meets_others_an_ended_session_and_a_full_server() {
     // A full server refuses it, but for a session that is not there.
     let (id, record) = &seen[1];
     assert_eq!(server.ask(&["CONFIG", "SET", "maxmemory", "1"]), "OK");
-    let full = store.apply(*id, &change, Some(record)).await.unwrap_err();
-    assert_eq!(
-        (full.kind(), full.applied()),
-        (ErrorKind::Full, Applied::No)
-    );
+    let full = store.apply(*id, &change, Some(record)).await;
+    assert_refused(full, ErrorKind::Full);
     assert!(store.delete(*id, Remember::Id).await.unwrap());
     let absent = store.apply(*id, &change, Some(record)).await;
     assert!(matches!(absent, Ok(ApplyOutcome::Absent)));

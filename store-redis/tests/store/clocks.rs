@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use session_core::SystemClock;
 use session_core::store::{Clock as _, CreateOutcome, Freshness, SessionId, SessionStore, Shard};
-use test_servers::{RedisCluster, eventually};
+use test_servers::eventually;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::support::sessions::new_record;
 use crate::support::time::after_outage;
-use crate::support::{connect, new_record};
+use crate::support::{connect, steady_cluster};
 
 /// Texts of equal lengths that put the clock of scripts 31 years ahead, and hide that of `INFO`.
 const SCRIPT: [&str; 2] = ["time[1] * 1000 + ", "time[1]*1e3+1e12+"];
@@ -56,13 +57,9 @@ async fn proxy(port: u16, is_ahead: Arc<AtomicBool>) -> u16 {
 
 #[tokio::test]
 async fn a_session_is_dated_by_the_clock_of_its_own_master() {
-    let mut cluster = RedisCluster::start(false);
+    let mut cluster = steady_cluster();
     let url = cluster.url();
     let masters = &*cluster.masters();
-    for master in masters {
-        let long_timeout = ["CONFIG", "SET", "cluster-node-timeout", "600000"];
-        assert_eq!(master.ask(&long_timeout), "OK");
-    }
     let is_ahead = Arc::new(AtomicBool::new(true));
     let port = proxy(masters[0].port(), Arc::clone(&is_ahead)).await;
     let port = port.to_string();

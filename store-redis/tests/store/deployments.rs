@@ -10,8 +10,9 @@ use session_core::store::{ErrorKind, Freshness, SessionStore};
 use store_redis::RedisStore;
 use test_servers::{RedisCluster, RedisServer, eventually};
 
+use crate::support::sessions::{fresh_id, live, new_record, visitor};
 use crate::support::time::{after_outage, skip, times_out};
-use crate::support::{builder, builder_at, connect, fresh_id, live, new_record, visitor};
+use crate::support::{builder, builder_at, connect, start};
 
 async fn create_at_once(store: &RedisStore, count: usize) {
     let mut failures = BTreeMap::<String, u32>::new();
@@ -130,8 +131,7 @@ async fn a_server_is_reached_by_its_socket_in_the_file_system() {
 /// As some services do before a planned fail-over.
 #[tokio::test]
 async fn pages_are_read_while_a_server_holds_writes_back() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let id = visitor(&store).await;
     assert_eq!(server.ask(&["CLIENT", "PAUSE", "600000", "WRITE"]), "OK");
     let writer = store.clone();

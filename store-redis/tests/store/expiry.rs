@@ -2,35 +2,25 @@
 
 use std::time::Duration;
 
-use session_core::store::record::{EntryName, NewRecord, SessionSecret};
-use session_core::store::{ApplyOutcome, Change, SessionId, SessionStore, Shard, Subject};
-use session_core::{JsonText, Timeouts};
+use session_core::store::{SessionStore, Subject};
 use test_servers::RedisServer;
 
-use crate::support::{builder, connect, fresh_secret, user, user_with};
-
-fn set(length: usize) -> Change {
-    let value = format!("\"{}\"", "x".repeat(length));
-    let name = EntryName::new("a").unwrap();
-    Change::new().set(name, JsonText::parse(value).unwrap())
-}
+use crate::support::sessions::{
+    applied, letters, record_with_idle, set, sign_in, touch, user, visitor,
+};
+use crate::support::{builder, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_expires_with_its_session_after_every_kind_of_change() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
-    let id = SessionId::generate(Shard::random());
-    let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
-    store.create(id, &record).await.unwrap();
+    let (server, store) = start().await;
+    let id = visitor(&store).await;
     let key = server.ask(&["KEYS", "*:s:*"]);
     // Short and long, from the caller's copy and without one, with a touch and without.
+    let edit = |length| set("a", &letters(length));
     let mut seen = None;
-    for change in [set(1), set(5000), set(2).touch(), Change::new().touch()] {
+    for change in [edit(1), edit(5000), edit(2).touch(), touch()] {
         for from in [None, seen.take()] {
-            let applied = store.apply(id, &change, from.as_ref()).await.unwrap();
-            let ApplyOutcome::Applied { record, .. } = applied else {
-                panic!("{applied:?}");
-            };
+            let record = applied(store.apply(id, &change, from.as_ref()).await);
             // -1 if it never expires.
             let left: i64 = server.ask(&["PTTL", &key]).parse().unwrap();
             let life = record.expires_at().since(record.last_seen_at()).as_millis();
@@ -50,9 +40,9 @@ async fn the_list_of_somebody_who_never_signs_out_does_not_grow() {
     let server = RedisServer::start(&[]);
     let store = builder(&server).prefix("shop:").connect().await.unwrap();
     let alice = Subject::new("alice").unwrap();
-    let brief = Timeouts::default().with_idle(Duration::from_millis(30));
+    let brief = Duration::from_millis(30);
     for _ in 0..200 {
-        user_with(&store, &alice, &NewRecord::new(fresh_secret(), brief)).await;
+        sign_in(&store, &alice, &record_with_idle(brief), None).await;
     }
     tokio::time::sleep(Duration::from_millis(100)).await;
     // Each sign-in removes some that have expired.

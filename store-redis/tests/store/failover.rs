@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use session_core::Sessions;
 use session_core::store::feed::FeedItem;
 use session_core::store::{
@@ -11,10 +12,9 @@ use session_core::store::{
 use store_redis::RedisStore;
 use test_servers::{RedisCluster, RedisSentinel, RedisServer, eventually};
 
+use crate::support::sessions::{fresh_subject, live, new_record, user, visitor, write};
 use crate::support::time::{TIME_LIMIT, after_outage, fast_forward, in_time, times_out};
-use crate::support::{
-    builder_at, connect, fresh_subject, new_record, steady_cluster, user, visitor, write,
-};
+use crate::support::{builder_at, connect, steady_cluster};
 
 /// The session, as soon as a server answers.
 async fn loaded(store: &RedisStore, id: SessionId) -> Option<Record> {
@@ -136,10 +136,7 @@ async fn agree_later(
         masters.partition(|master| !master.ask(&knows).starts_with('-'));
     assert_eq!((knowing.len(), others.len()), (1, 2));
     let subject = fresh_subject();
-    let mut ids = Vec::new();
-    for _ in 0..20 {
-        ids.push(visitor(&earlier).await);
-    }
+    let ids = join_all((0..20).map(|_| visitor(&earlier))).await;
 
     leave(knowing[0]);
     let right = connect(ours).await.unwrap();
@@ -199,10 +196,7 @@ async fn a_cluster_that_lost_a_master_serves_all_slots_again() {
 async fn a_hanging_master_is_left_for_its_replica() {
     let mut cluster = RedisCluster::start(true);
     let store = connect(&cluster.url()).await.unwrap();
-    let mut ids = Vec::new();
-    for _ in 0..20 {
-        ids.push(visitor(&store).await);
-    }
+    let ids = join_all((0..20).map(|_| visitor(&store))).await;
     cluster.masters()[1].pause();
     for id in &ids {
         let load = async || fast_forward(store.load(*id, Freshness::Source)).await;
@@ -257,13 +251,8 @@ async fn a_nonce_is_refused_by_a_server_that_became_a_replica() {
     let store = connect(&old.url()).await.unwrap();
     let watch = store.abilities().watch.unwrap();
     watch.echo(1).await.unwrap();
-    let address = new.url();
-    let (host, port) = address
-        .trim_start_matches("redis://")
-        .trim_end_matches('/')
-        .split_once(':')
-        .unwrap();
-    assert_eq!(old.ask(&["REPLICAOF", host, port]), "OK");
+    let port = new.port().to_string();
+    assert_eq!(old.ask(&["REPLICAOF", "127.0.0.1", &port]), "OK");
     let refused = watch.echo(2).await.unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Unavailable);
 }
@@ -303,10 +292,7 @@ async fn the_documented_permissions_are_enough_on_a_cluster() {
 async fn a_scan_returns_the_sessions_of_all_nodes() {
     let cluster = steady_cluster();
     let store = connect(&cluster.url()).await.unwrap();
-    let mut ids = Vec::new();
-    for _ in 0..50 {
-        ids.push(visitor(&store).await);
-    }
+    let mut ids = join_all((0..50).map(|_| visitor(&store))).await;
     ids.sort();
     let scan = store.abilities().scan.unwrap();
     let (mut shown, mut after) = (Vec::new(), None);
@@ -338,8 +324,7 @@ async fn a_cluster_of_one_shard_is_used_again_after_a_failover() {
     })
     .await;
     drop(master);
-    let loaded = store.load(id, Freshness::Source).await.unwrap();
-    assert!(matches!(loaded, LoadOutcome::Live(_)));
+    assert!(live(&store, id).await.is_some());
     visitor(&store).await;
 }
 

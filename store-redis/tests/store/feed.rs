@@ -5,8 +5,9 @@ use session_core::store::feed::{Feed, FeedItem};
 use session_core::store::{Remember, SessionStore as _, Watch as _};
 use test_servers::RedisServer;
 
+use crate::support::sessions::visitor;
 use crate::support::time::{in_time, times_out};
-use crate::support::{builder, connect, visitor};
+use crate::support::{builder, connect, start};
 
 /// After the gap at the loss, there is one when the feed listens again. From then on everything is
 /// published.
@@ -20,8 +21,7 @@ async fn resumes(feed: &mut Feed, server: &RedisServer) {
 
 #[tokio::test]
 async fn a_disconnected_feed_reports_a_gap_and_resumes() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let mut feed = store.watch();
     assert_eq!(server.ask(&["CLIENT", "KILL", "TYPE", "pubsub"]), "1");
     assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
@@ -31,8 +31,7 @@ async fn a_disconnected_feed_reports_a_gap_and_resumes() {
 /// Spring Session #1030: after a restart of Redis, no end of a session is published any more.
 #[tokio::test]
 async fn a_feed_whose_server_was_restarted_reports_a_gap_and_resumes() {
-    let mut server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (mut server, store) = start().await;
     let mut feed = store.watch();
     server.kill();
     server.restart();

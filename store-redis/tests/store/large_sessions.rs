@@ -5,15 +5,13 @@ use session_core::store::SessionId;
 use store_redis::RedisStore;
 use test_servers::RedisServer;
 
-use crate::support::{connect, count, live, visitor, write};
+use crate::support::sessions::{letters, live, visitor, write};
+use crate::support::{connect, count, start};
 
 const SIZE: u64 = 4_000_000;
 
 async fn large_session(store: &RedisStore) -> SessionId {
-    let (id, entry) = (
-        visitor(store).await,
-        format!("\"{}\"", "x".repeat(1_000_000)),
-    );
+    let (id, entry) = (visitor(store).await, letters(1_000_000));
     for name in ["a", "b", "c", "d"] {
         assert!(write(store, id, name, &entry).await.unwrap());
     }
@@ -22,8 +20,7 @@ async fn large_session(store: &RedisStore) -> SessionId {
 
 #[tokio::test]
 async fn loads_of_one_session_share_a_reply() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let id = large_session(&store).await;
     let sent = || count(&server, "stats", "total_net_output_bytes:");
     let before = sent();
@@ -36,8 +33,7 @@ async fn loads_of_one_session_share_a_reply() {
 
 #[tokio::test]
 async fn loads_of_many_sessions_do_not_fill_the_server() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let mut ids = Vec::new();
     for _ in 0..16 {
         ids.push(large_session(&store).await);
@@ -51,10 +47,9 @@ async fn loads_of_many_sessions_do_not_fill_the_server() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shared_reply_is_never_older_than_its_call() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (_server, store) = start().await;
     let id = visitor(&store).await;
-    let padding = format!("\"{}\"", "x".repeat(100_000));
+    let padding = letters(100_000);
     assert!(write(&store, id, "padding", &padding).await.unwrap());
     let _readers = keep_reading(&store, id, 4);
     for number in 0..100 {

@@ -6,7 +6,8 @@ use session_conformance::{Proxy, Traffic};
 use session_core::store::{Scan as _, SessionId, SessionStore as _, SignInLimit};
 use test_servers::RedisServer;
 
-use crate::support::{connect, count, fresh_subject, new_record, user, visitor, write};
+use crate::support::sessions::{fresh_subject, new_record, user, visitor, write};
+use crate::support::{connect, count, start};
 
 /// Copies a session a thousand times, and adds as many keys of another application.
 const FILL: &str = "for copy = ARGV[1] * 1000, ARGV[1] * 1000 + 999 do
@@ -15,16 +16,9 @@ const FILL: &str = "for copy = ARGV[1] * 1000, ARGV[1] * 1000 + 999 do
 end
 return 'OK'";
 
-fn scans(server: &RedisServer) -> u32 {
-    let info = server.ask(&["INFO", "commandstats"]);
-    let (_, calls) = info.split_once("cmdstat_scan:calls=").unwrap();
-    calls.split(',').next().unwrap().parse().unwrap()
-}
-
 #[tokio::test]
 async fn an_estimate_and_a_screenful_of_users_need_few_of_the_keys() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     visitor(&store).await;
     user(&store, &fresh_subject()).await;
     assert_eq!(store.estimate(0..=u16::MAX).await.unwrap(), Some(2));
@@ -40,9 +34,10 @@ async fn an_estimate_and_a_screenful_of_users_need_few_of_the_keys() {
     let users = store.some(100, |it| it.subject().is_some()).await.unwrap();
     assert_eq!(users.len(), 100);
     assert!(users.iter().all(|(_, record)| record.subject().is_some()));
-    assert!(scans(&server) < 30);
+    let scans = || count(&server, "commandstats", "cmdstat_scan:calls=");
+    assert!((1..30).contains(&scans()));
     assert!(store.count().await.unwrap() >= 40_000);
-    assert!(scans(&server) > 150);
+    assert!(scans() > 150);
 }
 
 /// A sign-in under a limit is decided again if the user's sessions change meanwhile. Entries must

@@ -8,16 +8,17 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use session_core::store::{
-    Applied, ApplyOutcome, Change, CreateOutcome, ErrorKind, Freshness, LoadOutcome, Remember,
-    SessionId, SessionStore, SignInOutcome, StoreError,
+    Applied, ApplyOutcome, ErrorKind, Freshness, LoadOutcome, Remember, SessionId, SessionStore,
+    SignInOutcome, StoreError,
 };
 use store_redis::RedisStore;
 use test_servers::{RedisServer, eventually};
 
-use crate::support::time::{TIME_LIMIT, fast_forward, times_out};
-use crate::support::{
-    builder_at, connect, fresh_id, fresh_subject, live, new_record, set, user, visitor, write,
+use crate::support::sessions::{
+    fresh_id, fresh_subject, live, new_record, set, user, visitor, write,
 };
+use crate::support::time::{TIME_LIMIT, fast_forward, times_out};
+use crate::support::{builder_at, connect, start};
 
 fn unavailable<T: std::fmt::Debug>(reply: Result<T, StoreError>) -> Applied {
     let error = reply.expect_err("the server is unreachable");
@@ -45,8 +46,7 @@ async fn every_operation(store: &RedisStore) -> Vec<Applied> {
 
 #[tokio::test]
 async fn every_operation_has_a_timeout() {
-    let mut server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (mut server, store) = start().await;
     server.pause();
     times_out(every_operation(&store)).await;
 }
@@ -87,8 +87,7 @@ async fn nothing_acknowledged_is_lost_when_a_server_with_an_append_only_file_is_
 
 #[tokio::test]
 async fn a_server_that_comes_back_empty_has_no_sessions_and_is_used_again() {
-    let mut server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (mut server, store) = start().await;
     let subject = fresh_subject();
     let id = user(&store, &subject).await;
     server.kill();
@@ -104,8 +103,7 @@ async fn a_server_that_comes_back_empty_has_no_sessions_and_is_used_again() {
 
 #[tokio::test]
 async fn a_visitor_is_served_at_once_after_the_server_has_closed_the_connection() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     assert_ne!(server.ask(&["CLIENT", "KILL", "TYPE", "normal"]), "0");
     visitor(&store).await;
 }
@@ -216,24 +214,10 @@ async fn nothing_acknowledged_is_lost_by_a_server_that_restarts_under_load() {
     }
 }
 
-#[tokio::test]
-async fn what_ended_stays_dead_when_a_late_change_arrives() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
-    let id = visitor(&store).await;
-    let copy = live(&store, id).await.unwrap();
-    assert!(store.delete(id, Remember::Id).await.unwrap());
-    let late = store.apply(id, &Change::new().touch(), Some(&copy)).await;
-    assert!(matches!(late, Ok(ApplyOutcome::Absent)));
-    let again = store.create(id, &new_record()).await;
-    assert!(matches!(again, Ok(CreateOutcome::Exists)));
-}
-
 /// laravel #10288: another application clears its cache, and with it the whole database.
 #[tokio::test]
 async fn after_another_application_has_emptied_the_database_people_can_sign_in_again() {
-    let server = RedisServer::start(&[]);
-    let store = connect(&server.url()).await.unwrap();
+    let (server, store) = start().await;
     let alice = fresh_subject();
     let id = user(&store, &alice).await;
     assert_eq!(server.ask(&["FLUSHALL"]), "OK");

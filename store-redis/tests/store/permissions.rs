@@ -1,11 +1,12 @@
 //! The permissions of the store's login.
 
-use session_core::store::{ErrorKind, Freshness, Remember, SessionStore};
+use session_core::store::{Applied, ErrorKind, Freshness, Remember, SessionStore};
 use store_redis::RedisStoreBuilder;
 use test_servers::RedisServer;
 
+use crate::support::builder;
+use crate::support::sessions::{fresh_subject, live, user, visitor, write};
 use crate::support::time::skip;
-use crate::support::{builder, fresh_subject, kind, live, user, visitor, write};
 
 /// The permissions that the crate's documentation names.
 const ACL: &str = "on >secret resetkeys ~app:* resetchannels &app:feed -@all \
@@ -49,8 +50,9 @@ async fn a_user_who_lacks_a_permission_is_refused_when_it_connects() {
         "resetchannels",
     ] {
         let rules = format!("{ACL} {lacking}");
-        let refused = kind(with_acl(&server, &rules)).await;
-        assert_eq!(refused.unwrap_err(), ErrorKind::Config, "{lacking}");
+        let error = with_acl(&server, &rules).connect().await.unwrap_err();
+        let verdict = (error.kind(), error.applied());
+        assert_eq!(verdict, (ErrorKind::Config, Applied::No), "{lacking}");
     }
 }
 

@@ -3,65 +3,39 @@
 //! `SESSION_TEST_SESSIONS` sets the number of sessions, 20,000 unless set.
 
 use std::collections::BTreeMap;
-use std::num::NonZeroUsize;
 
 use futures_util::stream::{self, StreamExt as _};
-use session_core::store::record::{EntryName, Renewal, SecretHash, SessionSecret};
-use session_core::store::{
-    ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord, Remember, SessionId,
-    SessionStore, Shard, SignInLimit, SignInOutcome, Subject,
-};
-use session_core::{JsonText, LimitPolicy, Timeouts};
+use session_core::Timeouts;
+use session_core::store::{NewRecord, Remember, SessionStore, Subject};
 use store_redis::RedisStore;
 use test_servers::RedisServer;
 
 use crate::support::connect;
+use crate::support::sessions::{
+    applied, create, end_oldest, entry, fresh_secret, letters, live, new_record, renew, set,
+    sign_in, touch, visitor,
+};
 
 fn sessions() -> usize {
     let given = std::env::var("SESSION_TEST_SESSIONS").ok();
     given.and_then(|count| count.parse().ok()).unwrap_or(20_000)
 }
 
-fn secret() -> SecretHash {
-    SessionSecret::generate().hash()
-}
-
-fn entry(name: &str, length: usize) -> (EntryName, JsonText) {
-    let value = format!("\"{}\"", "x".repeat(length));
-    (
-        EntryName::new(name).unwrap(),
-        JsonText::parse(value).unwrap(),
-    )
-}
-
 fn subject(number: usize) -> Subject {
     Subject::new(format!("user {number}")).unwrap()
 }
 
-async fn sign_in(store: &RedisStore, subject: &Subject, limit: Option<usize>) -> SessionId {
-    let limit = limit.and_then(NonZeroUsize::new).map(|max| SignInLimit {
-        max,
-        policy: LimitPolicy::EndOldest,
-    });
-    let ticket = store.ticket(subject).await.unwrap();
-    let id = SessionId::generate(store.facts().sharding.shard_of(subject));
-    let record = NewRecord::new(secret(), Timeouts::default()).with_entries([entry("a", 150)]);
-    match store.sign_in(&ticket, id, &record, limit).await.unwrap() {
-        SignInOutcome::Admitted { .. } => id,
-        other => panic!("{other:?}"),
-    }
+fn users_record() -> NewRecord {
+    new_record().with_entries([entry("a", &letters(150))])
 }
 
 /// Half of the sessions have no subject. The others belong to subjects that have four each.
 async fn fill(store: &RedisStore, count: usize) {
     let done = stream::iter(0..count).map(|number| async move {
         if number % 2 == 0 {
-            let id = SessionId::generate(Shard::random());
-            let record = NewRecord::new(secret(), Timeouts::default());
-            let created = store.create(id, &record).await.unwrap();
-            assert!(matches!(created, CreateOutcome::Created(_)));
+            visitor(store).await;
         } else {
-            sign_in(store, &subject(number / 8), None).await;
+            sign_in(store, &subject(number / 8), &users_record(), None).await;
         }
     });
     done.buffer_unordered(256).collect::<Vec<()>>().await;
@@ -70,39 +44,27 @@ async fn fill(store: &RedisStore, count: usize) {
 /// Every operation except the scan, on subjects that have a few sessions each.
 async fn exercise(store: &RedisStore, round: usize) {
     let mut feed = store.abilities().watch.expect("a feed").watch();
-    let (visitor, first) = (SessionId::generate(Shard::random()), secret());
-    let record = NewRecord::new(first, Timeouts::default());
-    store.create(visitor, &record).await.unwrap();
-    let LoadOutcome::Live(seen) = store.load(visitor, Freshness::Source).await.unwrap() else {
-        panic!("the session lives");
-    };
-    let renewal = Change::new().renew(Renewal {
-        issue: secret(),
-        replaces: first,
-        soft: false,
-    });
-    let set = |length| {
-        let (name, value) = entry("b", length);
-        Change::new().set(name, value).touch()
-    };
-    let touch = Change::new().touch();
+    let first = fresh_secret();
+    let (visitor, _) = create(store, &NewRecord::new(first, Timeouts::default())).await;
+    let seen = live(store, visitor).await.unwrap();
+    let renewal = renew(first);
+    let edit = |length| set("b", &letters(length)).touch();
     for (change, seen) in [
-        (&set(100), Some(&seen)),
+        (&edit(100), Some(&seen)),
         (&renewal, None),
-        (&set(5000), None),
+        (&edit(5000), None),
         // It conflicts with another change.
-        (&set(100), Some(&seen)),
-        (&touch, None),
+        (&edit(100), Some(&seen)),
+        (&touch(), None),
     ] {
-        let applied = store.apply(visitor, change, seen).await.unwrap();
-        assert!(matches!(applied, ApplyOutcome::Applied { .. }));
+        applied(store.apply(visitor, change, seen).await);
     }
     assert!(store.delete(visitor, Remember::Id).await.unwrap());
     feed.next().await.expect("it is published");
 
     let subject = subject(round);
-    for limit in [None, Some(3), Some(12)] {
-        sign_in(store, &subject, limit).await;
+    for limit in [None, end_oldest(3), end_oldest(12)] {
+        sign_in(store, &subject, &users_record(), limit).await;
     }
     let listed = store.sessions_of(&subject).await.unwrap();
     assert!((1..=12).contains(&listed.len()), "{}", listed.len());

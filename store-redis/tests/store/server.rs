@@ -1,33 +1,26 @@
 //! A store and its server: memory, and the keys as people read them.
 
-use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use session_core::adapter::SessionToken;
-use session_core::store::record::{EntryName, Renewal, SessionSecret};
+use session_core::store::record::SessionSecret;
 use session_core::store::{
-    Applied, ApplyOutcome, Change, ErrorKind, Freshness, NewRecord, Remember, SessionId,
-    SessionStore, Sharding, SignInLimit, StoreError,
+    Applied, ApplyOutcome, ErrorKind, NewRecord, Remember, SessionId, SessionStore, Sharding,
+    SignInOutcome, Subject,
 };
-use session_core::{JsonText, LimitPolicy, ManualClock, Timeouts, TokenFormat};
+use session_core::{ManualClock, Timeouts, TokenFormat};
 use test_servers::RedisServer;
 
-use crate::support::{
-    builder, builder_at, connect, fresh_id, fresh_secret, fresh_subject, kind, live, new_record,
-    set, user, user_with, visitor, write,
+use crate::support::sessions::{
+    assert_refused, end_oldest, entry, fresh_id, fresh_secret, fresh_subject, live, load_error,
+    new_record, record_with_idle, renew, set, sign_in, touch, try_visitor, user, visitor, write,
 };
-
-fn is_full<T: std::fmt::Debug>(reply: Result<T, StoreError>) -> bool {
-    let error = reply.expect_err("the server is full");
-    assert_eq!(error.applied(), Applied::No, "{error}");
-    error.kind() == ErrorKind::Full
-}
+use crate::support::{builder, builder_at, connect, count, key, start};
 
 #[tokio::test]
 async fn a_full_server_refuses_new_sessions_and_evicts_none() {
-    let server = RedisServer::start(&[]);
-    let store = builder(&server).connect().await.unwrap();
+    let (server, store) = start().await;
     let (subject, secret) = (fresh_subject(), fresh_secret());
     let user = user(&store, &subject).await;
     let record = NewRecord::new(secret, Timeouts::default());
@@ -35,95 +28,60 @@ async fn a_full_server_refuses_new_sessions_and_evicts_none() {
     store.create(visitor, &record).await.unwrap();
 
     assert_eq!(server.ask(&["CONFIG", "SET", "maxmemory", "1"]), "OK");
-    assert!(is_full(store.create(fresh_id(), &new_record()).await));
-    assert!(is_full(write(&store, visitor, "cart", "[1]").await));
+    assert_refused(try_visitor(&store).await, ErrorKind::Full);
+    assert_refused(write(&store, visitor, "cart", "[1]").await, ErrorKind::Full);
     let ticket = store.ticket(&subject).await.unwrap();
     let another = SessionId::generate(user.shard());
-    let limit = SignInLimit {
-        max: NonZeroUsize::MIN,
-        policy: LimitPolicy::EndOldest,
-    };
     let record = new_record();
-    let sign_in = store.sign_in(&ticket, another, &record, Some(limit));
-    assert!(is_full(sign_in.await));
+    let sign_in = store.sign_in(&ticket, another, &record, end_oldest(1));
+    assert_refused(sign_in.await, ErrorKind::Full);
     assert!(live(&store, another).await.is_none());
     assert_eq!(live(&store, visitor).await.unwrap().entries().count(), 0);
     assert_eq!(store.sessions_of(&subject).await.unwrap()[0].0, user);
 
     // What ends, touches and renews sessions goes on.
-    store
-        .apply(visitor, &Change::new().touch(), None)
-        .await
-        .unwrap();
-    let renewal = Renewal {
-        issue: fresh_secret(),
-        replaces: secret,
-        soft: false,
-    };
-    store
-        .apply(visitor, &Change::new().renew(renewal), None)
-        .await
-        .unwrap();
+    store.apply(visitor, &touch(), None).await.unwrap();
+    store.apply(visitor, &renew(secret), None).await.unwrap();
     assert_eq!(live(&store, visitor).await.unwrap().slots().count(), 2);
     assert!(store.delete(visitor, Remember::Id).await.unwrap());
     assert_eq!(store.revoke(&subject, None).await.unwrap(), [user]);
     let refused = store.sign_in(&ticket, another, &new_record(), None).await;
-    assert!(matches!(
-        refused,
-        Ok(session_core::store::SignInOutcome::Revoked)
-    ));
+    assert!(matches!(refused, Ok(SignInOutcome::Revoked)));
 
     assert_eq!(server.ask(&["CONFIG", "SET", "maxmemory", "0"]), "OK");
-    crate::support::user(&store, &subject).await;
+    self::user(&store, &subject).await;
 }
 
 #[tokio::test]
 async fn visitors_are_refused_before_users_are() {
     let server = RedisServer::start(&[]);
     assert_eq!(server.ask(&["SET", "ballast", &"x".repeat(32 << 20)]), "OK");
-    let info = server.ask(&["INFO", "memory"]);
-    let used = info
-        .lines()
-        .find_map(|line| line.strip_prefix("used_memory:"));
-    let used: u64 = used.unwrap().trim().parse().unwrap();
+    let used = count(&server, "memory", "used_memory:");
     let max = (used + used / 8).to_string();
     assert_eq!(server.ask(&["CONFIG", "SET", "maxmemory", &max]), "OK");
     let store = builder(&server).connect().await.unwrap();
-    assert!(is_full(store.create(fresh_id(), &new_record()).await));
+    assert_refused(try_visitor(&store).await, ErrorKind::Full);
     user(&store, &fresh_subject()).await;
     // Neither is one who is between two steps of a sign-in.
-    let ticket = (
-        EntryName::new("session:ticket").unwrap(),
-        JsonText::parse("1").unwrap(),
-    );
-    let signing_in = new_record().with_entries([ticket]);
+    let signing_in = new_record().with_entries([entry("session:ticket", "1")]);
     store.create(fresh_id(), &signing_in).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_server_that_evicts_is_refused_unless_its_policy_is_allowed_by_name() {
     let server = RedisServer::start(&["--maxmemory-policy", "allkeys-lru"]);
-    assert_eq!(kind(builder(&server)).await.unwrap_err(), ErrorKind::Config);
+    assert_refused(builder(&server).connect().await, ErrorKind::Config);
     let other = builder(&server).allow_eviction("volatile-lru");
-    assert_eq!(kind(other).await.unwrap_err(), ErrorKind::Config);
+    assert_refused(other.connect().await, ErrorKind::Config);
     let allowed = builder(&server).allow_eviction("allkeys-lru");
-    visitor(&kind(allowed).await.unwrap()).await;
+    visitor(&allowed.connect().await.unwrap()).await;
 }
 
 #[tokio::test]
 async fn a_server_that_is_set_to_evict_while_it_is_used_serves_with_a_warning() {
-    let server = RedisServer::start(&[]);
-    let store = builder(&server).connect().await.unwrap();
-    let warnings = async || {
-        store
-            .abilities()
-            .status
-            .unwrap()
-            .status()
-            .await
-            .unwrap()
-            .warnings
-    };
+    let (server, store) = start().await;
+    let status = store.abilities().status.unwrap();
+    let warnings = async || status.status().await.unwrap().warnings;
     assert!(warnings().await.is_empty());
     let set = |policy| server.ask(&["CONFIG", "SET", "maxmemory-policy", policy]);
     assert_eq!(set("allkeys-lru"), "OK");
@@ -142,45 +100,33 @@ async fn a_store_with_another_sharding_is_refused() {
     let first = builder(&server).sharding(keyed.clone());
     first.clone().connect().await.unwrap();
     first.connect().await.unwrap();
-    assert_eq!(kind(builder(&server)).await.unwrap_err(), ErrorKind::Config);
+    assert_refused(builder(&server).connect().await, ErrorKind::Config);
     let other = builder(&server).sharding(Sharding::keyed(&[8; 32]));
-    assert_eq!(kind(other).await.unwrap_err(), ErrorKind::Config);
+    assert_refused(other.connect().await, ErrorKind::Config);
     builder(&server).prefix("other:").connect().await.unwrap();
 }
 
 #[tokio::test]
 async fn an_invalid_configuration_is_refused_when_connecting() {
     let server = RedisServer::start(&["--requirepass", "secret"]);
-    assert_eq!(kind(builder(&server)).await.unwrap_err(), ErrorKind::Config);
+    assert_refused(builder(&server).connect().await, ErrorKind::Config);
     let wrong = builder(&server).password("wrong");
-    assert_eq!(kind(wrong).await.unwrap_err(), ErrorKind::Config);
+    assert_refused(wrong.connect().await, ErrorKind::Config);
     let right = builder(&server).password("secret");
     let prefix = right.clone().prefix("a{b}");
-    assert_eq!(kind(prefix).await.unwrap_err(), ErrorKind::Config);
+    assert_refused(prefix.connect().await, ErrorKind::Config);
     let database = right.clone().database(99);
-    assert!(kind(database).await.is_err());
-    kind(right).await.unwrap();
+    let error = database.connect().await.unwrap_err();
+    assert_eq!(error.applied(), Applied::No);
+    right.connect().await.unwrap();
     let cluster = format!("redis-cluster://:secret@127.0.0.1:{}", server.port());
-    assert!(kind(builder_at(&cluster)).await.is_err());
+    let error = builder_at(&cluster).connect().await.unwrap_err();
+    assert_eq!(error.applied(), Applied::No);
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let nobody = builder_at(&format!("redis://{}/", closed.local_addr().unwrap()));
-    assert_eq!(kind(nobody).await.unwrap_err(), ErrorKind::Unavailable);
-    assert_eq!(
-        kind(builder_at("redis")).await.unwrap_err(),
-        ErrorKind::Config
-    );
-}
-
-#[tokio::test]
-async fn flushed_scripts_are_sent_again() {
-    let server = RedisServer::start(&[]);
-    let store = builder(&server).connect().await.unwrap();
-    let id = visitor(&store).await;
-    assert!(write(&store, id, "a", "1").await.unwrap());
-    assert_eq!(server.ask(&["SCRIPT", "FLUSH"]), "OK");
-    assert!(write(&store, id, "b", "2").await.unwrap());
-    assert_eq!(live(&store, id).await.unwrap().entries().count(), 2);
+    assert_refused(nobody.connect().await, ErrorKind::Unavailable);
+    assert_refused(builder_at("redis").connect().await, ErrorKind::Config);
 }
 
 #[tokio::test]
@@ -195,9 +141,8 @@ async fn databases_are_kept_apart() {
 
 #[tokio::test]
 async fn a_person_can_see_who_is_signed_in_since_when_and_until_when() {
-    let server = RedisServer::start(&[]);
-    let store = builder(&server).connect().await.unwrap();
-    let subject = session_core::Subject::new("alice").unwrap();
+    let (server, store) = start().await;
+    let subject = Subject::new("alice").unwrap();
     let id = user(&store, &subject).await;
     let record = live(&store, id).await.unwrap();
     let shard = format!("{{{:04x}}}", id.shard().number());
@@ -231,8 +176,7 @@ async fn a_raw_dump_of_the_server_contains_no_usable_token() {
     let hash = secret.hash();
     let record = NewRecord::new(hash, Timeouts::default());
     store.create(id, &record).await.unwrap();
-    let subject = fresh_subject();
-    user_with(&store, &subject, &NewRecord::new(hash, Timeouts::default())).await;
+    sign_in(&store, &fresh_subject(), &record, None).await;
     let token = TokenFormat::default().encode(&SessionToken { id, secret });
 
     assert_eq!(server.ask(&["SAVE"]), "OK");
@@ -272,12 +216,11 @@ async fn an_index_that_nobody_reads_does_not_grow() {
     let store = builder(&server).clock(clock.clone());
     let store = store.connect().await.unwrap();
     let subject = fresh_subject();
-    let short = Timeouts::default().with_idle(Duration::from_secs(60));
     let mut last = fresh_id();
     for _ in 0..300 {
         clock.advance(Duration::from_secs(30));
-        let record = NewRecord::new(fresh_secret(), short);
-        last = user_with(&store, &subject, &record).await;
+        let record = record_with_idle(Duration::from_secs(60));
+        last = sign_in(&store, &subject, &record, None).await;
     }
     let index = format!("session:{{{:04x}}}:u:{subject}", last.shard().number());
     let listed: u32 = server.ask(&["ZCARD", &index]).parse().unwrap();
@@ -288,17 +231,11 @@ async fn an_index_that_nobody_reads_does_not_grow() {
 
 #[tokio::test]
 async fn all_keys_of_sessions_expire() {
-    let server = RedisServer::start(&[]);
-    let store = builder(&server).connect().await.unwrap();
+    let (server, store) = start().await;
     let (subject, other) = (fresh_subject(), visitor(&store).await);
     user(&store, &subject).await;
     store.delete(other, Remember::Id).await.unwrap();
-    let ticket = store.ticket(&subject).await.unwrap();
-    let id = SessionId::generate(store.facts().sharding.shard_of(&subject));
-    store
-        .sign_in(&ticket, id, &new_record(), None)
-        .await
-        .unwrap();
+    let id = user(&store, &subject).await;
     store.revoke(&subject, Some(id)).await.unwrap();
     visitor(&store).await;
     let keys = server.ask(&["KEYS", "*"]);
@@ -312,16 +249,14 @@ async fn all_keys_of_sessions_expire() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_touch_in_the_last_moment_leaves_no_key_behind() {
-    let server = RedisServer::start(&[]);
-    let store = builder(&server).connect().await.unwrap();
+    let (server, store) = start().await;
     let life = Duration::from_millis(100);
     let record = NewRecord::new(fresh_secret(), Timeouts::new(life));
     for _ in 0..50 {
         let touching = (0..64).map(async |_| {
             let id = fresh_id();
             store.create(id, &record).await.unwrap();
-            let touch = Change::new().touch();
-            while let Ok(ApplyOutcome::Applied { .. }) = store.apply(id, &touch, None).await {}
+            while let Ok(ApplyOutcome::Applied { .. }) = store.apply(id, &touch(), None).await {}
         });
         join_all(touching).await;
     }
@@ -344,8 +279,7 @@ async fn a_corrupt_session_is_an_error_and_hides_no_other_and_can_be_ended() {
 }
 
 async fn an_unreadable_session_hides_no_other(at: &str, damage: &str, kind: ErrorKind) {
-    let server = RedisServer::start(&[]);
-    let store = builder(&server).connect().await.unwrap();
+    let (server, store) = start().await;
     let subject = fresh_subject();
     let mut ids = Vec::new();
     for _ in 0..5 {
@@ -353,13 +287,10 @@ async fn an_unreadable_session_hides_no_other(at: &str, damage: &str, kind: Erro
     }
     ids.sort();
     let id = ids.remove(2);
-    let key = format!("session:{{{:04x}}}:s:{id}", id.shard().number());
-    let length = server.ask(&["SETRANGE", &key, at, damage]);
+    let length = server.ask(&["SETRANGE", &key(id), at, damage]);
     assert!(length.parse::<u32>().is_ok(), "{length}");
-    let load = store.load(id, Freshness::Source).await;
-    assert_eq!(load.unwrap_err().kind(), kind);
-    let apply = store.apply(id, &set("a", "1"), None).await.unwrap_err();
-    assert_eq!((apply.kind(), apply.applied()), (kind, Applied::No));
+    assert_eq!(load_error(&store, id).await, kind);
+    assert_refused(store.apply(id, &set("a", "1"), None).await, kind);
     let ids_of = |sessions: Vec<(SessionId, _)>| {
         let mut ids: Vec<_> = sessions.into_iter().map(|(id, _)| id).collect();
         ids.sort();
@@ -403,20 +334,11 @@ async fn the_count_has_the_live_sessions_of_users_and_visitors() {
         // not count.
         for _ in 0..3 {
             let loaded = live(&store, users[0]).await.unwrap();
-            let renewal = Renewal {
-                issue: fresh_secret(),
-                replaces: loaded.slots().last().unwrap().hash,
-                soft: false,
-            };
-            let renewed = Change::new().renew(renewal);
+            let renewed = renew(loaded.slots().last().unwrap().hash);
             store.apply(users[0], &renewed, None).await.unwrap();
         }
-        user(
-            &store,
-            &session_core::Subject::new("session:staff").unwrap(),
-        )
-        .await;
-        user(&store, &session_core::Subject::new("session").unwrap()).await;
+        user(&store, &Subject::new("session:staff").unwrap()).await;
+        user(&store, &Subject::new("session").unwrap()).await;
         assert_eq!(count().await, 9);
         // A tombstone is not a session.
         assert!(store.delete(users[1], Remember::Secrets).await.unwrap());

@@ -11,8 +11,9 @@ use session_core::store::{
 use store_redis::RedisStore;
 use test_servers::{RedisCluster, RedisServer};
 
+use crate::support::sessions::{fresh_subject, letters, live, new_record, user, write};
 use crate::support::time::{after_outage, in_time, times_out};
-use crate::support::{connect, fresh_subject, live, new_record, steady_cluster, user, write};
+use crate::support::{connect, steady_cluster};
 
 /// The server that serves a slot, and the one that will.
 struct Move<'a> {
@@ -111,7 +112,7 @@ async fn a_migrating_slot_replies_correctly_or_not_at_all() {
     assert!(live(&store, new).await.is_some());
     assert!(write(&store, new, "b", "2").await.unwrap());
     // What is large is written by two keys elsewhere, and by one here.
-    let large = format!("\"{}\"", "x".repeat(5000));
+    let large = letters(5000);
     assert!(write(&store, first, "large", &large).await.unwrap());
     assert!(write(&store, new, "large", &large).await.unwrap());
     assert_eq!(store.sessions_of(&subject).await.unwrap().len(), 2);

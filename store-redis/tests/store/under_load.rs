@@ -8,8 +8,9 @@ use store_redis::RedisStore;
 use test_servers::{RedisCluster, RedisServer};
 use tokio::task::JoinSet;
 
+use crate::support::sessions::visitor;
 use crate::support::time::{TIME_LIMIT, fast_forward};
-use crate::support::{builder_at, visitor};
+use crate::support::{builder_at, key};
 
 /// Calls of many clients, one every second.
 struct Calls {
@@ -64,9 +65,8 @@ async fn the_replica_of_a_hanging_master_is_found_without_a_feed() {
     let builder = builder_at(&cluster.url()).without_feed();
     let store = builder.connect().await.unwrap();
     let id = visitor(&store).await;
-    let key = format!("session:{{{:04x}}}:s:{id}", id.shard().number());
     let mut masters = cluster.masters().iter_mut();
-    let master = masters.find(|master| master.ask(&["EXISTS", &key]) == "1");
+    let master = masters.find(|master| master.ask(&["EXISTS", &key(id)]) == "1");
     master.unwrap().pause();
     assert!(fast_forward(Calls::new(&store, id).are_answered(6000)).await);
 }

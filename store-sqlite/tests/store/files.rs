@@ -4,23 +4,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use rusqlite::{Connection, TransactionBehavior};
-use session_core::store::record::{EntryName, SessionSecret};
-use session_core::store::{
-    Change, ErrorKind, Freshness, LoadOutcome, NewRecord, SessionId, SessionStore, Shard,
-    StoreError,
-};
-use session_core::{Clock as _, JsonText, SystemClock, Timeouts};
+use session_core::store::{ErrorKind, Freshness, SessionStore};
+use session_core::{Clock as _, SystemClock};
 use store_sqlite::SqliteStore;
 use test_servers::eventually;
 
+use crate::support::sessions::{
+    create, entry, letters, live, new_record, touch, try_visitor, visitor,
+};
 use crate::support::sqlite::File;
 use crate::support::time::{TIME_LIMIT, skip};
-
-async fn visitor(store: &SqliteStore) -> Result<SessionId, StoreError> {
-    let id = SessionId::generate(Shard::random());
-    let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
-    store.create(id, &record).await.map(|_| id)
-}
 
 /// An application whose database has orders, and which keeps it open.
 fn application(file: &File) -> Connection {
@@ -42,7 +35,7 @@ async fn a_copy_of_the_file_alone_has_the_orders_of_a_moment_ago() {
     let file = File::new();
     let application = application(&file);
     let store = file.builder().open().await.unwrap();
-    let id = visitor(&store).await.unwrap();
+    let id = visitor(&store).await;
     for number in 0..300 {
         application
             .execute("INSERT INTO orders VALUES (?1)", [number])
@@ -61,8 +54,7 @@ async fn a_copy_of_the_file_alone_has_the_orders_of_a_moment_ago() {
     .await;
     let copied = SqliteStore::builder(copy).time_limit(TIME_LIMIT);
     let copied = copied.open().await.unwrap();
-    let loaded = copied.load(id, Freshness::Source).await.unwrap();
-    assert!(matches!(loaded, LoadOutcome::Live(_)));
+    assert!(live(&copied, id).await.is_some());
 }
 
 /// As the documentation tells applications to do it: `BEGIN IMMEDIATE`, and backups with
@@ -79,9 +71,9 @@ async fn beside_busy_sessions_the_applications_transactions_never_fail_and_a_bac
         .map(|_| {
             let store = store.clone();
             tokio::spawn(async move {
-                let id = visitor(&store).await.unwrap();
+                let id = visitor(&store).await;
                 loop {
-                    store.apply(id, &Change::new().touch(), None).await.unwrap();
+                    store.apply(id, &touch(), None).await.unwrap();
                     tokio::time::sleep(pace).await;
                 }
             })
@@ -137,7 +129,7 @@ async fn the_url_of_the_applications_database_leads_to_it() {
         let url = form.replace("{}", file.path().to_str().unwrap());
         let builder = SqliteStore::builder(url).time_limit(TIME_LIMIT);
         let store = builder.open().await.unwrap();
-        visitor(&store).await.unwrap();
+        visitor(&store).await;
         let sessions = "SELECT count(*) FROM session_records";
         let sessions = application.query_row(sessions, [], |row| row.get::<_, i64>(0));
         assert_eq!(sessions.unwrap(), 1, "{form}");
@@ -151,13 +143,13 @@ async fn only_its_owner_may_read_a_new_file_and_an_old_one_keeps_its_mode() {
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
     let new = File::new();
     let store = new.builder().open().await.unwrap();
-    visitor(&store).await.unwrap();
+    visitor(&store).await;
     assert_eq!(mode(&new.path()), 0o600);
     assert_eq!(mode(&new.path().with_extension("db-wal")), 0o600);
     let old = File::new();
     std::fs::write(old.path(), "").unwrap();
     std::fs::set_permissions(old.path(), PermissionsExt::from_mode(0o640)).unwrap();
-    visitor(&old.builder().open().await.unwrap()).await.unwrap();
+    visitor(&old.builder().open().await.unwrap()).await;
     assert_eq!(mode(&old.path()), 0o640);
 }
 
@@ -167,21 +159,20 @@ async fn only_its_owner_may_read_a_new_file_and_an_old_one_keeps_its_mode() {
 async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
     let file = File::new();
     let store = file.builder().open().await.unwrap();
-    let id = visitor(&store).await.unwrap();
+    let id = visitor(&store).await;
     let aside = file.path().with_extension("aside");
     std::fs::rename(file.path(), &aside).unwrap();
     for is_replaced in [false, true] {
         if is_replaced {
             std::fs::copy(&aside, file.path()).unwrap();
         }
-        let error = visitor(&store).await.unwrap_err();
+        let error = try_visitor(&store).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
         let error = store.load(id, Freshness::Source).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
     }
     std::fs::rename(&aside, file.path()).unwrap();
-    let loaded = store.load(id, Freshness::Source).await.unwrap();
-    assert!(matches!(loaded, LoadOutcome::Live(_)));
+    assert!(live(&store, id).await.is_some());
 }
 
 /// While a program reads for long, SQLite cannot empty its log, which then stays as
@@ -196,16 +187,13 @@ async fn the_log_of_a_file_shrinks_again_after_a_long_read() {
     reader
         .execute_batch("BEGIN; SELECT count(*) FROM session_records")
         .unwrap();
-    let text = JsonText::encode(&"x".repeat(900_000)).unwrap();
+    let large = entry("large", &letters(900_000));
     while size() < 80 {
-        let large = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
-        let large = large.with_entries([(EntryName::new("large").unwrap(), text.clone())]);
-        let id = SessionId::generate(Shard::random());
-        store.create(id, &large).await.unwrap();
+        create(&store, &new_record().with_entries([large.clone()])).await;
     }
     reader.execute_batch("COMMIT").unwrap();
     eventually("it shrinks", async || {
-        visitor(&store).await.unwrap();
+        visitor(&store).await;
         size() <= 64
     })
     .await;

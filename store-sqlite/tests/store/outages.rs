@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rusqlite::Connection;
-use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
-    Applied, ApplyOutcome, Change, CreateOutcome, ErrorKind, Freshness, LoadOutcome, NewRecord,
-    Remember, SessionId, SessionStore, Shard, Sharding, StoreError,
+    ErrorKind, Freshness, LoadOutcome, Remember, SessionId, SessionStore, Sharding, StoreError,
 };
-use session_core::{Clock, JsonText, SystemClock, Timeouts, Timestamp};
+use session_core::{Clock, SystemClock, Timestamp};
 use store_sqlite::SqliteStore;
 use test_servers::{SmallDisk, eventually};
 
+use crate::support::sessions::{
+    assert_refused, letters, live, load_error, touch, try_visitor, visitor, write,
+};
 use crate::support::sqlite::File;
 use crate::support::time::{TIME_LIMIT, skip, times_out};
 
@@ -23,51 +24,29 @@ async fn open(path: &str) -> SqliteStore {
     builder.open().await.unwrap()
 }
 
-fn new_record() -> NewRecord {
-    NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
-}
-
-async fn create(store: &SqliteStore) -> Result<SessionId, StoreError> {
-    let id = SessionId::generate(Shard::random());
-    match store.create(id, &new_record()).await? {
-        CreateOutcome::Created(_) => Ok(id),
-        CreateOutcome::Exists => panic!("a fresh id is taken"),
-    }
-}
-
-async fn write(store: &SqliteStore, id: SessionId, text: &str) -> Result<(), StoreError> {
-    let name = EntryName::new("a").unwrap();
-    let change = Change::new().set(name, JsonText::encode(text).unwrap());
-    match store.apply(id, &change, None).await? {
-        ApplyOutcome::Applied { .. } => Ok(()),
-        refused => panic!("a write was refused: {refused:?}"),
-    }
-}
-
-async fn is_live(store: &SqliteStore, id: SessionId) -> bool {
-    let loaded = store.load(id, Freshness::Source).await;
-    matches!(loaded.unwrap(), LoadOutcome::Live(_))
+/// Writes 20 kB to a live session.
+async fn fill(store: &SqliteStore, id: SessionId) -> Result<SessionId, StoreError> {
+    assert!(write(store, id, "a", &letters(20_000)).await?);
+    Ok(id)
 }
 
 #[tokio::test]
 async fn while_another_process_holds_the_file_reads_go_on_and_writes_say_that_nothing_happened() {
     let file = File::new();
     let store = file.builder().open().await.unwrap();
-    let id = create(&store).await.unwrap();
+    let id = visitor(&store).await;
     let other = Connection::open(file.path()).unwrap();
     other.execute_batch("BEGIN IMMEDIATE").unwrap();
-    assert!(is_live(&store, id).await);
+    assert!(live(&store, id).await.is_some());
     // The store gives up on the lock after three quarters of the timeout.
     let waiting = async {
         tokio::time::sleep(Duration::from_secs(2)).await;
         skip(TIME_LIMIT * 3 / 4).await;
     };
     let (deleted, ()) = tokio::join!(store.delete(id, Remember::Id), waiting);
-    let error = deleted.unwrap_err();
-    let reported = (error.kind(), error.applied());
-    assert_eq!(reported, (ErrorKind::Unavailable, Applied::No), "{error:?}");
+    assert_refused(deleted, ErrorKind::Unavailable);
     other.execute_batch("COMMIT").unwrap();
-    assert!(is_live(&store, id).await);
+    assert!(live(&store, id).await.is_some());
     assert!(store.delete(id, Remember::Id).await.unwrap());
 }
 
@@ -79,14 +58,14 @@ fn a_sign_out_that_no_thread_could_run_in_time_does_not_happen_later() {
     runtime.unwrap().block_on(async {
         let file = File::new();
         let store = file.builder().open().await.unwrap();
-        let id = create(&store).await.unwrap();
+        let id = visitor(&store).await;
         let (free, busy) = mpsc::channel::<()>();
         let thread = tokio::task::spawn_blocking(move || busy.recv());
         let error = times_out(store.delete(id, Remember::Id)).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
         drop(free);
         assert!(thread.await.unwrap().is_err());
-        assert!(is_live(&store, id).await);
+        assert!(live(&store, id).await.is_some());
     });
 }
 
@@ -112,7 +91,7 @@ async fn a_call_that_joins_others_behind_a_slow_transaction_has_its_full_timeout
     let store = store.open().await.unwrap();
     let begin = || {
         let store = store.clone();
-        tokio::spawn(async move { create(&store).await })
+        tokio::spawn(async move { try_visitor(&store).await })
     };
     let (end, until) = mpsc::channel();
     *clock.0.lock() = Some(until);
@@ -186,7 +165,7 @@ async fn a_session_in_a_damaged_page_is_an_error_and_others_are_served() {
     let store = file.builder().open().await.unwrap();
     let mut ids = Vec::new();
     for _ in 0..200 {
-        ids.push(create(&store).await.unwrap());
+        ids.push(visitor(&store).await);
     }
     drop(store);
     // Once its last connection is closed, the file holds everything, and the log is gone.
@@ -218,14 +197,12 @@ async fn a_session_in_a_damaged_page_is_an_error_and_others_are_served() {
 async fn a_record_of_a_newer_release_is_told_from_a_damaged_one() {
     let file = File::new();
     let store = file.builder().open().await.unwrap();
-    let id = create(&store).await.unwrap();
+    let id = visitor(&store).await;
     let other = Connection::open(file.path()).unwrap();
     let update = "UPDATE session_records SET record = CAST(x'02' || substr(record, 2) AS BLOB)";
     assert_eq!(other.execute(update, []).unwrap(), 1);
-    let error = store.load(id, Freshness::Source).await.unwrap_err();
-    assert_eq!(error.kind(), ErrorKind::Newer);
-    let change = Change::new().touch();
-    let error = store.apply(id, &change, None).await.unwrap_err();
+    assert_eq!(load_error(&store, id).await, ErrorKind::Newer);
+    let error = store.apply(id, &touch(), None).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Newer);
     assert!(store.delete(id, Remember::Secrets).await.unwrap());
 }
@@ -237,28 +214,21 @@ async fn on_a_full_disk_writes_are_refused_as_full_until_there_is_room_and_what_
     let path = disk.path("sessions.db");
     let store = open(&path).await;
     let mut written = Vec::new();
-    let error = loop {
-        let id = create(&store).await;
-        let filled = match id {
-            Ok(id) => write(&store, id, &"x".repeat(20_000)).await.map(|()| id),
-            Err(error) => Err(error),
-        };
-        match filled {
+    let full = loop {
+        let filled = async { fill(&store, try_visitor(&store).await?).await };
+        match filled.await {
             Ok(id) => written.push(id),
-            Err(error) => break error,
+            refused => break refused,
         }
         assert!(written.len() < 1_000, "the disk is never full");
     };
-    assert_eq!(
-        (error.kind(), error.applied()),
-        (ErrorKind::Full, Applied::No)
-    );
+    assert_refused(full, ErrorKind::Full);
     assert!(written.len() > 5);
     for id in &written {
-        assert!(is_live(&store, *id).await);
+        assert!(live(&store, *id).await.is_some());
     }
     disk.resize("8m");
-    create(&store).await.unwrap();
+    visitor(&store).await;
     drop(store);
 }
 
@@ -270,15 +240,14 @@ async fn on_a_disk_that_the_log_has_filled_sessions_can_be_ended() {
     let store = open(&path).await;
     let mut ids = Vec::new();
     for _ in 0..20 {
-        ids.push(create(&store).await.unwrap());
+        ids.push(visitor(&store).await);
     }
-    let text = "x".repeat(20_000);
-    write(&store, ids[0], &text).await.unwrap();
+    fill(&store, ids[0]).await.unwrap();
     let other = Connection::open(&path).unwrap();
     let copy = "PRAGMA wal_checkpoint(TRUNCATE)";
     other.query_row(copy, [], |_| Ok(())).unwrap();
     drop(other);
-    while write(&store, ids[0], &text).await.is_ok() {}
+    while fill(&store, ids[0]).await.is_ok() {}
     for id in ids {
         let is_ended = async || store.delete(id, Remember::Id).await.is_ok();
         eventually("the log is used again", is_ended).await;
