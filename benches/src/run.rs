@@ -34,7 +34,7 @@ pub struct Bench {
 #[command(name = "cargo xtask bench")]
 struct Options {
     /// The part to measure, such as memory, redis/load, postgres/write/2KB/64, http,
-    /// http/process, http/network/redis, http/distance, cluster, cluster/heal, tokens, bytes or
+    /// http/process, http/network/redis, http/distance, cluster, cluster/writes, tokens, bytes or
     /// growth; everything but growth by default
     #[arg(default_value = "")]
     filter: String,

@@ -105,10 +105,7 @@ pub(crate) fn tokens(rows: &[TokenRow]) -> String {
         let micros = std::slice::from_ref(&row.micros);
         (row.metric.words(), "µs", row.subject, micros)
     });
-    by_metric(
-        "a check of an access token, or a request in this process",
-        &rows.collect::<Vec<_>>(),
-    )
+    by_metric("a check of an access token", &rows.collect::<Vec<_>>())
 }
 
 /// A table of metrics, each with its unit, subject and values.

@@ -1,33 +1,21 @@
-//! The time to check an access token, and that of a request in this process.
+//! The time to check an access token.
 
 use std::fmt;
 use std::hint::black_box;
-use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::signature::{
     ECDSA_P256_SHA256_FIXED, ED25519, ParsedPublicKey, RSA_PKCS1_2048_8192_SHA256,
 };
-use axum::Router;
-use axum::body::Body;
-use axum::http::header::{AUTHORIZATION, HOST};
-use axum::http::{HeaderValue, Request, StatusCode};
-use axum::routing::get;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use fastrand::Rng;
-use futures_util::future::BoxFuture;
 use rcgen::KeyPair;
 use serde::{Deserialize, Serialize};
 use session_core::adapter::Presented;
-use session_core::store::{Freshness, LoadOutcome, SessionStore as _};
-use session_core::{SessionId, Sessions, SignIn};
+use session_core::{Sessions, SignIn};
 use session_token::{Secret, SigningKey, Tokens};
-use session_tower::SessionLayer;
-use session_tower::tokens::{Bearer, Stateless};
-use store_layers::Cached;
 use store_memory::MemoryStore;
-use tower::ServiceExt as _;
 
 use crate::group::Filter;
 use crate::statistics::median;
@@ -43,6 +31,7 @@ const BURST: u32 = 64;
 
 /// The metrics of an access token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
 pub enum TokenMetric {
     /// A check of a token that a secret signed.
     Hs256,
@@ -54,24 +43,15 @@ pub enum TokenMetric {
     Es256,
     /// A check with a public key: RSA with 2048 bits.
     Rs256,
-    /// A request to an application in this process, whose handler takes `Stateless`.
-    Stateless,
-    /// The same, with a handler that takes `Bearer`, and a store behind `Cached`.
-    Bearer,
-    /// A load that this `Cached` answers from memory.
-    CachedHit,
 }
 
 impl TokenMetric {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 5] = [
         Self::Hs256,
         Self::Hs256Claims,
         Self::EdDsa,
         Self::Es256,
         Self::Rs256,
-        Self::Stateless,
-        Self::Bearer,
-        Self::CachedHit,
     ];
 
     /// The metric's line in the table.
@@ -82,9 +62,6 @@ impl TokenMetric {
             Self::EdDsa => "EdDSA",
             Self::Es256 => "ES256",
             Self::Rs256 => "RS256",
-            Self::Stateless => "a request in this process, for `Stateless`",
-            Self::Bearer => "the same for `Bearer`, with a store behind `Cached`",
-            Self::CachedHit => "a hit of this `Cached`",
         }
     }
 
@@ -122,15 +99,11 @@ pub struct IssuedToken {
     pub key_set: String,
     public_key: Vec<u8>,
     tokens: Tokens,
-    session: SessionId,
-    store: Cached<MemoryStore>,
 }
 
 impl IssuedToken {
     async fn new(metric: TokenMetric) -> Self {
-        let store = Cached::builder(MemoryStore::new(), Duration::from_secs(3_600));
-        let store = store.start().unwrap();
-        let sessions = Sessions::new(store.clone());
+        let sessions = Sessions::new(MemoryStore::new());
         let issuer = "https://api.example.com";
         let secret: Vec<u8> = (1..=32).collect();
         let digits: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -152,9 +125,7 @@ impl IssuedToken {
             secret,
             key_set: tokens.key_set().to_owned(),
             public_key: key.map_or_else(Vec::new, |key| key.public_key_raw().to_vec()),
-            session: session.id().await.unwrap().unwrap(),
             tokens,
-            store,
         }
     }
 }
@@ -171,15 +142,11 @@ pub struct TokenSubject {
 }
 
 /// Makes a check this many times.
-pub type Checks = Box<dyn Fn(u32) -> BoxFuture<'static, ()> + Send + Sync>;
+pub type Checks = Box<dyn Fn(u32) + Send + Sync>;
 
-/// Repeats a check that waits for nothing.
+/// Repeats a check.
 pub fn checks(check: impl Fn() + Send + Sync + 'static) -> Checks {
-    let check = Arc::new(check);
-    Box::new(move |times| {
-        let check = Arc::clone(&check);
-        Box::pin(async move { (0..times).for_each(|_| check()) })
-    })
+    Box::new(move |times| (0..times).for_each(|_| check()))
 }
 
 impl fmt::Debug for TokenSubject {
@@ -212,9 +179,6 @@ impl TokenSubject {
 fn ours(metric: TokenMetric, issued: &IssuedToken) -> Checks {
     let (tokens, token) = (issued.tokens.clone(), issued.token.clone());
     match metric {
-        TokenMetric::Stateless => requests("/stateless", issued),
-        TokenMetric::Bearer => requests("/bearer", issued),
-        TokenMetric::CachedHit => hits(issued),
         TokenMetric::Hs256Claims => checks(move || {
             let token = tokens.verify(&token).unwrap();
             black_box(token.claims::<ShopClaims>().unwrap());
@@ -224,44 +188,6 @@ fn ours(metric: TokenMetric, issued: &IssuedToken) -> Checks {
             black_box(tokens.verify(&token).unwrap());
         }),
     }
-}
-
-/// Requests to an application, without a network.
-fn requests(path: &'static str, issued: &IssuedToken) -> Checks {
-    let stateless = async |user: Stateless| user.subject().to_owned();
-    let bearer = async |user: Bearer| user.subject().to_string();
-    let layer = SessionLayer::new(issued.tokens.sessions().clone());
-    let router = Router::new()
-        .route("/stateless", get(stateless))
-        .route("/bearer", get(bearer))
-        .layer(layer.with_tokens(issued.tokens.clone()));
-    // As a server does, once for a connection.
-    let router: Router = router.with_state(());
-    let token: HeaderValue = format!("Bearer {}", issued.token).parse().unwrap();
-    Box::new(move |times| {
-        let (router, token) = (router.clone(), token.clone());
-        Box::pin(async move {
-            for _ in 0..times {
-                let request = Request::get(path).header(HOST, "127.0.0.1:3000");
-                let request = request.header(AUTHORIZATION, &token).body(Body::empty());
-                let response = router.clone().oneshot(request.unwrap()).await.unwrap();
-                assert_eq!(response.status(), StatusCode::OK);
-            }
-        })
-    })
-}
-
-fn hits(issued: &IssuedToken) -> Checks {
-    let (store, id) = (issued.store.clone(), issued.session);
-    Box::new(move |times| {
-        let store = store.clone();
-        Box::pin(async move {
-            for _ in 0..times {
-                let loaded = store.load(id, Freshness::Any).await.unwrap();
-                assert!(matches!(loaded, LoadOutcome::Live(_)), "a session is gone");
-            }
-        })
-    })
 }
 
 /// A check of the signature with a key that has been read, without decoding or claims.
@@ -327,7 +253,7 @@ pub async fn measure_tokens(
         let mut order: Vec<usize> = (0..opened.len()).collect();
         Rng::with_seed(seed.wrapping_add(round as u64)).shuffle(&mut order);
         for at in order {
-            let micros = micros(&opened[at].2, length.turn).await;
+            let micros = micros(&opened[at].2, length.turn);
             if round > 0 {
                 times[at].push(micros);
             }
@@ -345,11 +271,11 @@ pub async fn measure_tokens(
 }
 
 /// The microseconds of processor time for one check.
-async fn micros(checks: &Checks, turn: Duration) -> f64 {
+fn micros(checks: &Checks, turn: Duration) -> f64 {
     let (watch, processor) = (Stopwatch::start(), ProcessorTime::start());
     let mut bursts = 0_u32;
     loop {
-        checks(BURST).await;
+        checks(BURST);
         bursts += 1;
         if watch.seconds() >= turn.as_secs_f64() {
             return processor.seconds() * 1e6 / f64::from(bursts) / f64::from(BURST);

@@ -58,10 +58,10 @@ async fn every_metric_of_a_token_is_measured() {
         rows.count()
     };
     let counts: Vec<usize> = subjects.iter().map(of).collect();
-    assert_eq!(counts, [8, 3], "{rows:#?}");
+    assert_eq!(counts, [5, 3], "{rows:#?}");
 }
 
-/// Writes and ends reach other nodes, also after a node was partitioned.
+/// Writes and ends reach other nodes, and failed nodes are noticed.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_metric_of_a_cluster_is_measured() {
     let program = std::path::Path::new(env!("CARGO_BIN_EXE_benches"));
@@ -69,6 +69,6 @@ async fn every_metric_of_a_cluster_is_measured() {
     let all = Filter::new(CLUSTER);
     let rows = measure_clusters(&contenders, program, &all, ClusterLength::SMOKE, 7).await;
     let of = |name: &str| rows.iter().filter(|row| row.subject() == name).count();
-    assert_eq!(of("store-cluster"), 19, "{rows:#?}");
+    assert_eq!(of("store-cluster"), 13, "{rows:#?}");
     assert_eq!(of("raw TLS"), 4, "{rows:#?}");
 }

@@ -1,15 +1,15 @@
-//! Nodes that start, fail and come back.
+//! Nodes that start and fail.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use session_conformance::Traffic;
+use session_conformance::{Proxy, Traffic};
 use tokio::time::sleep;
 
 use super::node::{Reply, Request};
-use super::process::{Node, Options};
+use super::process::{Node, Options, met};
 use super::speed::milliseconds;
-use super::wire::cabled;
-use super::{ClusterRow, Metric, Run, row};
+use super::{ClusterContender, ClusterRow, Metric, Run, row};
 use crate::stopwatch::{Stopwatch, wall_micros};
 use crate::subject::Role;
 
@@ -56,20 +56,6 @@ async fn learned(run: &Run<'_>, nodes: &[Node]) -> f64 {
     }
 }
 
-/// The seconds until a node that was partitioned has the sessions that it missed.
-pub(super) async fn heal(run: &Run<'_>) -> Vec<ClusterRow> {
-    let (nodes, proxies) = cabled(run, run.ours(), 2).await;
-    let treat = |traffic| proxies.iter().for_each(|proxy| proxy.set(traffic));
-    treat(Traffic::Refused);
-    nodes[1].at(Request::Peers(0)).await;
-    nodes[1].request(Request::Make(run.length.missed)).await;
-    let healed = wall_micros();
-    treat(Traffic::Passes);
-    let at = nodes[0].at(Request::Sessions(run.length.missed)).await;
-    let seconds = milliseconds(healed, at) / 1e3;
-    vec![row(Metric::Heal, run.ours(), vec![seconds])]
-}
-
 /// The time until nodes detect the failure of another one.
 pub(super) async fn failure(run: &Run<'_>) -> Vec<ClusterRow> {
     let contender = run.ours();
@@ -86,7 +72,7 @@ pub(super) async fn failure(run: &Run<'_>) -> Vec<ClusterRow> {
             vec![milliseconds(since, last) / unit],
         ));
     }
-    let (nodes, proxies) = cabled(run, contender, 2).await;
+    let (nodes, proxies) = cabled(run, contender).await;
     sleep(Duration::from_millis(500)).await;
     let since = wall_micros();
     proxies.iter().for_each(|proxy| proxy.set(Traffic::Held));
@@ -95,4 +81,27 @@ pub(super) async fn failure(run: &Run<'_>) -> Vec<ClusterRow> {
     let seconds = milliseconds(since, last) / 1e3;
     rows.push(row(Metric::Partitioned, contender, vec![seconds]));
     rows
+}
+
+/// Starts two nodes whose every connection goes through a proxy.
+async fn cabled(run: &Run<'_>, contender: &ClusterContender) -> (Vec<Node>, Vec<Proxy>) {
+    let (mut nodes, mut proxies) = (Vec::new(), Vec::<Proxy>::new());
+    for _ in 0..2 {
+        // It leads to the node once that has a port.
+        let proxy = Proxy::start(0).await;
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, proxy.port()));
+        let options = Options {
+            advertise: Some(address),
+            waits: false,
+        };
+        let mut node = run.start(contender, &nodes, options).await;
+        let node_address: SocketAddr = node.address.parse().unwrap();
+        proxy.lead_to(node_address.port());
+        node.request(Request::Ready).await;
+        node.address = address.to_string();
+        nodes.push(node);
+        proxies.push(proxy);
+    }
+    met(&nodes).await;
+    (nodes, proxies)
 }

@@ -8,7 +8,6 @@ mod node;
 mod ours;
 mod process;
 mod speed;
-mod wire;
 
 use std::path::Path;
 
@@ -93,12 +92,6 @@ pub struct ClusterLength {
     flood: u64,
     /// The number of sessions that a new node receives.
     bootstrap: usize,
-    /// The number of sessions that a node misses while it is partitioned.
-    missed: usize,
-    /// The number of updates, touches and ends whose bytes are counted.
-    counted: usize,
-    /// The seconds for which the traffic of an idle cluster is counted.
-    idle: u64,
 }
 
 impl ClusterLength {
@@ -109,9 +102,6 @@ impl ClusterLength {
         writes: 2_000,
         flood: 2,
         bootstrap: 1_000_000,
-        missed: 100_000,
-        counted: 5_000,
-        idle: 10,
     };
     /// For a first impression.
     pub const QUICK: Self = Self {
@@ -120,9 +110,6 @@ impl ClusterLength {
         writes: 1_000,
         flood: 1,
         bootstrap: 100_000,
-        missed: 20_000,
-        counted: 2_000,
-        idle: 4,
     };
     /// For tests of the benchmarks themselves.
     pub const SMOKE: Self = Self {
@@ -131,9 +118,6 @@ impl ClusterLength {
         writes: 20,
         flood: 1,
         bootstrap: 200,
-        missed: 100,
-        counted: 20,
-        idle: 1,
     };
 }
 
@@ -176,11 +160,8 @@ pub async fn measure_clusters(
         "propagation",
         "writes",
         "latency",
-        "wire",
-        "idle",
         "bootstrap",
         "tombstones",
-        "heal",
         "failure",
     ];
     for part in parts {
@@ -193,11 +174,8 @@ pub async fn measure_clusters(
             "propagation" => speed::propagation(&run, &mut numbers).await,
             "writes" => speed::writes(&run, &mut numbers).await,
             "latency" => speed::latency(&run, &mut numbers).await,
-            "wire" => wire::counted(&run).await,
-            "idle" => wire::idle(&run).await,
             "bootstrap" => faults::bootstrap(&run).await,
             "tombstones" => faults::tombstones(&run).await,
-            "heal" => faults::heal(&run).await,
             _ => faults::failure(&run).await,
         });
     }

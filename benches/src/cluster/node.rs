@@ -82,12 +82,8 @@ pub(crate) enum Request {
     Seen(usize),
     /// Writes for this time with 64 in flight. Answers with the number of writes and the seconds.
     Flood(Duration),
-    /// The same, for this number of writes.
-    FloodCount(usize),
     /// Writes one after the other. Answers with the seconds that each took.
     Latencies(usize),
-    /// Touches this number of sessions.
-    Touch(usize),
     /// Ends this number of sessions.
     End(usize),
     /// Answers with the resident bytes.
@@ -179,8 +175,7 @@ async fn follow(
             let _ = timeout(LOST, until(|| seen.len() >= count)).await;
             Reply::Marks(seen.take())
         }
-        Request::Flood(time) => flood(node, sessions, usize::MAX, time).await,
-        Request::FloodCount(count) => flood(node, sessions, count, Duration::MAX).await,
+        Request::Flood(time) => flood(node, sessions, time).await,
         Request::Latencies(count) => {
             let mut seconds = Vec::with_capacity(count);
             for number in 0..count {
@@ -190,10 +185,6 @@ async fn follow(
                 seconds.push(call.seconds());
             }
             Reply::Seconds(seconds)
-        }
-        Request::Touch(count) => {
-            each(node, count, |node, at| async move { node.touch(at).await }).await;
-            Reply::Done
         }
         Request::End(count) => {
             each(node, count, |node, at| async move { node.end(at).await }).await;
@@ -231,7 +222,7 @@ async fn each<F: Future<Output = ()> + Send + 'static>(
     }
 }
 
-async fn flood(node: &Arc<dyn Replicated>, sessions: usize, count: usize, time: Duration) -> Reply {
+async fn flood(node: &Arc<dyn Replicated>, sessions: usize, time: Duration) -> Reply {
     let start = Stopwatch::start();
     let done = Arc::new(AtomicUsize::new(0));
     let workers = (0..IN_FLIGHT).map(|worker| {
@@ -239,10 +230,7 @@ async fn flood(node: &Arc<dyn Replicated>, sessions: usize, count: usize, time: 
         tokio::spawn(async move {
             let mut at = worker;
             while start.seconds() < time.as_secs_f64() {
-                if done.fetch_add(1, Ordering::Relaxed) >= count {
-                    done.fetch_sub(1, Ordering::Relaxed);
-                    break;
-                }
+                done.fetch_add(1, Ordering::Relaxed);
                 // The values do not matter here.
                 node.write(at % sessions, &value(0)).await;
                 at += IN_FLIGHT;

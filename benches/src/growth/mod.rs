@@ -32,12 +32,9 @@ const COUNTS: [usize; 3] = [1_000, 100_000, 10_000_000];
 const IN_FLIGHT: usize = 64;
 const ROUNDS: u64 = 7;
 const TURN: Duration = Duration::from_millis(500);
-/// The number of sessions that expire together, and of those that are removed or listed in one
-/// call.
+/// The number of sessions that expire together, and of those that are removed in one call.
 const EXPIRING: usize = 20_000;
 const PAGE: usize = 1_000;
-/// A walk ends after so many sessions.
-const WALKED: usize = 1 << 20;
 
 /// The result of a store with so many sessions.
 #[derive(Clone, Debug, Serialize)]
@@ -50,10 +47,6 @@ pub struct GrowthRow {
     writes: f64,
     /// Thousand users a second who sign in and out.
     sign_ins: f64,
-    /// Thousand sessions a second on a walk over all of them.
-    walked: f64,
-    /// Thousand sessions a second while they are counted.
-    counted: f64,
     /// Thousand expired sessions that are removed a second; `None` if the server does so by itself.
     expired: Option<f64>,
     /// Bytes of memory, or on the disk with all indexes, for each session.
@@ -147,8 +140,6 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
             loads,
             writes,
             sign_ins: median(&sign_ins).unwrap_or_default(),
-            walked: self.walked().await,
-            counted: self.counted().await,
             expired: self.expired().await,
             bytes,
         }
@@ -176,27 +167,6 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
         });
         let counts = join_all(visitors).await.into_iter().map(Result::unwrap);
         float(counts.sum()) / start.seconds() / 1e3
-    }
-
-    /// Lists sessions in the order of their ids.
-    async fn walked(&self) -> f64 {
-        let scan = self.store.abilities().scan.unwrap();
-        let (start, mut after, mut count) = (Stopwatch::start(), None, 0);
-        while count < WALKED {
-            let page = scan.scan(after, PAGE).await.unwrap();
-            count += page.len();
-            match page.last() {
-                Some((last, _)) if page.len() == PAGE => after = Some(*last),
-                _ => break,
-            }
-        }
-        float(count) / start.seconds() / 1e3
-    }
-
-    async fn counted(&self) -> f64 {
-        let start = Stopwatch::start();
-        let count = self.store.abilities().scan.unwrap().count().await.unwrap();
-        float(usize::try_from(count).unwrap()) / start.seconds() / 1e3
     }
 
     /// Removes sessions that have expired among all the others.

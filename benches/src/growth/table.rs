@@ -10,13 +10,13 @@ pub(crate) fn table(rows: &[GrowthRow]) -> String {
     if rows.is_empty() {
         return String::new();
     }
-    let mut text = "| thousand a second | sessions | loads | writes | sign-ins | listed | counted | expired, removed | bytes of each |\n\
-                    |---|---|---|---|---|---|---|---|---|\n"
+    let mut text = "| thousand a second | sessions | loads | writes | sign-ins | expired, removed | bytes of each |\n\
+                    |---|---|---|---|---|---|---|\n"
         .to_owned();
     for store in ["store-memory", "store-redis", "store-postgres"] {
         for row in rows.iter().filter(|row| row.store == store) {
             let expired = row.expired.map_or_else(|| "–".to_owned(), shown);
-            let speeds = [row.loads, row.writes, row.sign_ins, row.walked, row.counted].map(shown);
+            let speeds = [row.loads, row.writes, row.sign_ins].map(shown);
             let (speeds, bytes) = (speeds.join(" | "), shown(row.bytes));
             let sessions = row.sessions;
             let _ = writeln!(
