@@ -2,6 +2,7 @@
 
 use std::env;
 
+use sqlx::{MySqlConnection, PgConnection};
 use tempfile::TempDir;
 use test_servers::{MySqlServer, PostgresServer, RedisServer};
 
@@ -157,12 +158,16 @@ impl Group {
             remote(
                 "postgres",
                 Service::Postgres,
-                vec![ours::postgres(false), ours::postgres(true), floors::sqlx()],
+                vec![
+                    ours::postgres(false),
+                    ours::postgres(true),
+                    floors::sqlx::<PgConnection>(),
+                ],
             ),
             remote(
                 "mysql",
                 Service::MySql,
-                vec![ours::mysql(), floors::sqlx_mysql()],
+                vec![ours::mysql(), floors::sqlx::<MySqlConnection>()],
             ),
             remote(
                 "sqlite",

@@ -1,15 +1,13 @@
 //! The libraries that stores are built on, used directly to keep bytes under an id.
 
 mod memory;
-mod mysql;
-mod postgres;
 mod redis;
+mod sql;
 mod sqlite;
 
 pub(crate) use memory::{dashmap, moka};
-pub(crate) use mysql::sqlx as sqlx_mysql;
-pub(crate) use postgres::sqlx;
 pub(crate) use redis::redis_rs;
+pub(crate) use sql::sqlx;
 pub(crate) use sqlite::rusqlite;
 
 use session_core::store::{SessionId, Shard};
