@@ -32,25 +32,15 @@ pub(crate) struct Ours<S> {
 
 impl<S: SessionStore> Ours<S> {
     /// A store that has to be filled.
-    ///
-    /// # Panics
-    ///
-    /// Never, because the entries are valid.
     #[must_use]
     pub(crate) fn new(store: S, setup: &Setup) -> Self {
-        let entries = setup.payload.entries.iter().map(|(name, value)| {
-            (
-                EntryName::new(name).unwrap(),
-                JsonText::parse(value.as_str()).unwrap(),
-            )
-        });
         Self {
             store,
             ids: (0..setup.sessions)
                 .map(|_| SessionId::generate(Shard::random()))
                 .collect(),
             seen: (0..setup.sessions).map(|_| Mutex::default()).collect(),
-            entries: entries.collect(),
+            entries: setup.payload.parsed(),
         }
     }
 

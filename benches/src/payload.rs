@@ -2,6 +2,8 @@
 
 use fastrand::Rng;
 use serde_json::{Value, json};
+use session_core::JsonText;
+use session_core::store::record::EntryName;
 
 /// The name of the entry that writes change, a small number.
 pub const COUNTER: &str = "visits";
@@ -32,7 +34,7 @@ impl Payload {
         for name in ["cart", "seen", "filters", "form:checkout"] {
             let mut items = Vec::new();
             let share = bytes.saturating_sub(200) / 4;
-            while share > 120 && text(&json!(items)).len() + 120 < share {
+            while share > 120 && json!(items).to_string().len() + 120 < share {
                 items.push(item(&mut numbers));
             }
             if !items.is_empty() {
@@ -41,7 +43,7 @@ impl Payload {
         }
         let mut entries: Vec<(String, String)> = entries
             .into_iter()
-            .map(|(name, value)| (name, text(&value)))
+            .map(|(name, value)| (name, value.to_string()))
             .collect();
         let size = |entries: &[(String, String)]| -> usize {
             entries
@@ -56,7 +58,7 @@ impl Payload {
             .cycle()
             .take(bytes.saturating_sub(filled))
             .collect::<String>();
-        entries.push(("note".to_owned(), text(&json!(note))));
+        entries.push(("note".to_owned(), json!(note).to_string()));
         Self {
             bytes: size(&entries),
             entries,
@@ -79,6 +81,15 @@ impl Payload {
             .collect()
     }
 
+    /// The entries as our stores take them.
+    pub(crate) fn parsed(&self) -> Vec<(EntryName, JsonText)> {
+        let parse = |(name, value): &(String, String)| {
+            let value = JsonText::parse(value.as_str()).unwrap();
+            (EntryName::new(name).unwrap(), value)
+        };
+        self.entries.iter().map(parse).collect()
+    }
+
     /// The size, as the tables show it.
     #[must_use]
     pub fn label(&self) -> String {
@@ -98,10 +109,6 @@ fn item(numbers: &mut Rng) -> Value {
         "price": numbers.usize(..20_000),
         "gift": numbers.usize(..8) == 0,
     })
-}
-
-fn text(value: &Value) -> String {
-    value.to_string()
 }
 
 #[cfg(test)]

@@ -1,4 +1,17 @@
-//! Medians, percentiles and ratios.
+//! The order of turns, and the medians, percentiles and ratios of their results.
+
+use fastrand::Rng;
+
+/// The turns of all rounds. Each round has a new order, so that nobody always runs in the wake of
+/// the same other one.
+pub(crate) fn turns(subjects: usize, rounds: usize, seed: u64) -> impl Iterator<Item = usize> {
+    let mut numbers = Rng::with_seed(seed);
+    (0..rounds).flat_map(move |_| {
+        let mut order: Vec<usize> = (0..subjects).collect();
+        numbers.shuffle(&mut order);
+        order
+    })
+}
 
 /// The median; `None` if there are no numbers.
 #[must_use]

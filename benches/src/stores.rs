@@ -1,15 +1,13 @@
 //! The measurement of stores, in rounds with a turn for every subject.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use fastrand::Rng;
 use serde::Serialize;
 
 use crate::group::{Filter, Group};
 use crate::payload::Payload;
-use crate::statistics::{median, percentile};
+use crate::statistics::{median, percentile, turns};
 use crate::subject::{Filled, Operation, Outcome, Role, Setup, Workload};
 
 /// The sizes of sessions, in bytes.
@@ -156,32 +154,20 @@ type Opened = (&'static str, Role, Box<dyn Filled>);
 
 impl Cell {
     async fn measure(&self, subjects: &[Opened], length: Length, seed: u64) -> Vec<Row> {
-        let mut outcomes: BTreeMap<usize, Vec<Outcome>> = BTreeMap::new();
-        // The first round warms up.
-        for round in 0..=length.rounds {
-            // A new order in each round, so that no subject always runs in the wake of the same
-            // other one.
-            let mut order: Vec<usize> = (0..subjects.len()).collect();
-            let seed = seed.wrapping_add(round as u64);
-            Rng::with_seed(seed).shuffle(&mut order);
-            for at in order {
-                let Some((_, _, subject)) = subjects.get(at) else {
-                    continue;
-                };
-                let turn = if round == 0 {
-                    length.turn / 3
-                } else {
-                    length.turn
-                };
-                let outcome = subject.run(self.workload(turn, length, seed)).await;
-                if round > 0 {
-                    outcomes.entry(at).or_default().push(outcome);
-                }
-            }
+        // A short round warms up.
+        for (_, _, subject) in subjects {
+            subject
+                .run(self.workload(length.turn / 3, length, seed))
+                .await;
         }
-        let rows = subjects.iter().enumerate();
-        rows.map(|(at, (subject, role, _))| {
-            let outcomes = outcomes.remove(&at).unwrap_or_default();
+        let mut outcomes: Vec<Vec<Outcome>> = vec![Vec::new(); subjects.len()];
+        for at in turns(subjects.len(), length.rounds, seed) {
+            let round = 1 + outcomes[at].len() as u64;
+            let workload = self.workload(length.turn, length, seed.wrapping_add(round));
+            outcomes[at].push(subjects[at].2.run(workload).await);
+        }
+        let rows = subjects.iter().zip(outcomes);
+        rows.map(|((subject, role, _), outcomes)| {
             let rates: Vec<f64> = outcomes.iter().map(|outcome| outcome.rate).collect();
             let latencies: Vec<f64> = outcomes.into_iter().flat_map(|of| of.latencies).collect();
             Row {

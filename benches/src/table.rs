@@ -13,33 +13,22 @@ use crate::weight::WeightRow;
 #[must_use]
 pub(crate) fn stores(rows: &[Row]) -> String {
     let mut text = String::new();
-    let mut groups: Vec<&str> = Vec::new();
-    for row in rows {
-        if !groups.contains(&row.group) {
-            groups.push(row.group);
-        }
-    }
-    for group in groups {
+    for group in distinct(rows.iter().map(|row| row.group)) {
         for operation in Operation::ALL {
             let rows: Vec<&Row> = rows
                 .iter()
                 .filter(|row| row.group == group && row.operation == operation)
                 .collect();
             if !rows.is_empty() {
-                table(&mut text, group, operation, &rows);
+                operation_table(&mut text, group, operation, &rows);
             }
         }
     }
     text
 }
 
-fn table(text: &mut String, group: &str, operation: Operation, rows: &[&Row]) {
-    let mut subjects: Vec<(&str, Role)> = Vec::new();
-    for row in rows {
-        if !subjects.contains(&(row.subject, row.role)) {
-            subjects.push((row.subject, row.role));
-        }
-    }
+fn operation_table(text: &mut String, group: &str, operation: Operation, rows: &[&Row]) {
+    let subjects = distinct(rows.iter().map(|row| (row.subject, row.role)));
     let title = format!("{group}, {}", operation.name());
     let _ = writeln!(
         text,
@@ -110,25 +99,9 @@ pub(crate) fn tokens(rows: &[TokenRow]) -> String {
 
 /// A table of metrics, each with its unit, subject and values.
 fn by_metric<W: PartialEq + Display>(title: &str, rows: &[(W, &str, &str, &[f64])]) -> String {
-    let mut subjects: Vec<&str> = Vec::new();
-    let mut metrics: Vec<(&W, &str)> = Vec::new();
-    for (metric, unit, subject, _) in rows {
-        if !subjects.contains(subject) {
-            subjects.push(subject);
-        }
-        if !metrics.contains(&(metric, *unit)) {
-            metrics.push((metric, *unit));
-        }
-    }
-    if rows.is_empty() {
-        return String::new();
-    }
-    let mut text = format!(
-        "| {title} | unit | {} |\n|---|---|{}\n",
-        subjects.join(" | "),
-        "---|".repeat(subjects.len())
-    );
-    for (words, unit) in metrics {
+    let subjects = distinct(rows.iter().map(|(_, _, subject, _)| *subject));
+    let mut text = String::new();
+    for (words, unit) in distinct(rows.iter().map(|(words, unit, ..)| (words, unit))) {
         let cells: Vec<String> = subjects
             .iter()
             .map(|wanted| {
@@ -142,22 +115,33 @@ fn by_metric<W: PartialEq + Display>(title: &str, rows: &[(W, &str, &str, &[f64]
             .collect();
         let _ = writeln!(text, "| {words} | {unit} | {} |", cells.join(" | "));
     }
-    text.push('\n');
-    text
+    table(&format!("{title} | unit | {}", subjects.join(" | ")), &text)
 }
 
 /// The table of memory.
 #[must_use]
 pub(crate) fn bytes(rows: &[WeightRow]) -> String {
-    if rows.is_empty() {
+    let line = |row: &WeightRow| format!("| {} | {} |\n", row.store, row.bytes);
+    let head = "in memory | bytes of a 200-byte session, everything counted";
+    table(head, &rows.iter().map(line).collect::<String>())
+}
+
+/// A table with these lines, or nothing if there are none.
+pub(crate) fn table(head: &str, lines: &str) -> String {
+    if lines.is_empty() {
         return String::new();
     }
-    let lines: Vec<String> = rows
-        .iter()
-        .map(|row| format!("| {} | {} |", row.store, row.bytes))
-        .collect();
-    format!(
-        "| in memory | bytes of a 200-byte session, everything counted |\n|---|---|\n{}\n\n",
-        lines.join("\n")
-    )
+    let rule = "---|".repeat(head.split('|').count());
+    format!("| {head} |\n|{rule}\n{lines}\n")
+}
+
+/// The items without repetitions, in their order.
+fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut distinct = Vec::new();
+    for item in items {
+        if !distinct.contains(&item) {
+            distinct.push(item);
+        }
+    }
+    distinct
 }

@@ -1,6 +1,5 @@
 //! The time to check an access token.
 
-use std::fmt;
 use std::hint::black_box;
 use std::time::Duration;
 
@@ -9,7 +8,6 @@ use aws_lc_rs::signature::{
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use fastrand::Rng;
 use rcgen::KeyPair;
 use serde::{Deserialize, Serialize};
 use session_core::adapter::Presented;
@@ -18,7 +16,7 @@ use session_token::{Secret, SigningKey, Tokens};
 use store_memory::MemoryStore;
 
 use crate::group::Filter;
-use crate::statistics::median;
+use crate::statistics::{median, turns};
 use crate::stopwatch::{ProcessorTime, Stopwatch};
 use crate::stores::Length;
 use crate::subject::Role;
@@ -131,6 +129,7 @@ impl IssuedToken {
 }
 
 /// Something that checks access tokens.
+#[derive(Debug)]
 pub struct TokenSubject {
     /// Its name in tables.
     pub name: &'static str,
@@ -147,14 +146,6 @@ pub type Checks = Box<dyn Fn(u32) + Send + Sync>;
 /// Repeats a check.
 pub fn checks(check: impl Fn() + Send + Sync + 'static) -> Checks {
     Box::new(move |times| (0..times).for_each(|_| check()))
-}
-
-impl fmt::Debug for TokenSubject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TokenSubject")
-            .field("name", &self.name)
-            .finish_non_exhaustive()
-    }
 }
 
 impl TokenSubject {
@@ -246,25 +237,16 @@ pub async fn measure_tokens(
         }
     }
     let mut times = vec![Vec::new(); opened.len()];
-    // The first round warms up.
-    for round in 0..=length.rounds {
-        // A new order in each round, so that no subject always runs in the wake of the same other
-        // one.
-        let mut order: Vec<usize> = (0..opened.len()).collect();
-        Rng::with_seed(seed.wrapping_add(round as u64)).shuffle(&mut order);
-        for at in order {
-            let micros = micros(&opened[at].2, length.turn);
-            if round > 0 {
-                times[at].push(micros);
-            }
-        }
+    for at in turns(opened.len(), 1 + length.rounds, seed) {
+        times[at].push(micros(&opened[at].2, length.turn));
     }
     for ((metric, subject, _), times) in opened.iter().zip(&times) {
         rows.push(TokenRow {
             metric: *metric,
             subject: subject.name,
             role: subject.role,
-            micros: median(times).unwrap_or_default(),
+            // The first round warms up.
+            micros: median(&times[1..]).unwrap_or_default(),
         });
     }
     rows

@@ -1,14 +1,13 @@
 //! The memory that a session takes, measured with a new process for each store.
 
 use std::any::Any;
-use std::fmt;
 use std::process::Command;
 
 use futures_util::future::BoxFuture;
 use serde::Serialize;
-use session_core::store::record::{EntryName, SessionSecret};
+use session_core::Timeouts;
+use session_core::store::record::SessionSecret;
 use session_core::store::{NewRecord, SessionId, SessionStore, Shard, Subject};
-use session_core::{JsonText, Timeouts};
 use store_cluster::ClusterStore;
 
 use crate::cluster::CLUSTER;
@@ -24,6 +23,7 @@ pub(crate) const BYTES: &str = "bytes";
 pub(crate) const SIZE: usize = 200;
 
 /// A store whose memory is measured.
+#[derive(Debug)]
 pub struct Weight {
     /// Its name in tables.
     pub name: &'static str,
@@ -47,14 +47,6 @@ pub struct WeightRow {
     pub role: Role,
     /// The resident bytes that each session added.
     pub bytes: usize,
-}
-
-impl fmt::Debug for Weight {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Weight")
-            .field("name", &self.name)
-            .finish_non_exhaustive()
-    }
 }
 
 impl Weight {
@@ -144,14 +136,7 @@ async fn fill(
     payload: Payload,
     signed_in: bool,
 ) -> Box<dyn Any> {
-    let entries: Vec<_> = payload
-        .entries
-        .iter()
-        .map(|(name, value)| {
-            let value = JsonText::parse(value.as_str()).unwrap();
-            (EntryName::new(name).unwrap(), value)
-        })
-        .collect();
+    let entries = payload.parsed();
     for number in 0..sessions {
         let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
             .with_entries(entries.iter().cloned());

@@ -11,7 +11,6 @@ mod speed;
 
 use std::path::Path;
 
-use fastrand::Rng;
 use futures_util::future::BoxFuture;
 use test_servers::Authority;
 
@@ -51,6 +50,7 @@ pub trait Replicated: Send + Sync {
 }
 
 /// A subject whose nodes can be started.
+#[derive(Debug)]
 pub struct ClusterContender {
     /// Its name in tables.
     pub name: &'static str,
@@ -62,14 +62,6 @@ pub struct ClusterContender {
     pub acknowledges: bool,
     /// Starts a node.
     pub open: fn(NodeSetup) -> BoxFuture<'static, Box<dyn Replicated>>,
-}
-
-impl std::fmt::Debug for ClusterContender {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ClusterContender")
-            .field("name", &self.name)
-            .finish_non_exhaustive()
-    }
 }
 
 impl ClusterContender {
@@ -127,6 +119,7 @@ struct Run<'a> {
     /// The program that runs a node when it is started with `--node`.
     program: &'a Path,
     length: ClusterLength,
+    seed: u64,
     /// The certificates of an authority and of all nodes, and their key.
     certificates: [String; 3],
 }
@@ -151,10 +144,9 @@ pub async fn measure_clusters(
         contenders,
         program,
         length,
+        seed,
         certificates: [authority.pem(), chain, key],
     };
-    // Seeded, so that a run can be repeated with the same random choices.
-    let mut numbers = Rng::with_seed(seed);
     let mut rows = Vec::new();
     let parts = [
         "propagation",
@@ -171,9 +163,9 @@ pub async fn measure_clusters(
         // Progress goes to stderr, to keep it out of the results.
         eprintln!("{CLUSTER}/{part}");
         rows.extend(match part {
-            "propagation" => speed::propagation(&run, &mut numbers).await,
-            "writes" => speed::writes(&run, &mut numbers).await,
-            "latency" => speed::latency(&run, &mut numbers).await,
+            "propagation" => speed::propagation(&run).await,
+            "writes" => speed::writes(&run).await,
+            "latency" => speed::latency(&run).await,
             "bootstrap" => faults::bootstrap(&run).await,
             "tombstones" => faults::tombstones(&run).await,
             _ => faults::failure(&run).await,

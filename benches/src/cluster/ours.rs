@@ -48,7 +48,7 @@ impl Ours {
         // A node behind a proxy reports the proxy's address, so its own port has to be chosen in
         // advance.
         let listens = if setup.advertise.is_some() {
-            free_address()
+            format!("127.0.0.1:{}", test_servers::free_port())
         } else {
             "127.0.0.1:0".to_owned()
         };
@@ -67,7 +67,7 @@ impl Ours {
         let store = builder.start().await.unwrap();
         tokio::spawn(watch(store.clone(), setup.seen));
         // Parsed once, so that parsing is not part of what is measured.
-        let entries = Payload::of(NodeSetup::BYTES).entries.into_iter();
+        let entries = Payload::of(NodeSetup::BYTES).parsed();
         Self {
             address: match setup.advertise {
                 Some(_) => listens,
@@ -75,14 +75,7 @@ impl Ours {
             },
             store,
             number: setup.number,
-            entries: entries
-                .map(|(name, value)| {
-                    (
-                        EntryName::new(&name).unwrap(),
-                        JsonText::parse(value).unwrap(),
-                    )
-                })
-                .collect(),
+            entries,
             counter: EntryName::new(COUNTER).unwrap(),
         }
     }
@@ -108,13 +101,6 @@ impl Ours {
             "a change was refused: {applied:?}"
         );
     }
-}
-
-/// A free address. It is chosen in advance, because a node with another advertised address does not
-/// report its own.
-fn free_address() -> String {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    listener.local_addr().unwrap().to_string()
 }
 
 /// Records changes as an application would see them: reported by the feed, then loaded.

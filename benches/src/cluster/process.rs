@@ -19,37 +19,6 @@ pub(super) struct Node {
 }
 
 impl Node {
-    async fn start(
-        run: &Run<'_>,
-        contender: &ClusterContender,
-        number: usize,
-        joins: Vec<String>,
-        options: Options,
-    ) -> Self {
-        let setup = NodeSetup {
-            number,
-            joins,
-            advertise: options.advertise,
-            waits: options.waits,
-            tls: run.certificates.clone(),
-            seen: Seen::default(),
-            contender: contender.name.to_owned(),
-        };
-        let mut command = Command::new(run.program);
-        command
-            .arg("--node")
-            .arg(serde_json::to_string(&setup).unwrap());
-        let mut node = Self {
-            process: Process::start(command).unwrap(),
-            address: String::new(),
-        };
-        let Reply::Open(address) = node.request(Request::Open).await else {
-            panic!("a node must say its address");
-        };
-        node.address = address;
-        node
-    }
-
     /// Sends a command and waits for the answer.
     pub(super) async fn request(&self, request: Request) -> Reply {
         let reply = self.process.call(request, LIMIT).await;
@@ -92,8 +61,22 @@ impl Run<'_> {
         nodes: &[Node],
         options: Options,
     ) -> Node {
-        let joins = nodes.iter().map(|node| node.address.clone()).collect();
-        Node::start(self, contender, nodes.len(), joins, options).await
+        let setup = NodeSetup {
+            number: nodes.len(),
+            joins: nodes.iter().map(|node| node.address.clone()).collect(),
+            advertise: options.advertise,
+            waits: options.waits,
+            tls: self.certificates.clone(),
+            seen: Seen::default(),
+            contender: contender.name.to_owned(),
+        };
+        let mut command = Command::new(self.program);
+        command.args(["--node", &serde_json::to_string(&setup).unwrap()]);
+        let process = Process::start(command).unwrap();
+        match process.call(Request::Open, LIMIT).await {
+            Ok(Reply::Open(address)) => Node { process, address },
+            other => panic!("a node must say its address: {other:?}"),
+        }
     }
 
     /// Starts another node and waits until it has all sessions.

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use fastrand::Rng;
-
 use super::node::{LOST, Reply, Request};
 use super::process::{Node, Options};
 use super::{ClusterContender, ClusterRow, Metric, Run, row};
-use crate::statistics::{median, percentile};
+use crate::statistics::{median, percentile, turns};
 
 /// The number of sessions that are written.
 const SESSIONS: usize = 10_000;
@@ -15,7 +13,6 @@ const SESSIONS: usize = 10_000;
 /// Runs every subject once in each round, in random order. A result is the median of the rounds.
 async fn rounds<'a>(
     run: &Run<'a>,
-    numbers: &mut Rng,
     who: impl Fn(&ClusterContender) -> bool,
     measure: impl AsyncFn(&ClusterContender) -> Vec<f64>,
 ) -> Vec<(&'a ClusterContender, Vec<f64>)> {
@@ -25,13 +22,9 @@ async fn rounds<'a>(
         .filter(|it| who(it))
         .map(|it| (it, Vec::new()))
         .collect();
-    for _ in 0..run.length.rounds {
-        let mut request: Vec<usize> = (0..seen.len()).collect();
-        numbers.shuffle(&mut request);
-        for at in request {
-            let values = measure(seen[at].0).await;
-            seen[at].1.push(values);
-        }
+    for at in turns(seen.len(), run.length.rounds, run.seed) {
+        let values = measure(seen[at].0).await;
+        seen[at].1.push(values);
     }
     seen.into_iter()
         .map(|(contender, rounds)| {
@@ -46,13 +39,12 @@ async fn rounds<'a>(
 }
 
 /// The milliseconds from a write until the last node has it.
-pub(super) async fn propagation(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> {
+pub(super) async fn propagation(run: &Run<'_>) -> Vec<ClusterRow> {
     let mut rows = Vec::new();
     for (at, count) in run.length.nodes.into_iter().enumerate() {
         let metric = Metric::Propagation([3, 5, 16][at]);
         let seen = rounds(
             run,
-            numbers,
             |_| true,
             async |contender| {
                 let mut nodes = run.cluster(contender, count, Options::default()).await;
@@ -112,12 +104,12 @@ pub(super) fn milliseconds(from: u64, to: u64) -> f64 {
 }
 
 /// The writes per second of one of three nodes, in thousands.
-pub(super) async fn writes(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> {
+pub(super) async fn writes(run: &Run<'_>) -> Vec<ClusterRow> {
     let time = Duration::from_secs(run.length.flood);
     let mut rows = Vec::new();
     for waits in [false, true] {
         let who = |it: &ClusterContender| it.keeps && (it.acknowledges || !waits);
-        let seen = rounds(run, numbers, who, async |contender| {
+        let seen = rounds(run, who, async |contender| {
             let options = Options {
                 waits,
                 ..Options::default()
@@ -161,10 +153,9 @@ pub(super) async fn writes(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> 
 }
 
 /// The milliseconds of a write that waits for the acknowledgement of one other node.
-pub(super) async fn latency(run: &Run<'_>, numbers: &mut Rng) -> Vec<ClusterRow> {
+pub(super) async fn latency(run: &Run<'_>) -> Vec<ClusterRow> {
     let seen = rounds(
         run,
-        numbers,
         |it| it.acknowledges,
         async |contender| {
             let options = Options {

@@ -7,12 +7,7 @@ use crate::statistics::shown;
 
 /// The results as a Markdown table.
 pub(crate) fn table(rows: &[GrowthRow]) -> String {
-    if rows.is_empty() {
-        return String::new();
-    }
-    let mut text = "| thousand a second | sessions | loads | writes | sign-ins | expired, removed | bytes of each |\n\
-                    |---|---|---|---|---|---|---|\n"
-        .to_owned();
+    let mut text = String::new();
     for store in ["store-memory", "store-redis", "store-postgres"] {
         for row in rows.iter().filter(|row| row.store == store) {
             let expired = row.expired.map_or_else(|| "–".to_owned(), shown);
@@ -25,5 +20,7 @@ pub(crate) fn table(rows: &[GrowthRow]) -> String {
             );
         }
     }
-    text + "\n"
+    let head = "thousand a second | sessions | loads | writes | sign-ins | expired, removed | \
+                bytes of each";
+    crate::table::table(head, &text)
 }

@@ -11,11 +11,11 @@ use super::browser::Browser;
 use super::client::{Client as _, Http1};
 use super::delay::delayed;
 use super::network::serve;
-use super::table::table;
-use super::{HTTP, HttpLength, Site, SiteSetup, turns};
-use crate::statistics::{median, shown};
+use super::{HTTP, HttpLength, Site, SiteSetup};
+use crate::statistics::{median, shown, turns};
 use crate::stopwatch::Stopwatch;
 use crate::subject::Role;
+use crate::table::table;
 
 const NEAR: Duration = Duration::from_millis(1);
 const FAR: Duration = Duration::from_millis(20);

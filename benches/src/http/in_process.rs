@@ -7,9 +7,8 @@ use axum::http::{HeaderMap, Request, Response, StatusCode, Uri};
 use tower::ServiceExt as _;
 
 use super::browser::{Browser, Shape};
-use super::{
-    App, HTTP, HttpLength, IGNORE, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of, turns,
-};
+use super::{App, HTTP, HttpLength, IGNORE, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of};
+use crate::statistics::turns;
 use crate::stopwatch::Stopwatch;
 
 /// The requests of a turn: so few that most turns are not interrupted by other processes.

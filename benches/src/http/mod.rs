@@ -22,7 +22,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use axum::Router;
-use fastrand::Rng;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 
@@ -254,17 +253,6 @@ impl HttpLength {
         visits: 1,
         ..Self::WHOLE
     };
-}
-
-/// The turns of all rounds. Each round has a new order, so that nobody always runs in the wake of
-/// the same other one.
-fn turns(subjects: usize, rounds: usize, seed: u64) -> impl Iterator<Item = usize> {
-    let mut numbers = Rng::with_seed(seed);
-    (0..rounds).flat_map(move |_| {
-        let mut order: Vec<usize> = (0..subjects).collect();
-        numbers.shuffle(&mut order);
-        order
-    })
 }
 
 /// Runs the measurements that `filter` selects. Those at a distance come as a finished table.

@@ -7,7 +7,8 @@ use axum::serve::ListenerExt as _;
 use super::browser::{Browser, Shape};
 use super::client::{Client, Http1, Http2};
 use super::load::Load;
-use super::{App, HTTP, HttpLength, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of, turns};
+use super::{App, HTTP, HttpLength, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of};
+use crate::statistics::turns;
 
 /// A row that is yet to be measured, and the address of its site.
 type Case = (SiteRow, SocketAddr);

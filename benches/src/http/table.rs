@@ -7,6 +7,7 @@ use super::browser::Shape;
 use super::{ROUTES, SiteRow, Tier};
 use crate::statistics::{median, percentile, shown};
 use crate::subject::Role;
+use crate::table::table;
 
 pub(crate) fn tables(rows: &[SiteRow]) -> String {
     let (in_process, network): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.is_in_process());
@@ -88,14 +89,6 @@ fn network_table(rows: &[&SiteRow]) -> String {
          to the best peer | to the second best"
     );
     table(&head, &lines)
-}
-
-pub(super) fn table(head: &str, lines: &str) -> String {
-    if lines.is_empty() {
-        return String::new();
-    }
-    let rule = "---|".repeat(head.split('|').count());
-    format!("| {head} |\n|{rule}\n{lines}\n")
 }
 
 fn pairwise(own: &[f64], other: &[f64], combine: fn(f64, f64) -> f64) -> Vec<f64> {
