@@ -4,30 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use session_core::store::InvalidSessionId;
 use session_core::{SessionId, Subject, Timestamp};
 
 /// The sink of events, in the order in which one caller made them.
 pub type Journal = Arc<dyn Fn(Event) + Send + Sync>;
-
-/// A session's id, as text in an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(into = "String", try_from = "String")]
-pub struct Id(pub SessionId);
-
-impl From<Id> for String {
-    fn from(id: Id) -> Self {
-        id.0.to_string()
-    }
-}
-
-impl TryFrom<String> for Id {
-    type Error = InvalidSessionId;
-
-    fn try_from(text: String) -> Result<Self, InvalidSessionId> {
-        text.parse().map(Self)
-    }
-}
 
 /// The time from the beginning of a call to its answer. Without an answer its outcome is unknown,
 /// and it may take effect at any later time.
@@ -65,7 +45,7 @@ pub enum Event {
     /// A session begins.
     Began {
         /// The session.
-        id: Id,
+        id: SessionId,
         /// Its subject.
         subject: Option<Subject>,
         /// The time of the call.
@@ -78,7 +58,7 @@ pub enum Event {
     /// Entries are set, or removed if there is no number. None: the session was touched.
     Wrote {
         /// The session.
-        id: Id,
+        id: SessionId,
         /// The entries.
         entries: Vec<(String, Option<u64>)>,
         /// The numbers that this node of a cluster held before, if the answer says so. They are
@@ -92,14 +72,14 @@ pub enum Event {
     /// One is added to the entry of a session that counts.
     Counted {
         /// The session.
-        id: Id,
+        id: SessionId,
         /// True if it was acknowledged.
         is_certain: bool,
     },
     /// Sessions are ended.
     Ended {
         /// The sessions.
-        ids: Vec<Id>,
+        ids: Vec<SessionId>,
         /// The time of the call.
         span: Span,
     },
@@ -108,9 +88,9 @@ pub enum Event {
         /// The subject.
         subject: Subject,
         /// The one that stays.
-        except: Option<Id>,
+        except: Option<SessionId>,
         /// Those that ended, as the answer says.
-        ids: Vec<Id>,
+        ids: Vec<SessionId>,
         /// The time of the call.
         span: Span,
     },
@@ -124,7 +104,7 @@ pub enum Event {
     /// A session was looked at.
     Saw {
         /// The session.
-        id: Id,
+        id: SessionId,
         /// The time of the call.
         span: Span,
         /// The result.

@@ -40,7 +40,7 @@ mod target;
 mod timeout;
 pub mod worker;
 
-pub use event::{Event, Found, Id, Journal, Sight, Span};
+pub use event::{Event, Found, Journal, Sight, Span};
 pub use findings::{Finding, Findings};
 pub use in_process::under_load;
 pub use ledger::{AT_REST, Ledger, View, WHOLE};

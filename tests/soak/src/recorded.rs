@@ -14,7 +14,7 @@ use session_core::store::{
 };
 use session_core::{JsonText, SessionError, Sessions, SystemClock, Timeouts};
 
-use crate::event::{Event, Found, Id, Journal, Sight, Span};
+use crate::event::{Event, Found, Journal, Sight, Span};
 
 /// The entry that a session counts in.
 pub(crate) const COUNT: &str = "count";
@@ -83,7 +83,7 @@ impl Recorded {
         let begun = now();
         let answer = self.store.create(token.id, &record).await;
         let began = |span| Event::Began {
-            id: Id(token.id),
+            id: token.id,
             subject: None,
             span,
             ticket_at: None,
@@ -130,7 +130,7 @@ impl Recorded {
             return Ok(false);
         }
         let wrote = |span| Event::Wrote {
-            id: Id(own.token.id),
+            id: own.token.id,
             entries,
             before: BTreeMap::new(),
             span,
@@ -162,7 +162,7 @@ impl Recorded {
         if is_done != Some(false) {
             let ended = is_done.map(|_| now());
             (self.journal)(Event::Wrote {
-                id: Id(own.token.id),
+                id: own.token.id,
                 entries,
                 before: BTreeMap::new(),
                 span: Span { begun, ended },
@@ -196,7 +196,7 @@ impl Recorded {
             .await;
         let is_done = outcome(&answer);
         if is_done != Some(false) {
-            let (id, is_certain) = (Id(token.id), is_done.is_some());
+            let (id, is_certain) = (token.id, is_done.is_some());
             (self.journal)(Event::Counted { id, is_certain });
         }
         answer.map(drop)
@@ -230,7 +230,7 @@ impl Recorded {
             self.saw(id, begun, Found::Nothing);
         }
         let ended = |span| Event::Ended {
-            ids: vec![Id(id)],
+            ids: vec![id],
             span,
         };
         self.note(begun, answer, ended)
@@ -266,8 +266,7 @@ impl Recorded {
             begun,
         };
         let record = match answer {
-            Ok(SignInOutcome::Admitted { record, ended }) => {
-                let ids: Vec<_> = ended.into_iter().map(Id).collect();
+            Ok(SignInOutcome::Admitted { record, ended: ids }) => {
                 let ended = Some(now());
                 if !ids.is_empty() {
                     let span = Span { begun, ended };
@@ -284,7 +283,7 @@ impl Recorded {
             }
         };
         let began = |span| Event::Began {
-            id: Id(token.id),
+            id: token.id,
             subject: Some(subject.clone()),
             span,
             ticket_at: Some(*ticket_at),
@@ -309,8 +308,8 @@ impl Recorded {
         let ids = answer.clone().unwrap_or_default();
         let revoked = |span| Event::Revoked {
             subject: subject.clone(),
-            except: except.map(Id),
-            ids: ids.into_iter().map(Id).collect(),
+            except,
+            ids,
             span,
         };
         self.note(begun, answer, revoked).map(drop)
@@ -357,7 +356,7 @@ impl Recorded {
     fn saw(&self, id: SessionId, begun: Timestamp, found: Found) {
         let ended = Some(now());
         (self.journal)(Event::Saw {
-            id: Id(id),
+            id,
             span: Span { begun, ended },
             found,
         });

@@ -17,7 +17,6 @@ use test_servers::nodes::serve_requests;
 
 use crate::cluster::authority::CLUSTER;
 use crate::cluster::protocol::{Progress, Request, Response, secret, shown};
-use crate::event::Id;
 use crate::recorded::text;
 
 /// The options of a node.
@@ -121,7 +120,7 @@ fn progress(store: &ClusterStore) -> Progress {
 async fn call(store: &ClusterStore, request: Request) -> Result<Response, StoreError> {
     Ok(match request {
         Request::Create { id, secret, life } => {
-            match store.create(id.0, &record(secret, life)).await? {
+            match store.create(id, &record(secret, life)).await? {
                 CreateOutcome::Created(record) => Response::Live(shown(&record)),
                 CreateOutcome::Exists => Response::Conflict,
             }
@@ -139,7 +138,7 @@ async fn call(store: &ClusterStore, request: Request) -> Result<Response, StoreE
                 policy: LimitPolicy::EndOldest,
             });
             let new = record(secret, life);
-            match store.sign_in(&ticket, id.0, &new, limit).await? {
+            match store.sign_in(&ticket, id, &new, limit).await? {
                 SignInOutcome::Admitted { record, .. } => Response::Live(shown(&record)),
                 _ => Response::Conflict,
             }
@@ -155,9 +154,9 @@ async fn call(store: &ClusterStore, request: Request) -> Result<Response, StoreE
                     let name = EntryName::new(name).expect("a name");
                     change.set(name, text(*number, padding))
                 });
-            applied(store.apply(id.0, &change.touch(), None).await?)
+            applied(store.apply(id, &change.touch(), None).await?)
         }
-        Request::Touch { id } => applied(store.apply(id.0, &Change::new().touch(), None).await?),
+        Request::Touch { id } => applied(store.apply(id, &Change::new().touch(), None).await?),
         Request::Renew {
             id,
             issue,
@@ -168,20 +167,18 @@ async fn call(store: &ClusterStore, request: Request) -> Result<Response, StoreE
                 replaces: secret(replaces),
                 soft: false,
             });
-            applied(store.apply(id.0, &change, None).await?)
+            applied(store.apply(id, &change, None).await?)
         }
-        Request::Load { id } => match store.load(id.0, Freshness::Any).await? {
+        Request::Load { id } => match store.load(id, Freshness::Any).await? {
             LoadOutcome::Live(record) => Response::Live(shown(&record)),
             LoadOutcome::Ended(_) | LoadOutcome::Absent => Response::Gone,
         },
-        Request::Delete { id } => match store.delete(id.0, Remember::Secrets).await? {
+        Request::Delete { id } => match store.delete(id, Remember::Secrets).await? {
             true => Response::Ended(vec![id]),
             false => Response::Gone,
         },
         Request::Revoke { subject, except } => {
-            let except = except.map(|id| id.0);
-            let ended = store.revoke(&subject, except).await?;
-            Response::Ended(ended.into_iter().map(Id).collect())
+            Response::Ended(store.revoke(&subject, except).await?)
         }
         Request::Progress | Request::Digest { .. } | Request::Clock { .. } | Request::Leave => {
             Response::Done

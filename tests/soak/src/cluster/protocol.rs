@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use session_core::store::record::SecretHash;
-use session_core::store::{Record, Subject};
+use session_core::store::{Record, SessionId, Subject};
 
-use crate::event::{Id, Sight};
+use crate::event::Sight;
 use crate::recorded::sight;
 
 /// The name under which a [`Sight`] has the number of the newest secret.
@@ -18,7 +18,7 @@ pub(crate) enum Request {
     /// Make an anonymous session that lives for so many milliseconds.
     Create {
         /// Its id.
-        id: Id,
+        id: SessionId,
         /// Its secret.
         secret: u64,
         /// Milliseconds.
@@ -27,7 +27,7 @@ pub(crate) enum Request {
     /// Take a ticket, and sign in with it.
     SignIn {
         /// The id of the new session.
-        id: Id,
+        id: SessionId,
         /// The subject.
         subject: Subject,
         /// Its secret.
@@ -40,7 +40,7 @@ pub(crate) enum Request {
     /// Set entries by one change.
     Write {
         /// The session.
-        id: Id,
+        id: SessionId,
         /// The entries and their numbers.
         entries: Vec<(String, u64)>,
         /// The number of bytes that each value has besides.
@@ -49,12 +49,12 @@ pub(crate) enum Request {
     /// Say that the session was used.
     Touch {
         /// The session.
-        id: Id,
+        id: SessionId,
     },
     /// Add a secret.
     Renew {
         /// The session.
-        id: Id,
+        id: SessionId,
         /// The new one.
         issue: u64,
         /// The one that it follows.
@@ -63,19 +63,19 @@ pub(crate) enum Request {
     /// Look at a session.
     Load {
         /// The session.
-        id: Id,
+        id: SessionId,
     },
     /// End a session.
     Delete {
         /// The session.
-        id: Id,
+        id: SessionId,
     },
     /// End all of a subject's sessions but one.
     Revoke {
         /// The subject.
         subject: Subject,
         /// The session that stays.
-        except: Option<Id>,
+        except: Option<SessionId>,
     },
     /// Report the node's progress.
     Progress,
@@ -110,7 +110,7 @@ pub(crate) enum Response {
     /// The change does not fit the session as it stands.
     Conflict,
     /// These have ended.
-    Ended(Vec<Id>),
+    Ended(Vec<SessionId>),
     /// The progress of the node.
     Progress(Progress),
     /// The digest.

@@ -11,7 +11,7 @@ use session_core::store::SharedStore;
 use session_core::{SessionId, StoreError, Subject, Timestamp};
 
 use crate::account::{Account, Owner, Revocation, first};
-use crate::event::{Event, Found, Id, Journal, Span};
+use crate::event::{Event, Found, Journal, Span};
 use crate::findings::{Finding, Findings};
 use crate::recorded::{Recorded, now};
 
@@ -129,7 +129,6 @@ impl Ledger {
                 for id in ids {
                     self.account(id).may_end(view, span);
                 }
-                let except = except.map(|id| id.0);
                 let owner = self.subjects.entry(subject).or_default();
                 owner.revocations.push(Revocation { view, span, except });
             }
@@ -179,8 +178,8 @@ impl Ledger {
         self.broken.push((finding, what));
     }
 
-    fn account(&mut self, id: Id) -> &mut Account {
-        self.sessions.entry(id.0).or_default()
+    fn account(&mut self, id: SessionId) -> &mut Account {
+        self.sessions.entry(id).or_default()
     }
 
     /// Records that everything done until `instant` is on all nodes. Judges the sessions that
@@ -230,14 +229,7 @@ impl Ledger {
             self.report(Finding::Differs, format!("{id}: {shown:?}"));
         }
         for found in shown {
-            self.add_from(
-                AT_REST,
-                Event::Saw {
-                    id: Id(id),
-                    span,
-                    found,
-                },
-            );
+            self.add_from(AT_REST, Event::Saw { id, span, found });
         }
     }
 

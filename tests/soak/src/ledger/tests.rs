@@ -34,7 +34,7 @@ impl Calls {
     fn make(&mut self, subject: Option<&Subject>) -> SessionId {
         let id = SessionId::generate(Shard::random());
         let began = Event::Began {
-            id: Id(id),
+            id,
             subject: subject.cloned(),
             span: self.span(true),
             ticket_at: None,
@@ -46,7 +46,7 @@ impl Calls {
 
     fn write(&mut self, node: View, id: SessionId, name: &str, over: Option<u64>, number: u64) {
         let wrote = Event::Wrote {
-            id: Id(id),
+            id,
             entries: vec![(name.to_owned(), Some(number))],
             before: over
                 .map(|over| (name.to_owned(), over))
@@ -59,12 +59,12 @@ impl Calls {
     }
 
     fn end(&mut self, node: View, id: SessionId, is_answered: bool) {
-        let (ids, span) = (vec![Id(id)], self.span(is_answered));
+        let (ids, span) = (vec![id], self.span(is_answered));
         self.ledger.add_from(node, Event::Ended { ids, span });
     }
 
     fn look(&mut self, node: View, id: SessionId, found: Found) {
-        let (id, span) = (Id(id), self.span(true));
+        let span = self.span(true);
         self.ledger.add_from(node, Event::Saw { id, span, found });
     }
 
@@ -145,7 +145,7 @@ fn a_revoke_ends_what_was_acknowledged_before_it_and_spares_one() {
     let [spared, other] = [0, 1].map(|_| calls.make(Some(&alice)));
     let revoked = Event::Revoked {
         subject: alice,
-        except: Some(Id(spared)),
+        except: Some(spared),
         ids: Vec::new(),
         span: calls.span(true),
     };
@@ -164,7 +164,7 @@ fn a_write_may_be_followed_by_what_is_unknown_and_not_by_what_was_before() {
         calls.write(1, id, "a", None, 1);
         calls.write(1, id, "a", Some(1), 2);
         let unknown = Event::Wrote {
-            id: Id(id),
+            id,
             entries: vec![("a".to_owned(), Some(3))],
             before: BTreeMap::new(),
             span: calls.span(false),

@@ -10,7 +10,7 @@ use session_core::store::{SessionId, Subject};
 use super::{LIMIT, Load, is_limited};
 use crate::cluster::nodes::{CALL_TIMEOUT, NODES, Process};
 use crate::cluster::protocol::{Request, Response};
-use crate::event::{Event, Found, Id, Span};
+use crate::event::{Event, Found, Span};
 use crate::recorded;
 
 impl Load {
@@ -60,10 +60,7 @@ impl Load {
         // The machine may be busy with other things, and so may a node be: an absent session is
         // looked up on all nodes.
         for _ in 0..60 {
-            match process
-                .call(Request::Load { id: Id(id) }, CALL_TIMEOUT)
-                .await
-            {
+            match process.call(Request::Load { id }, CALL_TIMEOUT).await {
                 Ok(Response::Live(sight)) => return Ok(Found::Read(sight)),
                 Ok(Response::Gone) => return Ok(Found::Nothing),
                 other => last = Some(other),

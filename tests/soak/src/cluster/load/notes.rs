@@ -8,7 +8,7 @@ use test_servers::nodes::Failed;
 use super::{Call, Load, Reply, SAVED};
 use crate::cluster::pool::Held;
 use crate::cluster::protocol::Response;
-use crate::event::{Event, Found, Id, Sight, Span};
+use crate::event::{Event, Found, Sight, Span};
 use crate::findings::Finding;
 
 impl Load {
@@ -42,7 +42,7 @@ impl Load {
             _ => {}
         }
         self.note(call, reply, |span| Event::Wrote {
-            id: Id(id),
+            id,
             entries: entries
                 .into_iter()
                 .map(|(name, number)| (name, Some(number)))
@@ -77,11 +77,7 @@ impl Load {
             begun: call.begun,
             ended: Some(call.ended),
         };
-        let saw = Event::Saw {
-            id: Id(id),
-            span,
-            found,
-        };
+        let saw = Event::Saw { id, span, found };
         self.ledger.lock().add_from(call.life, saw);
     }
 

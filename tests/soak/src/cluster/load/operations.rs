@@ -10,7 +10,7 @@ use crate::cluster::metrics::Sort;
 use crate::cluster::moment::now;
 use crate::cluster::pool::Held;
 use crate::cluster::protocol::{Request, Response, SECRET};
-use crate::event::{Event, Id};
+use crate::event::Event;
 
 impl Load {
     /// The operations, as often as an application makes them: a quarter makes sessions, a third
@@ -71,13 +71,9 @@ impl Load {
         let limit = subject.as_ref().filter(|it| is_limited(it)).map(|_| LIMIT);
         let life = seconds * 1000;
         let request = match subject.clone() {
-            None => Request::Create {
-                id: Id(id),
-                secret,
-                life,
-            },
+            None => Request::Create { id, secret, life },
             Some(subject) => Request::SignIn {
-                id: Id(id),
+                id,
                 subject,
                 secret,
                 life,
@@ -90,7 +86,7 @@ impl Load {
             self.note(&call, &reply, |_| Event::Evicted { subject, begun });
         }
         self.note(&call, &reply, |span| Event::Began {
-            id: Id(id),
+            id,
             subject: subject.clone(),
             span,
             ticket_at: None,
@@ -127,7 +123,7 @@ impl Load {
             false => vec![(format!("n{node}"), number)],
         };
         let request = Request::Write {
-            id: Id(held.id),
+            id: held.id,
             entries: entries.clone(),
             padding,
         };
@@ -145,7 +141,7 @@ impl Load {
             (held, node, dice.rng.u64(..))
         };
         let request = Request::Renew {
-            id: Id(held.id),
+            id: held.id,
             issue,
             replaces: held.secret,
         };
@@ -177,8 +173,8 @@ impl Load {
             }
         };
         let (sort, request) = match touches {
-            true => (Sort::Touch, Request::Touch { id: Id(id) }),
-            false => (Sort::Read, Request::Load { id: Id(id) }),
+            true => (Sort::Touch, Request::Touch { id }),
+            false => (Sort::Read, Request::Load { id }),
         };
         let (call, reply) = self.call(sort, node, request).await;
         match held {
@@ -195,11 +191,9 @@ impl Load {
             let held = self.pool.lock().any(&mut dice.rng)?;
             (held.id, self.any_node(dice))
         };
-        let (call, reply) = self
-            .call(Sort::End, node, Request::Delete { id: Id(id) })
-            .await;
+        let (call, reply) = self.call(Sort::End, node, Request::Delete { id }).await;
         self.saw(&call, &reply, id);
-        let ids = vec![Id(id)];
+        let ids = vec![id];
         self.note(&call, &reply, |span| Event::Ended { ids, span });
         if let Ok(Response::Ended(_) | Response::Gone) = reply {
             self.pool.lock().end(id);
@@ -214,7 +208,7 @@ impl Load {
             let held = self.pool.lock().any(&mut dice.rng)?;
             let subject = held.subject?;
             dice.subjects.retain(|other| *other != subject);
-            let except = dice.rng.bool().then_some(Id(held.id));
+            let except = dice.rng.bool().then_some(held.id);
             (self.any_node(dice), subject, except)
         };
         let request = Request::Revoke {
