@@ -45,8 +45,6 @@ pub use findings::{Finding, Findings};
 pub use in_process::under_load;
 pub use ledger::{AT_REST, Ledger, View, WHOLE};
 pub use recorded::{Own, Recorded};
-pub use servers::{
-    Durability, Fault, Kind, Machine, Proxy, Traffic, open, prepare, sign_in_at_once,
-};
+pub use servers::{Durability, Fault, Kind, Machine, Proxy, Traffic, open, prepare};
 pub use target::{Plan, Target};
 pub use timeout::CallTimeout;

@@ -342,18 +342,13 @@ impl Recorded {
         Ok(listed.into_iter().map(|(id, _)| id).collect())
     }
 
-    /// Records that a session that its maker knows of was in no list, by a call that began at
-    /// `begun`.
-    pub fn missed(&self, id: SessionId, begun: Timestamp) {
-        self.saw(id, begun, Found::Nothing);
-    }
-
     fn open(&self, token: &SessionToken) -> session_core::SessionHandle {
         let text = self.sessions.encode(token);
         self.sessions.open(self.sessions.read([text.as_bytes()]))
     }
 
-    fn saw(&self, id: SessionId, begun: Timestamp, found: Found) {
+    /// Records what a call that began at `begun` has found.
+    pub(crate) fn saw(&self, id: SessionId, begun: Timestamp, found: Found) {
         let ended = Some(now());
         (self.journal)(Event::Saw {
             id,
@@ -370,10 +365,7 @@ impl Recorded {
         event: impl FnOnce(Span) -> Event,
     ) -> Result<T, StoreError> {
         let ended = answer.is_ok().then(now);
-        if answer
-            .as_ref()
-            .map_or_else(|error| error.applied() == Applied::Unknown, |_| true)
-        {
+        if !matches!(&answer, Err(error) if error.applied() == Applied::No) {
             (self.journal)(event(Span { begun, ended }));
         }
         answer

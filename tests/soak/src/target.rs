@@ -55,26 +55,12 @@ impl Target {
                 let mut is_good = true;
                 for (aim, part) in [(cluster::Aim::Kept, 1), (cluster::Aim::Control, 10)] {
                     let length = plan.length / part;
-                    is_good &= on_cluster(aim, Plan { length, ..plan }, program).await?;
+                    is_good &= cluster::soak(aim, Plan { length, ..plan }, program).await?;
                 }
                 Ok(is_good)
             }
         }
     }
-}
-
-/// Runs a cluster for one guarantee.
-///
-/// # Errors
-///
-/// If the run could not be finished.
-pub(crate) async fn on_cluster(
-    aim: cluster::Aim,
-    plan: Plan,
-    program: &Path,
-) -> Result<bool, String> {
-    let report = cluster::run(aim, plan, program).await?;
-    Ok(print_report(Target::Cluster, &report, report.is_good()))
 }
 
 /// Nine tenths of the time on a server that keeps what it acknowledged, one on a server that does
@@ -84,21 +70,16 @@ async fn on_server(kind: Kind, plan: Plan, program: &Path) -> Result<bool, Strin
     for (durability, tenths) in [(Durability::Lossless, 9), (Durability::Lossy, 1)] {
         let length = plan.length / 10 * tenths;
         let report = servers::run(kind, durability, Plan { length, ..plan }, program).await?;
-        is_good &= print_report(Target::from(kind), &report, report.is_good());
+        is_good &= print_report(kind, &report, report.is_good());
     }
     Ok(is_good)
 }
 
-impl From<Kind> for Target {
-    fn from(kind: Kind) -> Self {
-        match kind {
-            Kind::Redis => Self::Redis,
-            Kind::Postgres => Self::Postgres,
-        }
-    }
-}
-
-fn print_report(target: Target, report: &impl fmt::Display, is_good: bool) -> bool {
+pub(crate) fn print_report(
+    target: impl fmt::Debug,
+    report: &impl fmt::Display,
+    is_good: bool,
+) -> bool {
     let verdict = if is_good { "good" } else { "NOT GOOD" };
     println!("{target:?}: {verdict}\n{report}");
     is_good

@@ -13,6 +13,7 @@ use session_core::store::{
 };
 use session_core::{LimitPolicy, SessionError};
 
+use crate::event::Found;
 use crate::recorded::{Own, Recorded, now};
 
 /// A mixed load.
@@ -219,7 +220,7 @@ impl Actor {
                 let listed = self.store.list(&subject, max).await?;
                 let missed = |own: &Own| !listed.contains(&own.id());
                 for own in account.own.iter().filter(|own| missed(own)) {
-                    self.store.missed(own.id(), begun);
+                    self.store.saw(own.id(), begun, Found::Nothing);
                 }
                 account.own.retain(|own| listed.contains(&own.id()));
             }
@@ -236,9 +237,7 @@ impl Actor {
                 let entries = [("a", Some(account.number))];
                 let answer = self.store.write(&mut one, &entries, 0).await;
                 match answer {
-                    Ok(true) => account.own.iter_mut().skip(at).take(1).for_each(|own| {
-                        own.record = one.record.clone();
-                    }),
+                    Ok(true) => account.own[at] = one,
                     Ok(false) => drop(account.own.remove(at)),
                     // A write is settled by the next one: nothing else is uncertain.
                     Err(error) if error.applied() == Applied::Unknown => {}

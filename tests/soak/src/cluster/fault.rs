@@ -157,29 +157,3 @@ pub(crate) fn between(rng: &mut Rng, least: Duration, most: Duration) -> Duratio
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     Duration::from_millis(rng.u64(millis(least)..=millis(most.max(least))))
 }
-
-/// Faults in a random order, each as often as it is to be.
-#[derive(Clone, Debug)]
-pub(crate) struct Deck {
-    all: Vec<Fault>,
-    left: Vec<Fault>,
-}
-
-impl Deck {
-    /// These, again and again, shuffled anew each time.
-    #[must_use]
-    pub(crate) const fn new(all: Vec<Fault>) -> Self {
-        Self {
-            all,
-            left: Vec::new(),
-        }
-    }
-
-    pub(crate) fn draw(&mut self, rng: &mut Rng) -> Option<Fault> {
-        if self.left.is_empty() {
-            self.left.clone_from(&self.all);
-            rng.shuffle(&mut self.left);
-        }
-        self.left.pop()
-    }
-}

@@ -82,42 +82,24 @@ pub async fn serve(options: &Options) -> Result<(), String> {
     serve_requests(
         |request| {
             let (store, offset) = (store.clone(), Arc::clone(&offset));
-            async move { follow(&store, request, &offset).await }
+            async move {
+                let done = follow(&store, request, &offset).await;
+                done.unwrap_or_else(|error| match error.applied() {
+                    Applied::No => Response::Refused(describe(&error)),
+                    Applied::Unknown => Response::Unknown(describe(&error)),
+                })
+            }
         },
         |request| matches!(request, Request::Leave),
     )
     .await
 }
 
-async fn follow(store: &ClusterStore, request: Request, offset: &AtomicI64) -> Response {
-    let done = match request {
-        Request::Progress => Ok(Response::Progress(progress(store))),
-        Request::Digest { after } => Ok(Response::Digest(
-            store.digest(Timestamp::from_millis(after)),
-        )),
-        Request::Clock { offset: to } => {
-            offset.store(to, Ordering::Relaxed);
-            Ok(Response::Done)
-        }
-        Request::Leave => store.clone().leave().await.map(|()| Response::Done),
-        operation => call(store, operation).await,
-    };
-    done.unwrap_or_else(|error| match error.applied() {
-        Applied::No => Response::Refused(describe(&error)),
-        Applied::Unknown => Response::Unknown(describe(&error)),
-    })
-}
-
-fn progress(store: &ClusterStore) -> Progress {
-    Progress {
-        known: store.known(),
-        is_ready: store.is_ready(),
-        sessions: store.usage().sessions,
-    }
-}
-
-/// One of the contract's operations.
-async fn call(store: &ClusterStore, request: Request) -> Result<Response, StoreError> {
+async fn follow(
+    store: &ClusterStore,
+    request: Request,
+    offset: &AtomicI64,
+) -> Result<Response, StoreError> {
     Ok(match request {
         Request::Create { id, secret, life } => {
             match store.create(id, &record(secret, life)).await? {
@@ -180,9 +162,17 @@ async fn call(store: &ClusterStore, request: Request) -> Result<Response, StoreE
         Request::Revoke { subject, except } => {
             Response::Ended(store.revoke(&subject, except).await?)
         }
-        Request::Progress | Request::Digest { .. } | Request::Clock { .. } | Request::Leave => {
+        Request::Progress => Response::Progress(Progress {
+            known: store.known(),
+            is_ready: store.is_ready(),
+            sessions: store.usage().sessions,
+        }),
+        Request::Digest { after } => Response::Digest(store.digest(Timestamp::from_millis(after))),
+        Request::Clock { offset: to } => {
+            offset.store(to, Ordering::Relaxed);
             Response::Done
         }
+        Request::Leave => store.clone().leave().await.map(|()| Response::Done)?,
     })
 }
 

@@ -17,43 +17,30 @@ pub(crate) const SECRET: &str = "secret";
 pub(crate) enum Request {
     /// Make an anonymous session that lives for so many milliseconds.
     Create {
-        /// Its id.
         id: SessionId,
-        /// Its secret.
         secret: u64,
-        /// Milliseconds.
         life: u64,
     },
-    /// Take a ticket, and sign in with it.
+    /// Take a ticket, and sign in with it for so many milliseconds.
     SignIn {
-        /// The id of the new session.
         id: SessionId,
-        /// The subject.
         subject: Subject,
-        /// Its secret.
         secret: u64,
-        /// Milliseconds.
         life: u64,
         /// The most sessions of the subject; the oldest are evicted.
         limit: Option<usize>,
     },
     /// Set entries by one change.
     Write {
-        /// The session.
         id: SessionId,
-        /// The entries and their numbers.
         entries: Vec<(String, u64)>,
         /// The number of bytes that each value has besides.
         padding: usize,
     },
     /// Say that the session was used.
-    Touch {
-        /// The session.
-        id: SessionId,
-    },
+    Touch { id: SessionId },
     /// Add a secret.
     Renew {
-        /// The session.
         id: SessionId,
         /// The new one.
         issue: u64,
@@ -61,34 +48,20 @@ pub(crate) enum Request {
         replaces: u64,
     },
     /// Look at a session.
-    Load {
-        /// The session.
-        id: SessionId,
-    },
+    Load { id: SessionId },
     /// End a session.
-    Delete {
-        /// The session.
-        id: SessionId,
-    },
+    Delete { id: SessionId },
     /// End all of a subject's sessions but one.
     Revoke {
-        /// The subject.
         subject: Subject,
-        /// The session that stays.
         except: Option<SessionId>,
     },
     /// Report the node's progress.
     Progress,
     /// Sum up all sessions that expire later than this many milliseconds since 1970.
-    Digest {
-        /// Milliseconds.
-        after: u64,
-    },
+    Digest { after: u64 },
     /// Set the clock to differ from the machine's by so many milliseconds.
-    Clock {
-        /// Milliseconds.
-        offset: i64,
-    },
+    Clock { offset: i64 },
     /// Leave the cluster for good.
     Leave,
 }
@@ -99,12 +72,7 @@ pub(crate) enum Response {
     /// The session lives.
     Live(Sight),
     /// The change is made.
-    Wrote {
-        /// The session before it.
-        before: Sight,
-        /// The session after it.
-        after: Sight,
-    },
+    Wrote { before: Sight, after: Sight },
     /// There is no such live session.
     Gone,
     /// The change does not fit the session as it stands.

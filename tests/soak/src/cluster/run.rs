@@ -9,13 +9,13 @@ use std::time::Duration;
 use fastrand::Rng;
 use tokio::time::sleep;
 
-use crate::cluster::fault::{Deck, Fault, between};
+use crate::cluster::fault::{Fault, between};
 use crate::cluster::load::Load;
 use crate::cluster::moment::now;
 use crate::cluster::nodes::{Cluster, NODES};
 use crate::findings::{Finding, Findings};
 use crate::recorded;
-use crate::target::{Plan, on_cluster};
+use crate::target::{Plan, Target, print_report};
 
 /// After so many faults the nodes are left at rest, to compare what they hold.
 const REST: usize = 8;
@@ -49,7 +49,8 @@ impl Run {
         Duration::from_secs(if self.is_short() { 4 } else { 20 })
     }
 
-    fn deck(&self) -> Deck {
+    /// The faults, each as often as it is to occur.
+    fn deck(&self) -> Vec<Fault> {
         use Fault::{
             ClockStepped, HalfParted, Killed, KilledAlone, Lossy, Parted, Rolled, Slow, Stopped,
         };
@@ -62,7 +63,7 @@ impl Run {
             ClockStepped,
             Slow,
         ];
-        Deck::new(match (self.aim, self.is_short()) {
+        match (self.aim, self.is_short()) {
             (Aim::Control, _) => vec![KilledAlone],
             (Aim::Kept, true) => [each, vec![Rolled]].concat(),
             (Aim::Kept, false) => {
@@ -74,7 +75,7 @@ impl Run {
                 cards.extend([Rolled, Rolled]);
                 cards
             }
-        })
+        }
     }
 }
 
@@ -132,7 +133,8 @@ impl fmt::Display for Report {
 ///
 /// As [`run`].
 pub async fn soak(aim: Aim, plan: Plan, program: &Path) -> Result<bool, String> {
-    on_cluster(aim, plan, program).await
+    let report = run(aim, plan, program).await?;
+    Ok(print_report(Target::Cluster, &report, report.is_good()))
 }
 
 /// Runs a plan, with `program` as what a node is: it calls [`crate::cluster::node::serve`].
@@ -152,10 +154,9 @@ pub async fn run(aim: Aim, plan: Plan, program: &Path) -> Result<Report, String>
     load.turn_off().await;
     let lasted = begun.elapsed();
     running.abort();
-    let faults = troubled.map_err(|error| format!("{error}\n{}", logs(&cluster)))?;
-    rest(&cluster, &load)
-        .await
-        .map_err(|error| format!("{error}\n{}", logs(&cluster)))?;
+    let with_alarms = |error: String| format!("{error}\n{}", cluster.alarms().join("\n"));
+    let faults = troubled.map_err(with_alarms)?;
+    rest(&cluster, &load).await.map_err(with_alarms)?;
     load.settle().await?;
     let findings = {
         let mut ledger = load.ledger.lock();
@@ -174,10 +175,6 @@ pub async fn run(aim: Aim, plan: Plan, program: &Path) -> Result<Report, String>
     })
 }
 
-fn logs(cluster: &Cluster) -> String {
-    cluster.alarms().join("\n")
-}
-
 /// Injects one fault after the other until the time is over; then none is left.
 async fn inject_faults(
     run: Run,
@@ -186,7 +183,7 @@ async fn inject_faults(
 ) -> Result<BTreeMap<&'static str, usize>, String> {
     let mut rng = Rng::with_seed(run.plan.seed.wrapping_add(1));
     let mut faults = BTreeMap::new();
-    let mut deck = run.deck();
+    let mut deck = Vec::new();
     let begun = now();
     let mut count = 0;
     while begun.elapsed() < run.plan.length {
@@ -196,9 +193,11 @@ async fn inject_faults(
             run.longest() / 5,
         ))
         .await;
-        let Some(fault) = deck.draw(&mut rng) else {
-            continue;
-        };
+        if deck.is_empty() {
+            deck = run.deck();
+            rng.shuffle(&mut deck);
+        }
+        let fault = deck.pop().expect("a deck has faults");
         *faults.entry(fault.name()).or_insert(0) += 1;
         let started = begun.elapsed();
         let whom = fault.inject(cluster, load, &mut rng, run.longest()).await?;

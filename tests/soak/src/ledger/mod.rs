@@ -240,16 +240,9 @@ impl Ledger {
     ///
     /// If the store does not answer.
     pub async fn audit(ledger: &Arc<Mutex<Self>>, store: SharedStore) -> Result<(), StoreError> {
-        let (ids, subjects): (Vec<_>, Vec<_>) = {
-            let ledger = ledger.lock();
-            let ids = ledger.sessions.keys().copied().collect();
-            let subjects = ledger
-                .subjects
-                .iter()
-                .map(|(subject, owner)| (subject.clone(), owner.limit))
-                .collect();
-            (ids, subjects)
-        };
+        let ids = ledger.lock().ids();
+        let with_limit = |(subject, owner): (&Subject, &Owner)| (subject.clone(), owner.limit);
+        let subjects: Vec<_> = ledger.lock().subjects.iter().map(with_limit).collect();
         let recorded = Recorded::new(store, Self::journal(ledger));
         let mut looks = stream::iter(ids.into_iter().map(|id| recorded.look(id)))
             .buffer_unordered(16)

@@ -23,6 +23,12 @@ impl Calls {
         }
     }
 
+    fn with_session() -> (Self, SessionId) {
+        let mut calls = Self::new();
+        let id = calls.make(None);
+        (calls, id)
+    }
+
     fn span(&mut self, is_answered: bool) -> Span {
         let begun = self.now + Duration::from_millis(1);
         self.now = begun + Duration::from_millis(1);
@@ -93,26 +99,22 @@ fn shows(entries: &[(&str, u64)]) -> Found {
 
 #[test]
 fn one_that_is_not_there_is_lost_unless_somebody_tried_to_end_it() {
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     calls.look(2, id, Found::Nothing);
     assert_eq!(calls.found(), [Finding::Lost]);
 
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     calls.end(2, id, false);
     calls.look(2, id, Found::Nothing);
     assert_eq!(calls.found(), []);
 
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     assert_eq!(calls.settle(id, &Found::Nothing), [Finding::Lost]);
 }
 
 #[test]
 fn one_that_ended_must_not_be_served_by_who_knew_nor_by_anybody_in_the_end() {
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     calls.end(2, id, true);
     // It may have been partitioned.
     calls.look(1, id, shows(&[]));
@@ -120,16 +122,14 @@ fn one_that_ended_must_not_be_served_by_who_knew_nor_by_anybody_in_the_end() {
     calls.look(2, id, shows(&[]));
     assert_eq!(calls.found(), [Finding::Revived]);
 
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     calls.end(2, id, true);
     assert_eq!(calls.settle(id, &shows(&[])), [Finding::Revived]);
 }
 
 #[test]
 fn a_node_that_has_said_that_one_is_over_never_serves_it_again() {
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     calls.end(2, id, false);
     calls.look(1, id, Found::Nothing);
     calls.look(2, id, shows(&[]));
@@ -173,8 +173,7 @@ fn a_write_may_be_followed_by_what_is_unknown_and_not_by_what_was_before() {
         calls.ledger.add_from(1, unknown);
     };
     for (number, expected) in [(1, vec![Finding::Lost]), (2, vec![]), (3, vec![])] {
-        let mut calls = Calls::new();
-        let id = calls.make(None);
+        let (mut calls, id) = Calls::with_session();
         write(&mut calls, id);
         // Another node may not have heard of it yet.
         calls.look(2, id, shows(&[]));
@@ -185,8 +184,7 @@ fn a_write_may_be_followed_by_what_is_unknown_and_not_by_what_was_before() {
             "{number}"
         );
     }
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     write(&mut calls, id);
     calls.look(1, id, shows(&[("a", 1)]));
     assert_eq!(calls.found(), [Finding::Lost], "it wrote that itself");
@@ -195,8 +193,7 @@ fn a_write_may_be_followed_by_what_is_unknown_and_not_by_what_was_before() {
 #[test]
 fn a_write_must_not_be_undone_to_what_it_was_written_over() {
     for (number, expected) in [(1, vec![Finding::Lost]), (2, vec![]), (3, vec![])] {
-        let mut calls = Calls::new();
-        let id = calls.make(None);
+        let (mut calls, id) = Calls::with_session();
         calls.write(1, id, "a", None, 1);
         calls.write(2, id, "a", Some(1), 2);
         // By a node that had not heard of the second.
@@ -207,8 +204,7 @@ fn a_write_must_not_be_undone_to_what_it_was_written_over() {
             "{number}"
         );
     }
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     calls.write(1, id, "a", None, 1);
     calls.ledger.is_spread(now());
     calls.write(2, id, "a", None, 2);
@@ -217,8 +213,7 @@ fn a_write_must_not_be_undone_to_what_it_was_written_over() {
 
 #[test]
 fn nodes_that_show_different_things_and_subjects_above_their_limit_are_seen() {
-    let mut calls = Calls::new();
-    let id = calls.make(None);
+    let (mut calls, id) = Calls::with_session();
     let span = calls.span(true);
     let different = vec![shows(&[]), shows(&[("a", 1)])];
     calls.ledger.settle(id, span, different);

@@ -11,5 +11,5 @@ pub use fault::Fault;
 pub use machine::{Durability, Kind, Machine, open, prepare};
 pub use run::{Report, run};
 pub use session_conformance::{Proxy, Traffic};
-pub use sign_in::{sign_in_at_once, sign_in_on_request};
+pub use sign_in::sign_in_on_request;
 pub use worker::work;

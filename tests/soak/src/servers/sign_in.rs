@@ -14,11 +14,7 @@ use crate::servers::machine::open;
 
 /// Signs `subject` in `count` times at once, each time with a ticket of its own. Returns the number
 /// of those admitted.
-///
-/// # Errors
-///
-/// The first of the store's.
-pub async fn sign_in_at_once(
+async fn sign_in_at_once(
     store: &SharedStore,
     subject: &Subject,
     count: usize,
