@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use session_core::store::record::{EntryName, Renewal, Revision, SecretHash};
 use session_core::store::{
-    Change, Clock, Freshness, NewRecord, Record, Remember, SessionId, SessionStore, SignInLimit,
-    Subject, Ticket,
+    ApplyOutcome, Change, Clock, CreateOutcome, Freshness, LoadOutcome, NewRecord, Record,
+    Remember, SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError, Subject, Ticket,
 };
 use session_core::{JsonText, ManualClock, Timeouts};
 
-use crate::plain::{short_hash, short_id, short_text};
+use crate::plain::{Tombstone, short_hash, short_id, short_text};
 use crate::reply::Reply;
 
 /// One call, or a step of the clock.
@@ -91,7 +91,7 @@ pub(crate) enum Edit {
 }
 
 /// A change in plain parts, and as a store is given it.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Plan {
     /// In the order in which they were asked for.
     pub(crate) edits: Vec<Edit>,
@@ -105,19 +105,6 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    pub(crate) fn new() -> Self {
-        Self {
-            edits: Vec::new(),
-            guard: None,
-            touch: false,
-            promote: None,
-            renew: None,
-            shorten: None,
-            settle: false,
-            change: Change::new(),
-        }
-    }
-
     /// Brings what the store is given in line with the parts.
     pub(crate) fn built(mut self) -> Self {
         let mut change = Change::new();
@@ -168,23 +155,58 @@ impl Call {
         store: &dyn SessionStore,
         clock: Option<&ManualClock>,
     ) -> Reply<Record> {
-        match self {
-            Self::Create { id, draft } => Reply::creation(store.create(*id, &draft.record).await),
-            Self::Load { id, freshness } => Reply::loaded(store.load(*id, *freshness).await),
-            Self::Apply { id, plan, seen } => {
-                Reply::application(store.apply(*id, &plan.change, seen.as_ref()).await)
-            }
-            Self::Delete { id, remember } => Reply::deleted(store.delete(*id, *remember).await),
-            Self::Ticket { subject } => Reply::ticket(store.ticket(subject).await),
+        let reply = self.try_perform(store, clock).await;
+        reply.unwrap_or_else(|error| Reply::Failed(error.kind(), error.applied()))
+    }
+
+    async fn try_perform(
+        &self,
+        store: &dyn SessionStore,
+        clock: Option<&ManualClock>,
+    ) -> Result<Reply<Record>, StoreError> {
+        Ok(match self {
+            Self::Create { id, draft } => match store.create(*id, &draft.record).await? {
+                CreateOutcome::Created(record) => Reply::Created(record),
+                CreateOutcome::Exists => Reply::Exists,
+            },
+            Self::Load { id, freshness } => match store.load(*id, *freshness).await? {
+                LoadOutcome::Live(record) => Reply::Live(record),
+                LoadOutcome::Ended(ended) => Reply::Ended(Tombstone::of(&ended)),
+                LoadOutcome::Absent => Reply::Absent,
+            },
+            Self::Apply { id, plan, seen } => match store
+                .apply(*id, &plan.change, seen.as_ref())
+                .await?
+            {
+                ApplyOutcome::Applied { previous, record } => Reply::Applied { previous, record },
+                ApplyOutcome::Absent => Reply::Absent,
+                ApplyOutcome::Conflict => Reply::Conflict,
+            },
+            Self::Delete { id, remember } => Reply::Deleted(store.delete(*id, *remember).await?),
+            Self::Ticket { subject } => Reply::Ticket(store.ticket(subject).await?),
             Self::SignIn {
                 ticket,
                 id,
                 draft,
                 limit,
-            } => Reply::admission(store.sign_in(ticket, *id, &draft.record, *limit).await),
-            Self::SessionsOf { subject } => Reply::sessions(store.sessions_of(subject).await),
+            } => match store.sign_in(ticket, *id, &draft.record, *limit).await? {
+                SignInOutcome::Admitted { record, mut ended } => {
+                    ended.sort_unstable();
+                    Reply::Admitted { record, ended }
+                }
+                SignInOutcome::Revoked => Reply::Revoked,
+                SignInOutcome::Exists => Reply::Exists,
+                SignInOutcome::LimitReached => Reply::LimitReached,
+            },
+            Self::SessionsOf { subject } => {
+                let mut sessions = store.sessions_of(subject).await?;
+                sessions.sort_by_key(|(id, _)| *id);
+                Reply::Sessions(sessions)
+            }
             Self::Revoke { subject, except } => {
-                Reply::revoked(store.revoke(subject, *except).await)
+                let mut ended = store.revoke(subject, *except).await?;
+                ended.sort_unstable();
+                Reply::EndedAll(ended)
             }
             Self::Advance(duration) => {
                 if let Some(clock) = clock {
@@ -192,7 +214,7 @@ impl Call {
                 }
                 Reply::Advanced
             }
-        }
+        })
     }
 
     /// The id that the call names, if it names one.
@@ -263,7 +285,8 @@ impl fmt::Debug for Call {
 
 impl fmt::Debug for Draft {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let entries: Vec<_> = self.entries.iter().map(shown).collect();
+        let entries = self.entries.iter();
+        let entries: Vec<_> = entries.map(|(name, value)| shown(name, value)).collect();
         write!(
             f,
             "{{r{:04x} {} absolute {:?} idle {:?} {entries:?}",
@@ -287,7 +310,7 @@ impl fmt::Debug for Plan {
         }
         for edit in &self.edits {
             match edit {
-                Edit::Set(name, value) => write!(f, " set {}", shown(&(name, value)))?,
+                Edit::Set(name, value) => write!(f, " set {}", shown(name, value))?,
                 Edit::Remove(name) => write!(f, " remove {}", short_text(name.as_str()))?,
                 Edit::Clear => f.write_str(" clear")?,
             }
@@ -317,26 +340,7 @@ impl fmt::Debug for Plan {
     }
 }
 
-fn shown<N: AsRef<str>, V: AsJson>((name, value): &(N, V)) -> String {
-    format!(
-        "{} = {}",
-        short_text(name.as_ref()),
-        short_text(value.text())
-    )
-}
-
-trait AsJson {
-    fn text(&self) -> &str;
-}
-
-impl AsJson for JsonText {
-    fn text(&self) -> &str {
-        self.as_str()
-    }
-}
-
-impl AsJson for &JsonText {
-    fn text(&self) -> &str {
-        self.as_str()
-    }
+fn shown(name: &EntryName, value: &JsonText) -> String {
+    let (name, value) = (short_text(name.as_str()), short_text(value.as_str()));
+    format!("{name} = {value}")
 }

@@ -47,7 +47,7 @@ impl Generator {
             let touch = self.world.rng.usize(..8) > 0;
             return Plan {
                 touch,
-                ..Plan::new()
+                ..Plan::default()
             }
             .built();
         }
@@ -92,7 +92,7 @@ impl Generator {
 
     /// A change without any part that may be refused.
     pub(crate) fn some_plan(&mut self) -> Plan {
-        let mut plan = Plan::new();
+        let mut plan = Plan::default();
         if self.world.rng.usize(..4) > 0 {
             plan.edits = self.world.edits();
         }

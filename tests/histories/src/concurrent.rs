@@ -207,7 +207,6 @@ enum Theme {
 struct Script<'a> {
     fixture: &'a mut Fixture,
     theme: Theme,
-    moves_clock: bool,
 }
 
 impl<'a> Script<'a> {
@@ -221,11 +220,7 @@ impl<'a> Script<'a> {
             _ if moves_clock => Theme::Expiry,
             _ => Theme::OneRecord(fixture.user),
         };
-        Self {
-            fixture,
-            theme,
-            moves_clock,
-        }
+        Self { fixture, theme }
     }
 
     fn task_calls(&mut self) -> Vec<TaskCall> {
@@ -288,24 +283,21 @@ impl<'a> Script<'a> {
     fn about_a_subject(&mut self) -> Call {
         let (subject, user) = (self.fixture.subject.clone(), self.fixture.user);
         match self.fixture.world.rng.usize(..14) {
-            0..4 => {
-                let limit = self.fixture.limit(LimitPolicy::Refuse);
-                let id = self.fixture.fresh_id();
-                self.fixture.sign_in(id, limit)
-            }
-            4..8 => {
-                let limit = self.fixture.limit(LimitPolicy::EndOldest);
-                let id = self.fixture.fresh_id();
-                self.fixture.sign_in(id, limit)
-            }
+            0..4 => self.limited_sign_in(LimitPolicy::Refuse),
+            4..8 => self.limited_sign_in(LimitPolicy::EndOldest),
             8 => {
                 let except = self.fixture.world.one_of(&[None, None, Some(user)]);
                 Call::Revoke { subject, except }
             }
             9 => Call::SessionsOf { subject },
-            10..14 => self.fixture.any_change(user),
-            _ => load(user),
+            _ => self.fixture.any_change(user),
         }
+    }
+
+    fn limited_sign_in(&mut self, policy: LimitPolicy) -> Call {
+        let limit = self.fixture.limit(policy);
+        let id = self.fixture.fresh_id();
+        self.fixture.sign_in(id, limit)
     }
 
     fn about_tries(&mut self) -> Call {
@@ -333,17 +325,13 @@ impl<'a> Script<'a> {
     fn about_expiry(&mut self) -> Call {
         let id = self.fixture.user;
         match self.fixture.world.rng.usize(..8) {
-            0..3 if self.moves_clock => {
+            0..3 => {
                 let millis = Duration::from_millis;
                 let steps = [IDLE, IDLE - millis(1), millis(1), millis(1), millis(30_000)];
                 Call::Advance(self.fixture.world.one_of(&steps))
             }
             3 => load(id),
-            4 => {
-                let limit = self.fixture.limit(LimitPolicy::Refuse);
-                let id = self.fixture.fresh_id();
-                self.fixture.sign_in(id, limit)
-            }
+            4 => self.limited_sign_in(LimitPolicy::Refuse),
             5 => self.fixture.any_change(id),
             _ => {
                 let plan = Plan {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use session_core::LimitPolicy;
-use session_core::store::SharedStore;
 use test_intercept::{Intercept, Script};
 
 use crate::call::{Call, now};
@@ -68,12 +67,9 @@ async fn drop_one(
     let recorder = Recorder::default();
     let mut fixture = Fixture::set(world, store, clock, &recorder).await;
     let call = prepared(name, &mut fixture, store, under, &recorder).await;
-    let yielding: SharedStore = {
-        let inner = Arc::clone(&under.handles[0]);
-        Arc::new(Intercept::new(inner, Script::yielding_once()))
-    };
+    let yielding = Intercept::new(Arc::clone(&under.handles[0]), Script::yielding_once());
     let begun = recorder.events().len();
-    let running = recorder.perform(1, call, &*yielding, clock).boxed();
+    let running = recorder.perform(1, call, &yielding, clock).boxed();
     let ended_by_itself = dropped_after(running, polls).await.is_some();
     fixture.look(store, clock, &recorder).await;
     // Whether the fence was raised shows only in what becomes of a ticket.
@@ -83,13 +79,8 @@ async fn drop_one(
     fixture.look(store, clock, &recorder).await;
     fixture.clear(store, clock).await;
     let order = judge(&oracle, clock, seed, &recorder.events())?;
-    let dropped = !ended_by_itself && polls > 0;
-    Ok(match (ended_by_itself, dropped) {
-        (true, _) => None,
-        (false, true) => Some(order.contains(&begun)),
-        // Never polled: it was not even begun.
-        (false, false) => Some(false),
-    })
+    // A call that was never polled was not even begun.
+    Ok((!ended_by_itself).then(|| polls > 0 && order.contains(&begun)))
 }
 
 async fn prepared(

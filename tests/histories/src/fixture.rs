@@ -77,7 +77,7 @@ impl Fixture {
                 replaces: user_secret,
                 soft: true,
             }),
-            ..Plan::new()
+            ..Plan::default()
         }
         .built();
         let user_revision = plan.change.revision();
@@ -129,11 +129,11 @@ impl Fixture {
             0 => self.guarded(id),
             1 => Plan {
                 touch: true,
-                ..Plan::new()
+                ..Plan::default()
             },
             2 => Plan {
                 promote: Some(self.renewed_secret),
-                ..Plan::new()
+                ..Plan::default()
             },
             3 => self.renewal(),
             _ => self.edit(),
@@ -151,7 +151,7 @@ impl Fixture {
         Plan {
             edits,
             touch: self.world.rng.usize(..3) == 0,
-            ..Plan::new()
+            ..Plan::default()
         }
     }
 
@@ -189,7 +189,7 @@ impl Fixture {
         });
         Plan {
             renew,
-            ..Plan::new()
+            ..Plan::default()
         }
     }
 
@@ -198,7 +198,7 @@ impl Fixture {
         Plan {
             promote: Some(self.renewed_secret),
             touch: true,
-            ..Plan::new()
+            ..Plan::default()
         }
     }
 
@@ -227,14 +227,12 @@ impl Fixture {
     }
 
     pub(crate) fn ticket(&mut self) -> Ticket {
-        let tickets = self.tickets.clone();
-        self.world.one_of(&tickets)
+        self.world.one_of(&self.tickets)
     }
 
     /// An id for a sign-in.
     pub(crate) fn fresh_id(&mut self) -> SessionId {
-        let subject = self.subject.clone();
-        let id = self.world.id(Some(&subject));
+        let id = self.world.id(Some(&self.subject));
         self.spare.push(id);
         id
     }

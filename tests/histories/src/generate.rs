@@ -228,7 +228,7 @@ impl Generator {
                 }
                 let max = LIVE + 1 + self.world.rng.usize(..3);
                 let limit = self.limit(max).filter(|_| self.world.rng.usize(..2) == 0);
-                self.sign_in(oracle, limit, None)
+                self.sign_in(oracle, limit)
             }
             Goal::SignInAsOne => {
                 let ticket = self.good_ticket(oracle)?;
@@ -237,13 +237,7 @@ impl Generator {
                 let limit = self.limit(live.len());
                 self.sign_in_under(ticket, limit, Some(predecessor))
             }
-            Goal::SignInEnding => {
-                let ticket = self.good_ticket(oracle)?;
-                let live = oracle.live_ids_of(ticket.subject()).len();
-                let policy = LimitPolicy::EndOldest;
-                let max = NonZeroUsize::new(1 + self.world.rng.usize(..live.max(1)))?;
-                self.sign_in_under(ticket, Some(SignInLimit { max, policy }), None)
-            }
+            Goal::SignInEnding => self.sign_in_at_limit(oracle, LimitPolicy::EndOldest),
             Goal::SignInAgain => {
                 let used = |ticket: &&Ticket| oracle.is_good(ticket) && oracle.was_used(ticket);
                 let used: Vec<_> = self.tickets.iter().filter(used).cloned().collect();
@@ -272,13 +266,7 @@ impl Generator {
                     limit: None,
                 })
             }
-            Goal::SignInAtLimit => {
-                let ticket = self.good_ticket(oracle)?;
-                let live = oracle.live_ids_of(ticket.subject()).len();
-                let policy = LimitPolicy::Refuse;
-                let max = NonZeroUsize::new(1 + self.world.rng.usize(..live.max(1)))?;
-                self.sign_in_under(ticket, Some(SignInLimit { max, policy }), None)
-            }
+            Goal::SignInAtLimit => self.sign_in_at_limit(oracle, LimitPolicy::Refuse),
             Goal::SignInTooLarge => {
                 let ticket = self.good_ticket(oracle)?;
                 let id = self.world.id(Some(ticket.subject()));
@@ -372,18 +360,20 @@ impl Generator {
         self.world.any_of(&good)
     }
 
-    fn sign_in(
-        &mut self,
-        oracle: &Oracle,
-        limit: Option<SignInLimit>,
-        predecessor: Option<SessionId>,
-    ) -> Option<Call> {
+    fn sign_in(&mut self, oracle: &Oracle, limit: Option<SignInLimit>) -> Option<Call> {
         let Some(ticket) = self.good_ticket(oracle) else {
             return self.toward(Goal::Ticket, oracle);
         };
         let any = [oracle.live_ids(), oracle.ended_ids()].concat();
         let other = self.among(&any).filter(|_| self.world.rng.usize(..3) == 0);
-        self.sign_in_under(ticket, limit, predecessor.or(other))
+        self.sign_in_under(ticket, limit, other)
+    }
+
+    fn sign_in_at_limit(&mut self, oracle: &Oracle, policy: LimitPolicy) -> Option<Call> {
+        let ticket = self.good_ticket(oracle)?;
+        let live = oracle.live_ids_of(ticket.subject()).len();
+        let max = NonZeroUsize::new(1 + self.world.rng.usize(..live.max(1)))?;
+        self.sign_in_under(ticket, Some(SignInLimit { max, policy }), None)
     }
 
     fn sign_in_under(

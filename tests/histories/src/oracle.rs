@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::store::{
-    Applied, ErrorKind, Record, Remember, SessionId, Sharding, SignInLimit, StoreFacts, Subject,
-    Ticket,
+    Applied, ErrorKind, Record, Remember, SessionId, SignInLimit, StoreFacts, Subject, Ticket,
 };
 
 use crate::call::{Call, Draft, Edit, Plan};
@@ -16,45 +15,20 @@ use crate::reply::Reply;
 use crate::secrets::{promote, renew};
 use crate::state::{FOREVER, Issued, State, Taken, after};
 
-/// The facts of a store that the oracle goes by.
-#[derive(Debug)]
-pub(crate) struct Rules {
-    sharding: Sharding,
-    value_bytes: usize,
-    session_bytes: usize,
-    entries: usize,
-    pub(crate) ticket_life: u64,
-}
-
-impl Rules {
-    pub(crate) fn of(facts: &StoreFacts) -> Self {
-        Self {
-            sharding: facts.sharding.clone(),
-            value_bytes: facts.bounds.value_bytes,
-            session_bytes: facts.bounds.session_bytes,
-            entries: facts.bounds.entries,
-            ticket_life: millis(facts.ticket_life),
-        }
-    }
-}
-
 /// A store as the contract describes it.
 #[derive(Clone, Debug)]
 pub(crate) struct Oracle {
-    pub(crate) rules: Arc<Rules>,
+    pub(crate) facts: Arc<StoreFacts>,
     pub(crate) state: State,
 }
 
 impl Oracle {
     pub(crate) fn new(facts: &StoreFacts, now: u64) -> Self {
         Self {
-            rules: Arc::new(Rules::of(facts)),
+            facts: Arc::new(facts.clone()),
             state: State {
                 now,
-                sessions: BTreeMap::new(),
-                tombstones: BTreeMap::new(),
-                revokes: BTreeMap::new(),
-                tickets: BTreeMap::new(),
+                ..State::default()
             },
         }
     }
@@ -220,14 +194,12 @@ impl Oracle {
         heard: Option<&Reply<Record>>,
     ) -> Reply<Session> {
         let subject = ticket.subject();
-        if id.shard() != self.rules.sharding.shard_of(subject) {
+        if id.shard() != self.facts.sharding.shard_of(subject) {
             return Reply::Failed(ErrorKind::Config, Applied::No);
         }
-        let now = self.state.now;
-        let revokes = self.state.revokes_of(subject);
-        let Some(issued) = self.state.tickets.get(&ticket.nonce()).cloned() else {
+        if !self.state.tickets.contains_key(&ticket.nonce()) {
             return Reply::Never("nobody gave out this ticket");
-        };
+        }
         let owner = Owner {
             subject: subject.as_str().to_owned(),
             nonce: ticket.nonce(),
@@ -238,9 +210,8 @@ impl Oracle {
             .evictions(&owner, subject, draft.predecessor, limit);
         // Of several reasons to refuse the contract names no first one.
         let heard_this = |reply| heard == Some(&reply);
-        let stale = now >= after(issued.at, self.rules.ticket_life);
-        let is_revoked = stale
-            || revokes != issued.revokes
+        let is_revoked = self.is_stale(ticket)
+            || self.is_fenced(ticket)
             || (limit.is_some() || ticket.attempt() > 1) && self.is_overtaken(ticket);
         let taken = self.state.is_taken(id);
         let may_be_refused = [
@@ -252,11 +223,7 @@ impl Oracle {
         if let Some((_, first)) = reasons.first() {
             let said = reasons.iter().find(|(_, reason)| heard == Some(reason));
             let reason = said.map_or(first, |(_, reason)| reason);
-            return match reason {
-                Reply::Revoked => Reply::Revoked,
-                Reply::Exists => Reply::Exists,
-                _ => Reply::LimitReached,
-            };
+            return reason.plain();
         }
         if taken == Taken::PerhapsStill && heard_this(Reply::Exists) {
             return Reply::Exists;
@@ -327,9 +294,9 @@ impl Oracle {
             .sum();
         added
             .into_iter()
-            .all(|value| value.len() <= self.rules.value_bytes)
-            && all.len() <= self.rules.entries
-            && bytes <= self.rules.session_bytes
+            .all(|value| value.len() <= self.facts.bounds.value_bytes)
+            && all.len() <= self.facts.bounds.entries
+            && bytes <= self.facts.bounds.session_bytes
     }
 }
 

@@ -3,6 +3,7 @@
 use session_core::{SessionId, Subject, Ticket};
 
 use crate::oracle::Oracle;
+use crate::plain::millis;
 use crate::state::{GRACE, REMEMBERED, after, expiry};
 use crate::world::World;
 
@@ -58,7 +59,7 @@ impl Oracle {
     /// The instants at which something changes by itself.
     pub(crate) fn turns(&self) -> Vec<u64> {
         let issued = self.state.tickets.values();
-        let life = self.rules.ticket_life;
+        let life = millis(self.facts.ticket_life);
         let mut turns: Vec<_> = issued.map(|issued| after(issued.at, life)).collect();
         turns.extend(
             self.state
@@ -85,10 +86,11 @@ impl Oracle {
 
     pub(crate) fn is_stale(&self, ticket: &Ticket) -> bool {
         let issued = self.state.tickets.get(&ticket.nonce());
-        issued.is_none_or(|issued| self.state.now >= after(issued.at, self.rules.ticket_life))
+        let life = millis(self.facts.ticket_life);
+        issued.is_none_or(|issued| self.state.now >= after(issued.at, life))
     }
 
-    fn is_fenced(&self, ticket: &Ticket) -> bool {
+    pub(crate) fn is_fenced(&self, ticket: &Ticket) -> bool {
         let issued = self.state.tickets.get(&ticket.nonce());
         issued.is_none_or(|issued| issued.revokes != self.state.revokes_of(ticket.subject()))
     }

@@ -1,9 +1,6 @@
 //! The replies of a store, in one type, so that they can be compared with those of a model.
 
-use session_core::store::{
-    Applied, ApplyOutcome, CreateOutcome, ErrorKind, LoadOutcome, Record, SessionId, SignInOutcome,
-    StoreError, Ticket,
-};
+use session_core::store::{Applied, ErrorKind, Record, SessionId, Ticket};
 
 use crate::call::Call;
 use crate::plain::{Session, Tombstone};
@@ -38,77 +35,6 @@ pub(crate) enum Reply<R> {
 }
 
 impl Reply<Record> {
-    pub(crate) fn creation(result: Result<CreateOutcome, StoreError>) -> Self {
-        match result {
-            Ok(CreateOutcome::Created(record)) => Self::Created(record),
-            Ok(CreateOutcome::Exists) => Self::Exists,
-            Err(error) => Self::failed(&error),
-        }
-    }
-
-    pub(crate) fn loaded(result: Result<LoadOutcome, StoreError>) -> Self {
-        match result {
-            Ok(LoadOutcome::Live(record)) => Self::Live(record),
-            Ok(LoadOutcome::Ended(ended)) => Self::Ended(Tombstone::of(&ended)),
-            Ok(LoadOutcome::Absent) => Self::Absent,
-            Err(error) => Self::failed(&error),
-        }
-    }
-
-    pub(crate) fn application(result: Result<ApplyOutcome, StoreError>) -> Self {
-        match result {
-            Ok(ApplyOutcome::Applied { previous, record }) => Self::Applied { previous, record },
-            Ok(ApplyOutcome::Absent) => Self::Absent,
-            Ok(ApplyOutcome::Conflict) => Self::Conflict,
-            Err(error) => Self::failed(&error),
-        }
-    }
-
-    pub(crate) fn deleted(result: Result<bool, StoreError>) -> Self {
-        result.map_or_else(|error| Self::failed(&error), Self::Deleted)
-    }
-
-    pub(crate) fn ticket(result: Result<Ticket, StoreError>) -> Self {
-        result.map_or_else(|error| Self::failed(&error), Self::Ticket)
-    }
-
-    pub(crate) fn admission(result: Result<SignInOutcome, StoreError>) -> Self {
-        match result {
-            Ok(SignInOutcome::Admitted { record, mut ended }) => {
-                ended.sort_unstable();
-                Self::Admitted { record, ended }
-            }
-            Ok(SignInOutcome::Revoked) => Self::Revoked,
-            Ok(SignInOutcome::Exists) => Self::Exists,
-            Ok(SignInOutcome::LimitReached) => Self::LimitReached,
-            Err(error) => Self::failed(&error),
-        }
-    }
-
-    pub(crate) fn sessions(result: Result<Vec<(SessionId, Record)>, StoreError>) -> Self {
-        match result {
-            Ok(mut sessions) => {
-                sessions.sort_by_key(|(id, _)| *id);
-                Self::Sessions(sessions)
-            }
-            Err(error) => Self::failed(&error),
-        }
-    }
-
-    pub(crate) fn revoked(result: Result<Vec<SessionId>, StoreError>) -> Self {
-        match result {
-            Ok(mut ended) => {
-                ended.sort_unstable();
-                Self::EndedAll(ended)
-            }
-            Err(error) => Self::failed(&error),
-        }
-    }
-
-    fn failed(error: &StoreError) -> Self {
-        Self::Failed(error.kind(), error.applied())
-    }
-
     /// The same reply in plain data.
     pub(crate) fn plain(&self) -> Reply<Session> {
         match self {

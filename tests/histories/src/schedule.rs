@@ -2,15 +2,13 @@
 //! dropped after so many polls.
 
 use std::future::poll_fn;
-use std::pin::Pin;
 use std::task::Poll;
 
 use fastrand::Rng;
 use futures_util::future::BoxFuture;
 
 /// Runs `tasks` to their ends on one thread, polling them in an order that follows from `rng`.
-pub(crate) async fn interleaved(tasks: Vec<BoxFuture<'_, ()>>, mut rng: Rng) {
-    let mut tasks = tasks;
+pub(crate) async fn interleaved(mut tasks: Vec<BoxFuture<'_, ()>>, mut rng: Rng) {
     poll_fn(|context| {
         rng.shuffle(&mut tasks);
         let mut waits = false;
@@ -34,21 +32,16 @@ pub(crate) async fn interleaved(tasks: Vec<BoxFuture<'_, ()>>, mut rng: Rng) {
 }
 
 /// Polls `future` at most `polls` times, then drops it. What it gave, if it was ready by then.
-pub(crate) async fn dropped_after<T>(future: BoxFuture<'_, T>, polls: usize) -> Option<T> {
-    let mut future: Option<Pin<Box<_>>> = Some(future);
+pub(crate) async fn dropped_after<T>(mut future: BoxFuture<'_, T>, polls: usize) -> Option<T> {
+    if polls == 0 {
+        return None;
+    }
     let mut left = polls;
     poll_fn(move |context| {
-        let Some(running) = future.as_mut().filter(|_| left > 0) else {
-            future = None;
-            return Poll::Ready(None);
-        };
         left -= 1;
-        match running.as_mut().poll(context) {
+        match future.as_mut().poll(context) {
             Poll::Ready(given) => Poll::Ready(Some(given)),
-            Poll::Pending if left == 0 => {
-                future = None;
-                Poll::Ready(None)
-            }
+            Poll::Pending if left == 0 => Poll::Ready(None),
             Poll::Pending => Poll::Pending,
         }
     })

@@ -5,7 +5,7 @@ use std::fmt;
 
 use fastrand::Rng;
 use session_core::ManualClock;
-use session_core::store::{Record, Remember, SessionId, SharedStore, Subject};
+use session_core::store::{Freshness, Record, Remember, SessionId, SharedStore, Subject};
 
 use crate::call::{Call, now};
 use crate::counts::{Counts, EARLIER_TRY, STALE_TICKET};
@@ -138,9 +138,9 @@ impl<'a> History<'a> {
     }
 
     fn compare(&mut self, call: &Call, reply: &Reply<Record>) -> Result<(), Box<Violation>> {
-        if let (Call::Load { id, .. }, Reply::Live(record)) = (call, reply)
+        if let (Call::Load { id, freshness }, Reply::Live(record)) = (call, reply)
             && self.under.reads_copies
-            && self.may_be_a_copy(call)
+            && matches!(freshness, Freshness::Any)
             && self.generator.heard(*id, record)
         {
             return Ok(());
@@ -158,16 +158,6 @@ impl<'a> History<'a> {
                 "session-core's own functions",
             )
         })
-    }
-
-    fn may_be_a_copy(&self, call: &Call) -> bool {
-        matches!(
-            call,
-            Call::Load {
-                freshness: session_core::store::Freshness::Any,
-                ..
-            }
-        )
     }
 
     fn violation(&self, expected: String, model: &'static str) -> Box<Violation> {

@@ -15,7 +15,7 @@ pub(crate) const OVERLAP: u64 = 30_000;
 /// The time for which a secret may stay unpresented.
 pub(crate) const GRACE: u64 = 60_000;
 /// All that the oracle remembers.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct State {
     pub(crate) now: u64,
     /// With those that expired.
