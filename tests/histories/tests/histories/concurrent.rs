@@ -75,38 +75,18 @@ async fn is_caught(fault: Split) {
 }
 
 #[tokio::test]
-async fn an_unlocked_read_modify_write_is_caught() {
-    is_caught(Split::Apply).await;
-}
-
-#[tokio::test]
-async fn a_change_in_two_parts_is_caught() {
-    is_caught(Split::Header).await;
-}
-
-#[tokio::test]
-async fn a_look_before_an_insert_is_caught() {
-    is_caught(Split::Create).await;
-}
-
-#[tokio::test]
-async fn a_sign_in_that_decides_before_it_inserts_is_caught() {
-    is_caught(Split::SignIn).await;
-}
-
-#[tokio::test]
-async fn a_sign_in_that_evicts_after_it_inserted_is_caught() {
-    is_caught(Split::Eviction).await;
-}
-
-#[tokio::test]
-async fn a_revoke_that_raises_the_fence_last_is_caught() {
-    is_caught(Split::Revoke).await;
-}
-
-#[tokio::test]
-async fn a_clock_read_before_the_step_is_caught() {
-    is_caught(Split::Clock).await;
+async fn a_call_in_two_steps_is_caught() {
+    for fault in [
+        Split::Apply,
+        Split::Header,
+        Split::Create,
+        Split::SignIn,
+        Split::Eviction,
+        Split::Revoke,
+        Split::Clock,
+    ] {
+        is_caught(fault).await;
+    }
 }
 
 #[tokio::test]
@@ -132,24 +112,12 @@ async fn a_dropped_call_by_a_running_clock_happens_whole_or_not_at_all() {
     assert!(drops.values().all(|[_, happened]| *happened > 0));
 }
 
-async fn half_a_call_is_caught(fault: Split) {
-    for seed in 0..200 {
-        let checked = dropped::check(&split(fault), seed).await;
-        assert!(checked.is_err(), "{fault:?} is missed with the seed {seed}");
+#[tokio::test]
+async fn half_a_call_is_caught() {
+    for fault in [Split::Header, Split::Eviction, Split::Revoke] {
+        for seed in 0..200 {
+            let checked = dropped::check(&split(fault), seed).await;
+            assert!(checked.is_err(), "{fault:?} is missed with the seed {seed}");
+        }
     }
-}
-
-#[tokio::test]
-async fn half_a_change_is_caught() {
-    half_a_call_is_caught(Split::Header).await;
-}
-
-#[tokio::test]
-async fn half_a_sign_in_is_caught() {
-    half_a_call_is_caught(Split::Eviction).await;
-}
-
-#[tokio::test]
-async fn half_a_revoke_is_caught() {
-    half_a_call_is_caught(Split::Revoke).await;
 }
