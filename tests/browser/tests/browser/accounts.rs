@@ -15,6 +15,7 @@ use tokio::net::TcpListener;
 use self::example::db::Db;
 use self::example::routes::{Site, app};
 use crate::TIMEOUT;
+use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
 
 const ALICE: &str = "alice@example.com";
@@ -56,7 +57,7 @@ async fn a_user_signs_up_signs_a_device_out_and_resets_the_password() {
     let other = axum::Router::new().route("/", get(Html(form)));
     tokio::spawn(axum::serve(listener, other).into_future());
     let chromium = Chromium::start().await;
-    let laptop = chromium.other_device().await.tab(&other_origin).await;
+    let laptop = chromium.visit(&other_origin).await;
     enter(&laptop, "wonderland").await;
     laptop.says("This did not come from our pages").await;
     assert!(db.by_email(ALICE).await.unwrap().is_none());
@@ -68,7 +69,7 @@ async fn a_user_signs_up_signs_a_device_out_and_resets_the_password() {
         .shows("document.querySelector('.success')?.innerText === 'Welcome!'")
         .await;
 
-    let phone = chromium.other_device().await.tab(&origin).await;
+    let phone = chromium.visit(&origin).await;
     enter(&phone, "wonderland").await;
     laptop.reload().await;
     laptop

@@ -5,7 +5,6 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::TIMEOUT;
-use crate::chromium::Tab;
 
 /// A tab of some browser.
 pub(crate) trait AnyTab {
@@ -22,38 +21,36 @@ pub(crate) trait AnyTab {
 
     /// Waits until this holds, in the page that is then there.
     async fn shows(&self, expression: &str) {
+        self.shows_within(TIMEOUT, expression).await;
+    }
+
+    async fn shows_within(&self, limit: Duration, expression: &str) {
         let holds = async {
             while self.value(expression).await != Some(Value::Bool(true)) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        if tokio::time::timeout(TIMEOUT, holds).await.is_err() {
+        if tokio::time::timeout(limit, holds).await.is_err() {
             let page = self.value("location.href + '\\n' + document.body.innerText");
             panic!("it never came to {expression}:\n{:?}", page.await);
         }
+    }
+
+    /// Waits until an element is visible.
+    async fn displays(&self, selector: &str) {
+        let boxes = format!("document.querySelector({selector:?})?.getClientRects()");
+        self.shows(&format!("{boxes}.length > 0")).await;
+    }
+
+    /// Waits until an element has exactly this text.
+    async fn reads(&self, selector: &str, text: &str) {
+        let content = format!("document.querySelector({selector:?})?.textContent");
+        self.shows(&format!("{content} === {text:?}")).await;
     }
 
     /// Waits until this appears somewhere on the page.
     async fn says(&self, text: &str) {
         self.shows(&format!("document.body.innerText.includes({text:?})"))
             .await;
-    }
-}
-
-impl AnyTab for Tab {
-    async fn open(&self, url: &str) {
-        Self::open(self, url).await;
-    }
-
-    async fn click(&self, selector: &str) {
-        Self::click(self, selector).await;
-    }
-
-    async fn fill(&self, selector: &str, text: &str) {
-        Self::fill(self, selector, text).await;
-    }
-
-    async fn value(&self, expression: &str) -> Option<Value> {
-        Self::value(self, expression).await
     }
 }

@@ -1,13 +1,5 @@
 //! A real browser: Chromium, driven through its DevTools protocol.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
-
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -30,6 +22,7 @@ use futures_util::StreamExt;
 use tokio::task::JoinHandle;
 
 use crate::TIMEOUT;
+use crate::any_tab::AnyTab;
 
 /// A name by which the browser reaches this machine as if it were another one on the local network.
 pub(crate) const LAN_NAME: &str = "shop.lan";
@@ -118,6 +111,11 @@ impl Chromium {
         }
     }
 
+    /// The only tab of another device.
+    pub(crate) async fn visit(&self, url: &str) -> Tab {
+        self.other_device().await.tab(url).await
+    }
+
     pub(crate) async fn close(mut self) {
         self.quit().await;
         // What is left of it is in the target folder.
@@ -162,71 +160,15 @@ async fn with_timeout<T, E: std::fmt::Debug>(
     }
 }
 
-impl Tab {
-    pub(crate) async fn open(&self, url: &str) {
+impl AnyTab for Tab {
+    async fn open(&self, url: &str) {
         with_timeout(url, self.page.goto(url)).await;
     }
 
-    pub(crate) async fn reload(&self) {
-        with_timeout("reload", self.page.reload()).await;
-    }
-
-    /// The present value of an expression; `None` while a page is being left for another.
-    pub(crate) async fn value(&self, expression: &str) -> Option<serde_json::Value> {
-        let evaluate = self.page.evaluate_expression(expression);
-        let soon = Duration::from_secs(5);
-        let value = tokio::time::timeout(soon, evaluate).await.ok()?.ok()?;
-        value.value().cloned()
-    }
-
-    /// Returns the value of an expression, in a page that stays.
-    async fn evaluate(&self, expression: &str) -> serde_json::Value {
-        let result = with_timeout(expression, self.page.evaluate_expression(expression)).await;
-        result.value().cloned().unwrap_or_default()
-    }
-
-    pub(crate) async fn text(&self, expression: &str) -> String {
-        match self.evaluate(expression).await {
-            serde_json::Value::String(text) => text,
-            other => panic!("{expression} is no text: {other:?}"),
-        }
-    }
-
-    pub(crate) async fn holds(&self, expression: &str) -> bool {
-        self.evaluate(expression).await == true
-    }
-
-    /// Waits until this holds, in the page that is then there.
-    pub(crate) async fn shows(&self, expression: &str) {
-        self.shows_within(TIMEOUT, expression).await;
-    }
-
-    pub(crate) async fn shows_within(&self, limit: Duration, expression: &str) {
-        let holds = async {
-            while self.value(expression).await != Some(true.into()) {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        if tokio::time::timeout(limit, holds).await.is_err() {
-            let page = self.value("location.href + '\\n' + document.body.innerText");
-            panic!("it never came to {expression}:\n{:?}", page.await);
-        }
-    }
-
-    /// Waits until this appears somewhere on the page.
-    pub(crate) async fn says(&self, text: &str) {
-        let text = serde_json::to_string(text).unwrap();
-        self.shows(&format!("document.body.innerText.includes({text})"))
-            .await;
-    }
-
     /// Clicks where a person would: at the middle of what the selector names, once it is shown.
-    pub(crate) async fn click(&self, selector: &str) {
+    async fn click(&self, selector: &str) {
         with_timeout(selector, self.page.bring_to_front()).await;
-        self.shows(&format!(
-            "document.querySelector({selector:?})?.getClientRects().length > 0"
-        ))
-        .await;
+        self.displays(selector).await;
         // Neither of these runs a script of the page's: that works where scripts are off.
         let element = with_timeout(selector, self.page.find_element(selector)).await;
         let node = element.backend_node_id;
@@ -247,18 +189,53 @@ impl Tab {
         with_timeout(selector, self.page.click(point)).await;
     }
 
+    async fn fill(&self, selector: &str, text: &str) {
+        self.click(selector).await;
+        let element = with_timeout(selector, self.page.find_element(selector)).await;
+        with_timeout(selector, element.type_str(text)).await;
+    }
+
+    async fn value(&self, expression: &str) -> Option<serde_json::Value> {
+        let evaluate = self.page.evaluate_expression(expression);
+        let soon = Duration::from_secs(5);
+        let value = tokio::time::timeout(soon, evaluate).await.ok()?.ok()?;
+        value.value().cloned()
+    }
+}
+
+impl Tab {
+    pub(crate) async fn reload(&self) {
+        with_timeout("reload", self.page.reload()).await;
+    }
+
+    /// Returns the value of an expression, in a page that stays.
+    async fn evaluate(&self, expression: &str) -> serde_json::Value {
+        let result = with_timeout(expression, self.page.evaluate_expression(expression)).await;
+        result.value().cloned().unwrap_or_default()
+    }
+
+    pub(crate) async fn text(&self, expression: &str) -> String {
+        match self.evaluate(expression).await {
+            serde_json::Value::String(text) => text,
+            other => panic!("{expression} is no text: {other:?}"),
+        }
+    }
+
+    pub(crate) async fn text_of(&self, selector: &str) -> String {
+        let content = format!("document.querySelector({selector:?}).textContent");
+        self.text(&content).await
+    }
+
+    pub(crate) async fn holds(&self, expression: &str) -> bool {
+        self.evaluate(expression).await == true
+    }
+
     /// Clicks, and waits until the next page has replaced this one, which may look the same.
     pub(crate) async fn submit(&self, selector: &str) {
         self.shows("window.isLeft = true").await;
         self.click(selector).await;
         self.shows("!window.isLeft && document.readyState === 'complete'")
             .await;
-    }
-
-    pub(crate) async fn fill(&self, selector: &str, text: &str) {
-        self.click(selector).await;
-        let element = with_timeout(selector, self.page.find_element(selector)).await;
-        with_timeout(selector, element.type_str(text)).await;
     }
 
     /// Presses a key, such as `Tab` or `Enter`, wherever the focus is.
@@ -296,10 +273,6 @@ impl Tab {
     pub(crate) async fn set_width(&self, width: i64, is_phone: bool) {
         let metrics = SetDeviceMetricsOverrideParams::new(width, 800, 1.0, is_phone);
         with_timeout("a size", self.page.execute(metrics)).await;
-    }
-
-    pub(crate) async fn prefer_dark(&self) {
-        self.prefers("prefers-color-scheme", "dark").await;
     }
 
     /// Sets one preference of the person, and forgets the others.

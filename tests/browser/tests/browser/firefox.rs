@@ -151,10 +151,7 @@ impl FirefoxTab {
 
     /// Does something with an element, once it is there.
     async fn with(&self, selector: &str, command: &str, mut parameters: Value) {
-        self.shows(&format!(
-            "document.querySelector({selector:?})?.getClientRects().length > 0"
-        ))
-        .await;
+        self.displays(selector).await;
         let find = json!({"using": "css selector", "value": selector});
         let found = self.call("WebDriver:FindElement", find).await;
         let found = found.unwrap_or_else(|error| panic!("{selector}: {error}"));

@@ -15,7 +15,9 @@ use session_tower::{
 };
 use store_memory::MemoryStore;
 
+use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
+use crate::server::serve;
 
 const ORDERS: Key<u32> = Key::new("orders");
 
@@ -82,11 +84,7 @@ async fn application(version: u32, clock: &ManualClock) -> String {
             "/htmx.js",
             get(async || ([("content-type", "text/javascript")], htmx)),
         );
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    // It ends with the test's runtime.
-    tokio::spawn(async { axum::serve(listener, app).await.unwrap() });
-    format!("http://{address}")
+    format!("http://127.0.0.1:{}", serve(app).await)
 }
 
 async fn is_asked(tab: &Tab, user: &str) {
@@ -121,7 +119,7 @@ async fn htmx_finds_the_way_to_the_sign_in_page_and_back() {
         // Then only the page is busy. It notices by itself that nobody is signed in.
         tab.says("News:").await;
         pass_minutes(20);
-        let asked = tab.text("document.querySelector('b').textContent").await;
+        let asked = tab.text_of("b").await;
         tab.shows(&format!(
             "document.querySelector('b')?.textContent > {asked} + 1"
         ))

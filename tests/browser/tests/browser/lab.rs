@@ -7,6 +7,7 @@ use std::time::Duration;
 use reqwest::Client;
 use serde_json::{Value, json};
 
+use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
 
 /// The lab in a process of its own. It is killed on drop, and its servers end with it.
@@ -59,8 +60,7 @@ impl Lab {
         if up.ends_with("storage") {
             kept.push(json!([0, 0, self.kept(servers[0], "storage").await]));
         }
-        tab.shows(&format!("JSON.stringify({DOTS}) === '{}'", json!(kept)))
-            .await;
+        shows_json(tab, DOTS, json!(kept)).await;
     }
 }
 
@@ -79,29 +79,27 @@ const DOTS: &str = "[...document.querySelectorAll('.place:not(.down)')].map((row
 /// The server that has your sticky session, according to the page.
 const HERE: &str = "document.querySelector('.place:has(td:nth-child(2) .yours:not([hidden]))').id";
 
+/// Waits until an expression has this value.
+async fn shows_json(tab: &Tab, expression: &str, expected: Value) {
+    tab.shows(&format!("JSON.stringify({expression}) === '{expected}'"))
+        .await;
+}
+
 /// Waits until the page says that as many people are signed in, in the three ways.
 async fn signed_in(tab: &Tab, expected: [u32; 3]) {
     let shown = "[...document.querySelectorAll('#signed-in b')].map((number) => Number(number.textContent))";
-    tab.shows(&format!(
-        "JSON.stringify({shown}) === '{}'",
-        json!(expected)
-    ))
-    .await;
+    shows_json(tab, shown, json!(expected)).await;
 }
 
 /// Presses the button of the tour's card, once it says this.
 async fn press(tab: &Tab, button: &str) {
-    tab.shows(&format!(
-        "document.querySelector('#do').textContent === {button:?}"
-    ))
-    .await;
+    tab.reads("#do", button).await;
     tab.click("#do").await;
 }
 
 /// The line of the card that says what the last press did, and the lines that prove it.
 async fn proof(tab: &Tab) -> Vec<String> {
-    tab.shows("document.querySelector('#do').textContent === 'Next'")
-        .await;
+    tab.reads("#do", "Next").await;
     let lines = tab.text("document.querySelector('#proof').innerText").await;
     lines
         .lines()
@@ -114,8 +112,7 @@ async fn proof(tab: &Tab) -> Vec<String> {
 async fn the_tour_shows_what_the_servers_say() {
     let lab = Lab::start();
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&lab.base).await;
+    let tab = chromium.visit(&lab.base).await;
     signed_in(&tab, [30; 3]).await;
     lab.is_shown_by(&tab).await;
     tab.shows("document.querySelector('#who td:empty:not(thead *)') === null")
@@ -203,34 +200,23 @@ async fn the_tour_shows_what_the_servers_say() {
 async fn everything_can_be_killed_and_started() {
     let lab = Lab::start();
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&format!("{}/#you", lab.base)).await;
+    let tab = chromium.visit(&format!("{}/#you", lab.base)).await;
     tab.click("#sign").await;
     signed_in(&tab, [31; 3]).await;
 
     for place in ["a", "b", "c", "storage"] {
         tab.click(&format!("#{place} button")).await;
-        tab.shows(&format!(
-            "document.querySelector('#{place} button').textContent === 'Start'"
-        ))
-        .await;
+        tab.reads(&format!("#{place} button"), "Start").await;
     }
     signed_in(&tab, [0; 3]).await;
     // The result of a table's button appears at that table, not in the card.
     tab.shows("document.querySelector('#ways .said').textContent.includes('storage was killed')")
         .await;
-    assert_eq!(
-        tab.text("document.querySelector('#card .said').textContent")
-            .await,
-        ""
-    );
+    assert_eq!(tab.text_of("#card .said").await, "");
     tab.picture("lab-all-killed.png").await;
     for place in ["storage", "a", "b", "c"] {
         tab.click(&format!("#{place} button")).await;
-        tab.shows(&format!(
-            "document.querySelector('#{place} button').textContent === 'Kill'"
-        ))
-        .await;
+        tab.reads(&format!("#{place} button"), "Kill").await;
     }
     signed_in(&tab, [31; 3]).await;
     lab.is_shown_by(&tab).await;
@@ -240,11 +226,7 @@ async fn everything_can_be_killed_and_started() {
         let shown = format!(
             "[...document.getElementById({id:?}).cells].slice(1).map((cell) => cell.textContent)"
         );
-        tab.shows(&format!(
-            "JSON.stringify({shown}) === '{}'",
-            json!(expected)
-        ))
-        .await;
+        shows_json(&tab, &shown, json!(expected)).await;
     };
     row(
         "changed",
@@ -273,8 +255,7 @@ const COUNT_MOTION: &str = "(() => {
 async fn the_lab_fits_every_screen_needs_no_mouse_and_respects_reduced_motion() {
     let lab = Lab::start();
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&format!("{}/#4", lab.base)).await;
+    let tab = chromium.visit(&format!("{}/#4", lab.base)).await;
     tab.prefers("prefers-reduced-motion", "reduce").await;
     signed_in(&tab, [30; 3]).await;
     tab.shows(COUNT_MOTION).await;
@@ -336,8 +317,7 @@ mod timing {
     async fn the_page_measures_what_every_way_loses() {
         let lab = Lab::start();
         let chromium = Chromium::start().await;
-        let device = chromium.other_device().await;
-        let tab = device.tab(&format!("{}/#you", lab.base)).await;
+        let tab = chromium.visit(&format!("{}/#you", lab.base)).await;
         tab.click("#sign").await;
         signed_in(&tab, [31; 3]).await;
 

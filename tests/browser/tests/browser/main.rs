@@ -25,6 +25,7 @@ use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 
+use any_tab::AnyTab;
 use chromium::{Chromium, Tab};
 use demo::Config;
 use people::fits;
@@ -46,10 +47,7 @@ async fn submit(tab: &Tab, base: &str, user: &str, password: &str) {
 }
 
 async fn is_signed_in(tab: &Tab, user: &str) {
-    tab.shows(&format!(
-        "document.querySelector('#who')?.textContent === {user:?}"
-    ))
-    .await;
+    tab.reads("#who", user).await;
 }
 
 const ADD_ASSAM: &str = "button[aria-label='Add Assam to the cart']";
@@ -59,14 +57,12 @@ const ADD_SENCHA: &str = "button[aria-label='Add Sencha to the cart']";
 async fn a_browser_keeps_the_cookie_takes_the_cart_along_and_forgets_the_cookie() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&server.base).await;
+    let tab = chromium.visit(&server.base).await;
     tab.says("Nothing is stored about you").await;
     assert!(tab.cookies(&server.base).await.is_empty());
 
     tab.click(ADD_ASSAM).await;
-    tab.shows("document.querySelector('#total')?.textContent === '€ 5.40'")
-        .await;
+    tab.reads("#total", "€ 5.40").await;
     let anonymous = tab.cookies(&server.base).await;
     assert_eq!(anonymous.len(), 1);
     let cookie = &anonymous[0];
@@ -80,8 +76,7 @@ async fn a_browser_keeps_the_cookie_takes_the_cart_along_and_forgets_the_cookie(
     assert_eq!(tab.text("document.cookie").await, "", "no script reads it");
 
     sign_in(&tab, &server, "alice", "wonderland").await;
-    tab.shows("document.querySelector('#total')?.textContent === '€ 5.40'")
-        .await;
+    tab.reads("#total", "€ 5.40").await;
     let signed_in = tab.cookies(&server.base).await;
     assert_eq!(signed_in.len(), 1);
     assert_ne!(signed_in[0].value, anonymous[0].value);
@@ -106,8 +101,7 @@ async fn the_checkout_asks_only_for_the_password_and_then_resumes() {
     };
     let server = Server::start(config).await;
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&format!("{}/sign-in", server.base)).await;
+    let tab = chromium.visit(&format!("{}/sign-in", server.base)).await;
     tab.fill("input[name=user]", "alice").await;
     tab.fill("input[name=password]", "wonderland").await;
     tab.click("input[name=remember]").await;
@@ -149,8 +143,7 @@ async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
         };
         let server = Server::start(config).await;
         let base = server.base.replace("127.0.0.1", chromium::LAN_NAME);
-        let device = chromium.other_device().await;
-        let tab = device.tab(&base).await;
+        let tab = chromium.visit(&base).await;
         submit(&tab, &base, "alice", "wonderland").await;
         if insecure_cookies {
             is_signed_in(&tab, "alice").await;
@@ -169,9 +162,8 @@ async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
 async fn one_device_signs_out_the_other_which_is_notified_at_once() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
-    let (laptop, phone) = (chromium.other_device().await, chromium.other_device().await);
-    let laptop = laptop.tab(&server.base).await;
-    let phone = phone.tab(&server.base).await;
+    let laptop = chromium.visit(&server.base).await;
+    let phone = chromium.visit(&server.base).await;
     sign_in(&laptop, &server, "alice", "wonderland").await;
     sign_in(&phone, &server, "alice", "wonderland").await;
     laptop.says("You signed in on another device").await;
@@ -195,9 +187,7 @@ async fn one_device_signs_out_the_other_which_is_notified_at_once() {
     phone.reload().await;
     phone.shows("document.querySelector('#who') === null").await;
     laptop.reload().await;
-    laptop
-        .shows("document.querySelector('#who')?.textContent === 'alice'")
-        .await;
+    laptop.reads("#who", "alice").await;
     chromium.close().await;
 }
 
@@ -205,14 +195,11 @@ async fn one_device_signs_out_the_other_which_is_notified_at_once() {
 async fn the_back_button_after_signing_out_shows_no_private_page() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&server.base).await;
+    let tab = chromium.visit(&server.base).await;
     sign_in(&tab, &server, "alice", "wonderland").await;
     tab.open(&format!("{}/devices", server.base)).await;
     tab.says("this device").await;
-    let id = tab
-        .text("document.querySelector('.devices code').textContent")
-        .await;
+    let id = tab.text_of(".devices code").await;
     tab.click("#sign-out").await;
     tab.says("You are signed out").await;
 
@@ -237,14 +224,10 @@ async fn two_tabs_share_a_session_and_see_each_other() {
     let first = device.tab(&server.base).await;
     sign_in(&first, &server, "bob", "builder").await;
     let second = device.tab(&server.base).await;
-    second
-        .shows("document.querySelector('#who')?.textContent === 'bob'")
-        .await;
+    second.reads("#who", "bob").await;
 
     second.click(ADD_SENCHA).await;
-    second
-        .shows("document.querySelector('#total')?.textContent === '€ 7.60'")
-        .await;
+    second.reads("#total", "€ 7.60").await;
     // The panel of the first tab is notified.
     first.says("Its entries have changed").await;
     first
@@ -252,9 +235,7 @@ async fn two_tabs_share_a_session_and_see_each_other() {
         .await;
     // And what the first tab adds, on a page that knows nothing of it, takes nothing away.
     first.click(ADD_ASSAM).await;
-    first
-        .shows("document.querySelector('#total')?.textContent === '€ 13.00'")
-        .await;
+    first.reads("#total", "€ 13.00").await;
 
     second.click("#sign-out").await;
     second.says("You are signed out").await;
@@ -269,13 +250,11 @@ async fn two_tabs_share_a_session_and_see_each_other() {
 async fn everything_works_without_scripts() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&server.base).await;
+    let tab = chromium.visit(&server.base).await;
     tab.without_scripts().await;
     tab.reload().await;
     tab.click(ADD_ASSAM).await;
-    tab.shows("document.querySelector('#total')?.textContent === '€ 5.40'")
-        .await;
+    tab.reads("#total", "€ 5.40").await;
     sign_in(&tab, &server, "alice", "wonderland").await;
     tab.open(&format!("{}/devices", server.base)).await;
     tab.click(".danger").await;
@@ -317,7 +296,7 @@ async fn pages_fit_a_phone_and_a_desktop() {
         tab.shows("getComputedStyle(document.body).margin === '0px'")
             .await;
     }
-    tab.prefer_dark().await;
+    tab.prefers("prefers-color-scheme", "dark").await;
     tab.open(&format!("{}/devices", server.base)).await;
     tab.picture("dark.png").await;
     chromium.close().await;
@@ -334,17 +313,10 @@ async fn a_reused_refresh_token_ends_the_session_of_the_simulated_phone() {
             ..Config::default()
         };
         let server = Server::start(config).await;
-        let device = chromium.other_device().await;
-        let tab = device.tab(&format!("{}/tokens", server.base)).await;
+        let tab = chromium.visit(&format!("{}/tokens", server.base)).await;
         let press = async |button: &str| tab.submit(&format!("#phone-{button}")).await;
-        let status = async || {
-            tab.text("document.querySelector('#status').textContent")
-                .await
-        };
-        let number = async || {
-            tab.text("document.querySelector('#number').textContent")
-                .await
-        };
+        let status = async || tab.text_of("#status").await;
+        let number = async || tab.text_of("#number").await;
         press("sign-in").await;
         assert_eq!(number().await, "0");
         press("ask").await;

@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use axum::extract::{Path, Request};
 use axum::middleware::map_request;
@@ -16,10 +15,11 @@ use session_tower::{
     SignIn, SignedIn, require_sign_in,
 };
 use store_memory::MemoryStore;
-use tokio::net::TcpListener;
+use test_servers::eventually;
 
-use crate::TIMEOUT;
+use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, LAN_NAME, Tab};
+use crate::server::serve;
 
 const VISITS: Key<u32> = Key::new("visits");
 
@@ -40,14 +40,7 @@ impl Count {
     }
 
     async fn reaches(&self, count: usize) {
-        let reached = async {
-            while self.get() < count {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        tokio::time::timeout(TIMEOUT, reached)
-            .await
-            .expect("requests");
+        eventually("the requests arrive", async || self.get() >= count).await;
     }
 }
 
@@ -128,14 +121,6 @@ async fn application(layer: Layer, count: &Count) -> u16 {
     serve(app).await
 }
 
-async fn serve(app: Router) -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    // It ends with the test's runtime.
-    tokio::spawn(async { axum::serve(listener, app).await.unwrap() });
-    port
-}
-
 /// Serves one page of another site, and returns its address.
 async fn other_site(page: String) -> String {
     let port = serve(Router::new().fallback(async move || Html(page))).await;
@@ -178,13 +163,10 @@ async fn another_site_does_nothing_in_the_name_of_a_user() {
         let cookie = CookieOptions::new().with_same_site(SameSite::None).build();
         SessionLayer::new(sessions).with_cookie(cookie.unwrap())
     };
-    let site = format!(
-        "http://localhost:{}",
-        application(for_all_sites, &count).await
-    );
+    let port = application(for_all_sites, &count).await;
+    let site = format!("http://localhost:{port}");
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab("about:blank").await;
+    let tab = chromium.visit("about:blank").await;
     sign_in(&tab, &site).await;
     let evil = other_site(posts_to(&format!("{site}/act"))).await;
     tab.open(&evil).await;
@@ -209,8 +191,7 @@ async fn one_line_refuses_the_forms_of_other_origins_and_admits_api_clients() {
         let port = application(layer, &count).await;
         let (own, sibling) = (format!("www.{domain}"), format!("blog.{domain}"));
         let site = format!("http://{own}:{port}");
-        let device = chromium.other_device().await;
-        let tab = device.tab("about:blank").await;
+        let tab = chromium.visit("about:blank").await;
         sign_in(&tab, &site).await;
         let form = other_site(posts_to(&format!("{site}/act"))).await;
         for host in ["127.0.0.1", &sibling, &own] {
@@ -240,8 +221,7 @@ async fn another_site_signs_nobody_out() {
             "http://{host}:{}",
             application(layer, &Count::default()).await
         );
-        let device = chromium.other_device().await;
-        let tab = device.tab("about:blank").await;
+        let tab = chromium.visit("about:blank").await;
         sign_in(&tab, &site).await;
         // The handler writes to the session that the browser does not show here.
         tab.open(&other_site(posts_to(&format!("{site}/visit"))).await)
@@ -265,8 +245,7 @@ async fn another_site_signs_nobody_in_by_a_prefetch() {
         "<script type=speculationrules>{rules}</script><button onclick='location.href = {link:?}'>Go</button>"
     );
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&other_site(page).await).await;
+    let tab = chromium.visit(&other_site(page).await).await;
     count.reaches(1).await;
     tab.click("button").await;
     tab.says("This did not come from our pages").await;
@@ -280,8 +259,7 @@ async fn a_page_that_another_site_embeds_keeps_its_session() {
     let port = application(partitioned, &Count::default()).await;
     let page = embeds(&format!("http://localhost:{port}/visit"));
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&other_site(page).await).await;
+    let tab = chromium.visit(&other_site(page).await).await;
     tab.says("visit 1.").await;
     tab.reload().await;
     tab.says("visit 2.").await;
@@ -292,8 +270,9 @@ async fn a_page_that_another_site_embeds_keeps_its_session() {
 async fn a_form_without_an_origin_is_refused_with_a_hint() {
     let port = application(SessionLayer::for_plain_http, &Count::default()).await;
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&format!("http://{LAN_NAME}:{port}/form")).await;
+    let tab = chromium
+        .visit(&format!("http://{LAN_NAME}:{port}/form"))
+        .await;
     let policy = "document.head.append(Object.assign(document.createElement('meta'), \
                   {name: 'referrer', content: 'no-referrer'})) === undefined";
     tab.shows(policy).await;
@@ -320,8 +299,7 @@ async fn a_web_socket_opens_for_the_pages_for_which_forms_work() {
         "<script>new WebSocket('ws://localhost:{port}/act').onerror = () => document.body.append('over')</script>"
     );
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab("about:blank").await;
+    let tab = chromium.visit("about:blank").await;
     sign_in(&tab, &site).await;
     tab.open(&other_site(open).await).await;
     tab.says("over").await;
@@ -343,8 +321,7 @@ async fn two_applications_on_one_host_keep_their_users_if_their_cookies_differ()
     let chromium = Chromium::start().await;
     let layers: [(Layer, &str); 2] = [(named, "I am alice."), (SessionLayer::new, "I am nobody.")];
     for (layer, expected) in layers {
-        let device = chromium.other_device().await;
-        let tab = device.tab("about:blank").await;
+        let tab = chromium.visit("about:blank").await;
         let first = application(SessionLayer::new, &Count::default()).await;
         let second = application(layer, &Count::default()).await;
         sign_in(&tab, &format!("http://localhost:{first}")).await;
@@ -362,8 +339,7 @@ async fn links_and_redirects_work_through_a_service_worker() {
     let link = other_site(format!("<a href='{site}/visit'>Visit</a>")).await;
     let chromium = Chromium::start().await;
     for worker in ["plain.js", "with-options.js"] {
-        let device = chromium.other_device().await;
-        let tab = device.tab(&format!("{site}/me")).await;
+        let tab = chromium.visit(&format!("{site}/me")).await;
         tab.allow_service_workers().await;
         let installed = format!(
             "navigator.serviceWorker.register('/{worker}').then(it => it.active?.state === 'activated')"
@@ -393,9 +369,8 @@ async fn a_sign_in_in_a_frame_of_another_site_needs_a_partitioned_cookie() {
     ];
     for (layer, expected) in layers {
         let port = application(layer, &Count::default()).await;
-        let device = chromium.other_device().await;
         let page = embeds(&format!("http://localhost:{port}/widget"));
-        let tab = device.tab(&other_site(page).await).await;
+        let tab = chromium.visit(&other_site(page).await).await;
         for text in expected {
             tab.says(text).await;
         }

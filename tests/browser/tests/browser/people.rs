@@ -3,6 +3,7 @@
 
 use demo::Config;
 
+use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
 use crate::server::Server;
 use crate::{ADD_ASSAM, is_signed_in, sign_in};
@@ -21,8 +22,7 @@ pub(crate) async fn fits(tab: &Tab, name: &str) {
 async fn impersonation_shows_a_banner_on_every_page_and_ends_with_one_click() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
-    let device = chromium.other_device().await;
-    let tab = device.tab(&server.base).await;
+    let tab = chromium.visit(&server.base).await;
     sign_in(&tab, &server, "bob", "builder").await;
     fits(&tab, "support").await;
     tab.click("form[action='/support/act'] button").await;
@@ -32,8 +32,7 @@ async fn impersonation_shows_a_banner_on_every_page_and_ends_with_one_click() {
     fits(&tab, "acting").await;
     for page in ["", "devices", "tokens", "sign-in"] {
         tab.open(&format!("{}/{page}", server.base)).await;
-        tab.shows("document.querySelector('#actor')?.textContent === 'bob'")
-            .await;
+        tab.reads("#actor", "bob").await;
     }
     tab.open(&server.base).await;
     tab.click("form[action='/check-out'] button").await;
@@ -50,12 +49,7 @@ async fn impersonation_shows_a_banner_on_every_page_and_ends_with_one_click() {
 async fn a_phone_opens_a_web_view_with_a_single_use_link() {
     let server = Server::start(Config::default()).await;
     let chromium = Chromium::start().await;
-    let (phone, view, thief) = (
-        chromium.other_device().await,
-        chromium.other_device().await,
-        chromium.other_device().await,
-    );
-    let phone = phone.tab(&format!("{}/tokens", server.base)).await;
+    let phone = chromium.visit(&format!("{}/tokens", server.base)).await;
     phone.click("#phone-sign-in").await;
     phone.click("#phone-web-view").await;
     phone
@@ -66,8 +60,8 @@ async fn a_phone_opens_a_web_view_with_a_single_use_link() {
 
     // To open the link signs nobody in: that takes a click.
     let (page, _) = link.split_once('#').expect("a code");
-    let view = view.tab(&format!("{page}#an-earlier-code")).await;
-    let thief = thief.tab(&link).await;
+    let view = chromium.visit(&format!("{page}#an-earlier-code")).await;
+    let thief = chromium.visit(&link).await;
     // A second link only changes the fragment of the page that is shown. Its code counts.
     view.text(&format!("location.href = {link:?}")).await;
     view.shows(&format!("location.href === {link:?}")).await;
@@ -81,9 +75,7 @@ async fn a_phone_opens_a_web_view_with_a_single_use_link() {
     assert!(thief.cookies(&server.base).await.is_empty());
 
     phone.click("#phone-sign-out").await;
-    phone
-        .shows("document.querySelector('#status')?.textContent === '200'")
-        .await;
+    phone.reads("#status", "200").await;
     view.reload().await;
     view.shows("document.querySelector('#who') === null").await;
     chromium.close().await;
@@ -100,12 +92,9 @@ async fn a_sign_out_at_the_identity_provider_ends_the_session_in_the_shop() {
     let shop = device.tab(&server.base).await;
     is_signed_in(&shop, "alice").await;
 
-    for (button, status) in [("sign-out", 200), ("repeat", 400)] {
+    for (button, status) in [("sign-out", "200"), ("repeat", "400")] {
         tab.click(&format!("#provider-{button}")).await;
-        tab.shows(&format!(
-            "document.querySelector('#status')?.textContent === '{status}'"
-        ))
-        .await;
+        tab.reads("#status", status).await;
         fits(&tab, &format!("provider-{button}")).await;
     }
     shop.reload().await;

@@ -1,6 +1,4 @@
-//! The demo, served by this process.
-
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+//! The demo and other applications, served by this process.
 
 use demo::{App, Config};
 use reqwest::Client;
@@ -43,4 +41,12 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.task.abort();
     }
+}
+
+/// Serves an application until the test's runtime ends, and returns its port.
+pub(crate) async fn serve(app: axum::Router) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    tokio::spawn(axum::serve(listener, app).into_future());
+    port
 }

@@ -1,7 +1,6 @@
 //! A shop with customers, administrators and an API for phones, behind an nginx that removes
 //! `/shop` from its paths. Pages are as plain as an application would have them on its first day.
 
-use std::net::TcpListener;
 use std::time::Duration;
 
 use axum::extract::Query;
@@ -17,7 +16,8 @@ use session_tower::{
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Script, Verb};
 use test_servers::Balancer;
-use tokio::task::AbortHandle;
+
+use crate::server::serve;
 
 const CART: Key<u32> = Key::new("cart");
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
@@ -154,19 +154,12 @@ fn app(customers: Sessions, administrators: Sessions) -> Router {
         .layer(customers)
 }
 
-/// The running shop. It ends with this.
+/// The running shop.
 pub(crate) struct Shop {
     pub(crate) clock: ManualClock,
     store: Intercept<MemoryStore, Script>,
     base: String,
-    server: AbortHandle,
     _nginx: Balancer,
-}
-
-impl Drop for Shop {
-    fn drop(&mut self) {
-        self.server.abort();
-    }
 }
 
 impl Shop {
@@ -175,13 +168,8 @@ impl Shop {
         let store = || MemoryStore::builder().clock(clock.clone()).build();
         let customers = Intercept::new(store(), Script::default());
         let app = app(Sessions::new(customers.clone()), Sessions::new(store()));
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let inside = listener.local_addr().unwrap();
-        let serving = tokio::spawn(async { axum::serve(listener, app).await.unwrap() });
-        let front = TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap();
+        let inside = format!("127.0.0.1:{}", serve(app).await);
+        let front = format!("127.0.0.1:{}", test_servers::free_port());
         let nginx = format!(
             "server {{
                 listen {front};
@@ -198,8 +186,7 @@ impl Shop {
             clock,
             store: customers,
             base: format!("http://{front}/shop"),
-            server: serving.abort_handle(),
-            _nginx: Balancer::nginx(&front.to_string(), &nginx),
+            _nginx: Balancer::nginx(&front, &nginx),
         }
     }
 
