@@ -17,27 +17,22 @@ pub(crate) enum Device {
     Phone,
 }
 
-/// A user name, a password, and the device.
-pub(crate) struct Credentials<'a> {
-    pub(crate) user: &'a str,
-    pub(crate) password: &'a str,
-    pub(crate) device: Device,
-}
-
 /// Signs the user in: creates a new session with all entries of the previous one.
 pub(crate) async fn sign_in(
     app: &App,
     session: &SessionHandle,
-    credentials: &Credentials<'_>,
+    name: &str,
+    password: &str,
+    device: Device,
 ) -> Result<(), Problem> {
-    let user = verify(credentials.user, credentials.password)?;
+    let user = verify(name, password)?;
     let sign_in = labelled(session.sign_in_as(user).factor("pwd"), session);
     let remembered = |sign_in: SignIn<_>| {
         sign_in
             .remember(Config::REMEMBERED)
             .timeouts(app.config().remembered())
     };
-    let sign_in = match credentials.device {
+    let sign_in = match device {
         Device::Browser { remember: false } => sign_in,
         Device::Browser { remember: true } => remembered(sign_in),
         Device::Phone => remembered(sign_in).label("kind", "phone"),

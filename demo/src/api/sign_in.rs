@@ -10,7 +10,7 @@ use session_tower::{Session, SignedIn};
 use super::session::SessionView;
 use crate::app::App;
 use crate::body::Json;
-use crate::credentials::{self, Credentials, Device};
+use crate::credentials::{self, Device};
 use crate::problem::Problem;
 
 #[derive(Deserialize)]
@@ -27,14 +27,10 @@ pub(crate) async fn sign_in(
     session: Session,
     Json(body): Json<SignInBody>,
 ) -> Result<axum::Json<SessionView>, Problem> {
-    let credentials = Credentials {
-        user: &body.user,
-        password: &body.password,
-        device: Device::Browser {
-            remember: body.remember,
-        },
+    let device = Device::Browser {
+        remember: body.remember,
     };
-    credentials::sign_in(&app, &session, &credentials).await?;
+    credentials::sign_in(&app, &session, &body.user, &body.password, device).await?;
     Ok(axum::Json(SessionView::of(&app, &session).await?))
 }
 

@@ -15,7 +15,7 @@ use session_tower::{Session, SessionRejection, SignedIn};
 
 use crate::app::App;
 use crate::body;
-use crate::credentials::{self, Credentials, Device};
+use crate::credentials::{self, Device};
 use crate::problem::{Kind, Problem};
 
 /// Returns the endpoints that issue and accept tokens. They need no same-origin check and accept
@@ -51,14 +51,9 @@ async fn issue(
     }
     let body: SignInBody = serde_json::from_slice(&body)
         .map_err(|error| Problem::new(Kind::BadJson, error.to_string()))?;
-    let credentials = Credentials {
-        user: &body.user,
-        password: &body.password,
-        device: Device::Phone,
-    };
     // The phone gets a session of its own, so the response sets no cookie.
     let phone = tokens.new_session();
-    credentials::sign_in(&app, &phone, &credentials).await?;
+    credentials::sign_in(&app, &phone, &body.user, &body.password, Device::Phone).await?;
     Ok(Grant(tokens.issue(&phone).await.map_err(problem)?))
 }
 

@@ -10,7 +10,7 @@ use session_tower::Session;
 
 use super::authenticated::Authenticated;
 use super::check_out::place_order;
-use super::layout::Page;
+use super::layout::render;
 use super::notice::{Next, Notice};
 use super::redirect::{to, to_sign_in};
 use super::visitor::Visitor;
@@ -102,10 +102,5 @@ pub(super) async fn page(
             }
         }
     };
-    let page = Page {
-        title: "Confirm your password",
-        notice: None,
-        body,
-    };
-    Ok(page.render(app, &visitor))
+    Ok(render(app, &visitor, "Confirm your password", None, &body))
 }

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use session_core::{Device, Timestamp};
 
 use super::authenticated::{Authenticated, refusal};
-use super::layout::Page;
+use super::layout::render;
 use super::notice::{self, Next, Notice};
 use super::redirect::to;
 use super::sign_out::sign_out_here;
@@ -23,12 +23,9 @@ pub(crate) async fn list(
 ) -> Result<Markup, Problem> {
     let devices = user.devices().await?;
     let visitor = Visitor::of(&user).await?;
-    let page = Page {
-        title: "My devices",
-        notice: query.ok().and_then(|query| query.notice()),
-        body: body(&devices, app.sessions().now()),
-    };
-    Ok(page.render(&app, &visitor))
+    let body = body(&devices, app.sessions().now());
+    let notice = query.ok().and_then(|query| query.notice());
+    Ok(render(&app, &visitor, "My devices", notice, &body))
 }
 
 fn body(devices: &[Device], now: Timestamp) -> Markup {

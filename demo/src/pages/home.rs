@@ -8,7 +8,7 @@ use serde::Deserialize;
 use session_core::{SessionError, Verdict};
 use session_tower::Session;
 
-use super::layout::Page;
+use super::layout::render;
 use super::visitor::Visitor;
 use super::{notice, support};
 use crate::app::App;
@@ -50,12 +50,8 @@ pub(crate) async fn home(
             (cart_table(&cart))
         }
     };
-    let page = Page {
-        title: "Shop",
-        notice: query.ok().and_then(|query| query.notice()),
-        body,
-    };
-    Ok(page.render(&app, &visitor))
+    let notice = query.ok().and_then(|query| query.notice());
+    Ok(render(&app, &visitor, "Shop", notice, &body))
 }
 
 fn visits_line(visitor: &Visitor, visits: u64, verdict: Verdict) -> Markup {

@@ -8,30 +8,28 @@ use super::visitor::Visitor;
 use super::{panel, support};
 use crate::app::App;
 
-/// A page: its title, the notice about the last action, and its content.
-pub(crate) struct Page<'a> {
-    pub(crate) title: &'a str,
-    pub(crate) notice: Option<Notice>,
-    pub(crate) body: Markup,
-}
-
-impl Page<'_> {
-    pub(crate) fn render(self, app: &App, visitor: &Visitor) -> Markup {
-        let body = html! {
-            (header(Some(visitor)))
-            (support::banner(visitor))
-            div.columns {
-                main #content tabindex="-1" {
-                    @if let Some(notice) = self.notice {
-                        p.notice role="status" { (notice.text()) }
-                    }
-                    (self.body)
+/// Renders a page, with the notice about the last action above its content.
+pub(crate) fn render(
+    app: &App,
+    visitor: &Visitor,
+    title: &str,
+    notice: Option<Notice>,
+    content: &Markup,
+) -> Markup {
+    let body = html! {
+        (header(Some(visitor)))
+        (support::banner(visitor))
+        div.columns {
+            main #content tabindex="-1" {
+                @if let Some(notice) = notice {
+                    p.notice role="status" { (notice.text()) }
                 }
-                (panel::panel(app, visitor))
+                (content)
             }
-        };
-        document(self.title, visitor.csrf_token(), &body)
-    }
+            (panel::panel(app, visitor))
+        }
+    };
+    document(title, visitor.csrf_token(), &body)
 }
 
 /// Renders an error page, without the panel and without using the session.

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use session_core::store::{SessionId, Shard};
 use session_tower::Session;
 
-use super::layout::Page;
+use super::layout::render;
 use super::visitor::Visitor;
 use crate::app::App;
 use crate::body::Form;
@@ -112,12 +112,7 @@ async fn page(
         }
         @if let Some(answer) = answer { (answer) }
     };
-    let page = Page {
-        title: "Identity provider",
-        notice: None,
-        body,
-    };
-    Ok(page.render(app, &visitor))
+    Ok(render(app, &visitor, "Identity provider", None, &body))
 }
 
 fn button(known: &ProviderForm, action: &str, text: &str, class: &str) -> Markup {

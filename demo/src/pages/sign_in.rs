@@ -9,13 +9,13 @@ use serde::Deserialize;
 use session_tower::Session;
 
 use super::confirm;
-use super::layout::Page;
+use super::layout::render;
 use super::notice::{self, Next, Notice};
 use super::redirect::to;
 use super::visitor::Visitor;
 use crate::app::App;
 use crate::body::Form;
-use crate::credentials::{self, Credentials, Device};
+use crate::credentials::{self, Device};
 use crate::problem::{Kind, Problem};
 use crate::users::{USERS, User};
 
@@ -30,12 +30,8 @@ pub(crate) async fn form(
     if is_own_session && query.notice() == Some(Notice::SignInAgain) {
         return confirm::page(&app, &session, query.next, false).await;
     }
-    let page = Page {
-        title: "Sign in",
-        notice: query.notice(),
-        body: body(None, query.next, &visitor),
-    };
-    Ok(page.render(&app, &visitor))
+    let body = body(None, query.next, &visitor);
+    Ok(render(&app, &visitor, "Sign in", query.notice(), &body))
 }
 
 /// Renders the sign-in form, with an error message after a failed attempt.
@@ -118,23 +114,16 @@ pub(crate) async fn sign_in(
     session: Session,
     Form(form): Form<SignInForm>,
 ) -> Result<Response, Problem> {
-    let credentials = Credentials {
-        user: &form.user,
-        password: &form.password,
-        device: Device::Browser {
-            remember: form.remember.is_some(),
-        },
+    let device = Device::Browser {
+        remember: form.remember.is_some(),
     };
-    match credentials::sign_in(&app, &session, &credentials).await {
+    match credentials::sign_in(&app, &session, &form.user, &form.password, device).await {
         Ok(()) => Ok(to(form.next.path(), Notice::SignedIn).into_response()),
         Err(Problem::Own(Kind::WrongCredentials, _)) => {
             let visitor = Visitor::of(&session).await?;
-            let page = Page {
-                title: "Sign in",
-                notice: None,
-                body: body(Some(&form), form.next, &visitor),
-            };
-            Ok((StatusCode::UNAUTHORIZED, page.render(&app, &visitor)).into_response())
+            let body = body(Some(&form), form.next, &visitor);
+            let page = render(&app, &visitor, "Sign in", None, &body);
+            Ok((StatusCode::UNAUTHORIZED, page).into_response())
         }
         Err(problem) => Err(problem),
     }

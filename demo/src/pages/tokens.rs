@@ -4,8 +4,7 @@
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::State;
-use axum::http::{Request, StatusCode, header};
-use axum::response::Response;
+use axum::http::{Request, header};
 use axum::routing::get;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -17,14 +16,14 @@ use session_core::{SessionId, Timestamp};
 use session_tower::{Session, SessionLayer};
 use tower::ServiceExt;
 
-use super::layout::Page;
+use super::layout::render;
 use super::time::ahead;
 use super::visitor::Visitor;
 use super::web_view;
 use crate::api::token;
 use crate::app::App;
 use crate::body::Form;
-use crate::credentials::{self, Credentials, Device};
+use crate::credentials::{self, Device};
 use crate::problem::{Kind, Problem};
 use crate::users::USERS;
 
@@ -59,13 +58,6 @@ enum Action {
     Nothing,
 }
 
-/// The response to the phone's last request.
-struct Exchange {
-    request: &'static str,
-    status: StatusCode,
-    body: String,
-}
-
 pub(crate) async fn show(State(app): State<App>, session: Session) -> Result<Markup, Problem> {
     page(&app, &session, &Phone::default(), None).await
 }
@@ -80,17 +72,17 @@ pub(crate) async fn submit(
             phone = sign_in(&app, &session).await?;
             None
         }
-        Action::Ask => Some(exchange_card(&call_me(&app, &phone.access_token).await?)),
+        Action::Ask => Some(call_me(&app, &phone.access_token).await?),
         Action::Refresh => {
             let token = phone.refresh_token.clone();
-            Some(exchange_card(&refresh(&app, &mut phone, &token).await))
+            Some(refresh(&app, &mut phone, &token).await)
         }
         Action::Reuse => {
             let token = phone.used_token.clone();
-            Some(exchange_card(&refresh(&app, &mut phone, &token).await))
+            Some(refresh(&app, &mut phone, &token).await)
         }
         Action::WebView => Some(web_view::link(&app, &phone.refresh_token).await?),
-        Action::SignOut => Some(exchange_card(&revoke(&app, &mut phone).await)),
+        Action::SignOut => Some(revoke(&app, &mut phone).await),
         Action::Nothing => None,
     };
     page(&app, &session, &phone, answer).await
@@ -99,13 +91,8 @@ pub(crate) async fn submit(
 /// Signs the phone in as Alice, whose password is public.
 async fn sign_in(app: &App, page: &Session) -> Result<Phone, Problem> {
     let [user, ..] = &USERS;
-    let credentials = Credentials {
-        user: &user.name,
-        password: user.password,
-        device: Device::Phone,
-    };
     let session = page.sessions().open(Presented::nothing());
-    credentials::sign_in(app, &session, &credentials).await?;
+    credentials::sign_in(app, &session, &user.name, user.password, Device::Phone).await?;
     let issued = app.tokens().issue(&session).await.map_err(token::problem)?;
     Ok(Phone {
         access_token: issued.access_token,
@@ -115,7 +102,7 @@ async fn sign_in(app: &App, page: &Session) -> Result<Phone, Problem> {
 }
 
 /// Sends `GET /api/me` through the same layer and handler that other API clients use.
-async fn call_me(app: &App, access_token: &str) -> Result<Exchange, Problem> {
+async fn call_me(app: &App, access_token: &str) -> Result<Markup, Problem> {
     let layer = SessionLayer::new(app.sessions().clone()).with_tokens(app.tokens().clone());
     let api = Router::new().route("/api/me", get(token::me)).layer(layer);
     let invalid = |_| Problem::new(Kind::BadRequest, "this is not a valid token");
@@ -123,22 +110,16 @@ async fn call_me(app: &App, access_token: &str) -> Result<Exchange, Problem> {
         .header(header::AUTHORIZATION, format!("Bearer {access_token}"))
         .body(Body::empty())
         .map_err(invalid)?;
-    let reply: Response = match api.oneshot(request).await {
-        Ok(reply) => reply,
-        Err(never) => match never {},
-    };
+    let Ok(reply) = api.oneshot(request).await;
     let status = reply.status();
     let bytes = to_bytes(reply.into_body(), MAX_RESPONSE).await;
     let bytes = bytes
         .map_err(|_| Problem::new(Kind::Internal, "the response is incomplete or too long"))?;
-    Ok(Exchange {
-        request: "GET /api/me",
-        status,
-        body: String::from_utf8_lossy(&bytes).into_owned(),
-    })
+    let body = String::from_utf8_lossy(&bytes);
+    Ok(exchange_card("GET /api/me", status.as_u16(), &body))
 }
 
-async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Exchange {
+async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Markup {
     // Tokens contain only characters that need no escaping in a form.
     let form = format!("grant_type=refresh_token&refresh_token={refresh_token}");
     let answer = app.tokens().answer_refresh(form.as_bytes()).await;
@@ -147,11 +128,7 @@ async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Exchange 
         phone.access_token = granted.access_token;
         phone.refresh_token = granted.refresh_token;
     }
-    Exchange {
-        request: "POST /api/token/refresh",
-        status: StatusCode::from_u16(answer.status).unwrap_or_default(),
-        body: answer.body,
-    }
+    exchange_card("POST /api/token/refresh", answer.status, &answer.body)
 }
 
 #[derive(Deserialize)]
@@ -160,14 +137,10 @@ struct Granted {
     refresh_token: String,
 }
 
-async fn revoke(app: &App, phone: &mut Phone) -> Exchange {
+async fn revoke(app: &App, phone: &mut Phone) -> Markup {
     let form = format!("token={}", phone.refresh_token);
     let answer = app.tokens().answer_revoke(form.as_bytes()).await;
-    Exchange {
-        request: "POST /api/token/revoke",
-        status: StatusCode::from_u16(answer.status).unwrap_or_default(),
-        body: answer.body,
-    }
+    exchange_card("POST /api/token/revoke", answer.status, &answer.body)
 }
 
 async fn page(
@@ -203,12 +176,7 @@ async fn page(
             (refresh_token(&phone.refresh_token))
         }
     };
-    let page = Page {
-        title: "Tokens",
-        notice: None,
-        body,
-    };
-    Ok(page.render(app, &visitor))
+    Ok(render(app, &visitor, "Tokens", None, &body))
 }
 
 fn button(phone: &Phone, action: &str, text: &str, class: &str) -> Markup {
@@ -223,12 +191,13 @@ fn button(phone: &Phone, action: &str, text: &str, class: &str) -> Markup {
     }
 }
 
-fn exchange_card(answer: &Exchange) -> Markup {
+/// Renders the response to the phone's last request.
+fn exchange_card(request: &str, status: u16, body: &str) -> Markup {
     html! {
         section.card aria-labelledby="answer-title" {
-            h2 #answer-title { (answer.request) }
-            p { "Status: " strong #status { (answer.status.as_u16()) } }
-            @if !answer.body.is_empty() { pre { code #answer { (indented(&answer.body)) } } }
+            h2 #answer-title { (request) }
+            p { "Status: " strong #status { (status) } }
+            @if !body.is_empty() { pre { code #answer { (indented(body)) } } }
         }
     }
 }
