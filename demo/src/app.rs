@@ -11,7 +11,6 @@ use session_token::Tokens;
 use session_tower::{CookieOptions, InvalidCookie, SessionCookie, SignedIn, Sticky};
 use store_layers::CachedUsage;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 
 use crate::cluster::Node;
 use crate::config::Config;
@@ -206,16 +205,8 @@ impl App {
         self.0.stopping.subscribe()
     }
 
-    /// Starts the task that watches the drained store.
-    pub(crate) fn spawn_drain_monitor(&self) -> JoinHandle<()> {
-        let app = self.clone();
-        tokio::spawn(async move {
-            app.watch_draining().await;
-        })
-    }
-
     /// Counts the sessions left in the drained store, and logs when the store is empty.
-    async fn watch_draining(&self) {
+    pub(crate) async fn watch_draining(self) {
         let Some(draining) = self.draining() else {
             return;
         };

@@ -161,13 +161,7 @@ impl IntoResponse for Problem {
 
 impl From<SessionError> for Problem {
     fn from(error: SessionError) -> Self {
-        Self::from(&error)
-    }
-}
-
-impl From<&SessionError> for Problem {
-    fn from(error: &SessionError) -> Self {
-        Self::Session(session_http::Problem::from(error))
+        Self::Session(session_http::Problem::from(&error))
     }
 }
 

@@ -33,7 +33,7 @@ impl App {
             shutdown.await;
             self.stop();
         };
-        let drain_monitor = self.spawn_drain_monitor();
+        let drain_monitor = tokio::spawn(self.clone().watch_draining());
         connections::serve(listener, router, shutdown).await;
         drain_monitor.abort();
         if let Some(node) = self.cluster() {

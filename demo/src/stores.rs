@@ -1,6 +1,5 @@
 //! Opening the stores that the flags name.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -78,12 +77,6 @@ impl Opened {
             cache: Some(Arc::new(move || used.usage())),
             ..self
         })
-    }
-}
-
-impl fmt::Debug for Opened {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Opened").field(&self.store).finish()
     }
 }
 
@@ -214,7 +207,7 @@ mod tests {
         assert_eq!(node.name, "north");
 
         let taken = format!("cluster://shop@{}?plaintext", node.store.address());
-        let error = open(&taken, None).await.unwrap_err();
+        let error = open(&taken, None).await.err().unwrap();
         assert!(error.contains("in use"), "{error}");
     }
 }

@@ -21,13 +21,9 @@ const MAX_WAIT: Duration = Duration::from_secs(10);
 type Name = Result<Path<String>, PathRejection>;
 
 fn name(name: Name) -> Result<String, Problem> {
-    match name {
-        Ok(Path(name)) => Ok(name),
-        Err(_) => Err(Problem::new(
-            Kind::BadRequest,
-            "the name is not valid UTF-8",
-        )),
-    }
+    let Path(name) =
+        name.map_err(|_| Problem::new(Kind::BadRequest, "the name is not valid UTF-8"))?;
+    Ok(name)
 }
 
 fn wait(ms: u64) -> Result<Duration, Problem> {

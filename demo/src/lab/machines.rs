@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::body::Bytes;
 use futures_util::future::join_all;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
@@ -111,9 +112,7 @@ impl Machines {
     async fn is_ready(&self, name: &'static str) {
         for strategy in Strategy::ALL {
             if strategy != Strategy::Storage || self.statuses.storage() == Status::Up {
-                while !self.is_healthy(name, strategy).await {
-                    sleep(POLL_INTERVAL).await;
-                }
+                self.until_healthy(name, strategy).await;
             }
         }
         // Until then, a node may have to refuse requests, because it cannot ask the others.
@@ -126,23 +125,20 @@ impl Machines {
 
     /// Returns `true` if the cluster's node at one server has a connection to that at another.
     async fn is_linked(&self, from: &'static str, to: &'static str) -> bool {
-        let address = self.statuses.with(from, |server| server.addresses.cluster);
-        let metrics = match address {
-            Some(address) => self.http.get(address, "/metrics").await,
-            None => None,
-        };
+        let metrics = self.get(from, Strategy::Cluster, "/metrics").await;
         let linked = format!("session_cluster_member_linked{{node=\"{to}\"}} 1\n");
         metrics.is_some_and(|text| String::from_utf8_lossy(&text).contains(&linked))
     }
 
-    async fn is_healthy(&self, name: &'static str, strategy: Strategy) -> bool {
-        let address = self
-            .statuses
-            .with(name, |server| *server.addresses.get(strategy));
-        match address {
-            Some(address) => self.http.get(address, "/healthz").await.is_some(),
-            None => false,
+    async fn until_healthy(&self, name: &'static str, strategy: Strategy) {
+        while self.get(name, strategy, "/healthz").await.is_none() {
+            sleep(POLL_INTERVAL).await;
         }
+    }
+
+    async fn get(&self, name: &'static str, way: Strategy, path: &'static str) -> Option<Bytes> {
+        let addresses = self.statuses.with(name, |server| server.addresses);
+        self.http.get((*addresses.get(way))?, path).await
     }
 
     /// Kills a server, as a power failure does.
@@ -177,15 +173,8 @@ impl Machines {
         }
         self.storage.start()?;
         self.statuses.set_storage(Status::Starting);
-        let reached = async {
-            let up = self.statuses.up(Strategy::Cluster);
-            join_all(up.iter().map(async |&(name, _)| {
-                while !self.is_healthy(name, Strategy::Storage).await {
-                    sleep(POLL_INTERVAL).await;
-                }
-            }))
-            .await
-        };
+        let up = self.statuses.up(Strategy::Cluster).into_iter();
+        let reached = join_all(up.map(|(name, _)| self.until_healthy(name, Strategy::Storage)));
         if timeout(READY_TIMEOUT, reached).await.is_err() {
             self.kill_storage().await;
             return Err("The servers cannot reach the storage.".to_owned());

@@ -1,10 +1,12 @@
 //! Notices at the top of a page about the last action. A notice is passed in the URL as one of a
 //! fixed set of words, so that nothing has to be stored for it.
 
-use serde::Deserialize;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 /// A notice about the last action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Notice {
     SignedIn,
@@ -98,27 +100,11 @@ impl Notice {
             Self::Nothing => "",
         }
     }
+}
 
-    /// Returns the word for the notice in a URL.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::SignedIn => "signed-in",
-            Self::SignedOut => "signed-out",
-            Self::SignedOutHere => "signed-out-here",
-            Self::SignedOutOthers => "signed-out-others",
-            Self::SignedOutEverywhere => "signed-out-everywhere",
-            Self::DeviceSignedOut => "device-signed-out",
-            Self::DeviceGone => "device-gone",
-            Self::Ordered => "ordered",
-            Self::NothingToOrder => "nothing-to-order",
-            Self::SignInFirst => "sign-in-first",
-            Self::SessionEnded => "session-ended",
-            Self::SignInAgain => "sign-in-again",
-            Self::Confirmed => "confirmed",
-            Self::InPersonOnly => "in-person-only",
-            Self::Back => "back",
-            Self::WebView => "web-view",
-            Self::Nothing => "nothing",
-        }
+/// The word for the notice in a URL.
+impl fmt::Display for Notice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
     }
 }

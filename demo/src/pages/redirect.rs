@@ -6,11 +6,10 @@ use super::notice::{Next, Notice};
 
 /// Redirects to a page, which shows a notice about the last action.
 pub(super) fn to(path: &str, notice: Notice) -> Redirect {
-    Redirect::to(&format!("{path}?notice={}", notice.name()))
+    Redirect::to(&format!("{path}?notice={notice}"))
 }
 
 /// Redirects to the sign-in page, and from there to `next`.
 pub(super) fn to_sign_in(notice: Notice, next: Next) -> Redirect {
-    let (notice, next) = (notice.name(), next.name());
-    Redirect::to(&format!("/sign-in?notice={notice}&next={next}"))
+    Redirect::to(&format!("/sign-in?notice={notice}&next={}", next.name()))
 }
