@@ -7,7 +7,7 @@ use crate::front::HAPROXY;
 use crate::load::Load;
 use crate::over_both;
 use crate::people::{PEOPLE, all_are_at_home, living_at, round, sign_in, signed_in};
-use crate::site::{Site, Store, Timeouts, is_healthy};
+use crate::site::{Site, Store, Timeouts};
 use crate::support::eventually;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -40,12 +40,7 @@ async fn a_server_that_is_killed_under_load_takes_nothing_but_its_own_sessions()
         join_all(posts).await;
         let quick = json!({"ms": 0, "name": "late", "value": 1});
         for server in [&site.servers[0], &site.servers[2]] {
-            server
-                .client()
-                .post("/api/slow", &quick)
-                .send()
-                .await
-                .unwrap();
+            server.client().call_with("/api/slow", &quick).await;
             let posts = "http_requests_total{method=\"POST\",route=\"/api/slow\",status=\"204\"}";
             assert_eq!(server.metric(posts).await, 1, "no other was sent again");
         }
@@ -62,7 +57,7 @@ async fn a_server_that_is_killed_under_load_takes_nothing_but_its_own_sessions()
         }
 
         site.servers[1] = site.server(1);
-        is_healthy(&site.servers[1]).await;
+        site.servers[1].client().until_ok("/healthz").await;
         for (front, people) in fronts.iter().zip(&people) {
             front.serves_new_visitors_at("b", true).await;
             all_are_at_home(people).await;

@@ -1,8 +1,6 @@
 //! An application on three servers.
 
-use reqwest::StatusCode;
-
-use crate::support::{Server, eventually, host};
+use crate::support::{Server, host};
 
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -51,7 +49,7 @@ impl Site {
             starting.map(|server| server.join().unwrap()).into()
         });
         for server in &site.servers {
-            is_healthy(server).await;
+            server.client().until_ok("/healthz").await;
         }
         site
     }
@@ -104,12 +102,4 @@ impl Site {
         }
         text
     }
-}
-
-pub(crate) async fn is_healthy(server: &Server) {
-    eventually("it is ready", async || {
-        let health = server.client().get("/healthz").send().await.unwrap();
-        health.status() == StatusCode::OK
-    })
-    .await;
 }

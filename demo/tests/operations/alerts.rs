@@ -86,8 +86,7 @@ async fn a_server_with_a_wrong_key_or_none() {
     let redis = RedisServer::start(&[]);
     let start = |flags: &[&str]| Server::start(&[&["--store", &redis.url()], flags].concat());
     let first = start(&["--encryption-key", OLD]);
-    let alice = first.client();
-    alice.sign_in("alice").await;
+    let alice = first.signed_in("alice").await;
     assert_alerts(&[(&scrape(&first).await, 2)], &[]);
     let both = ["SessionStoreUnreachable", "SessionStoreErrors"];
     for (server, alerts) in [
@@ -116,7 +115,7 @@ async fn a_reused_token() {
     let server = Server::start(&["--token-window", "0s"]);
     let (started, phone) = (scrape(&server).await, server.client());
     let login = json!({"user": "alice", "password": "wonderland"});
-    let tokens = json_of(phone.post("/api/token", &login).send().await.unwrap()).await;
+    let tokens = json_of(phone.call_with("/api/token", &login).await).await;
     let token = tokens["refresh_token"].as_str().unwrap();
     let body = format!("grant_type=refresh_token&refresh_token={token}");
     for status in [200, 400] {

@@ -39,7 +39,7 @@ async fn join(servers: &[Server]) {
         let of = |node| ["up", "ready"].map(|state| format!("member_{state}{{node=\"{node}\"}}"));
         for metric in others.flat_map(of).chain(["ready".to_owned()]) {
             let metric = format!("session_cluster_{metric}");
-            eventually(&metric, async || server.metric(&metric).await == 1).await;
+            server.until_metric(&metric, 1).await;
         }
     }
 }

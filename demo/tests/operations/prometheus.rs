@@ -16,8 +16,7 @@ pub(crate) const RULES: &str = concat!(
 pub(crate) type Scrape = BTreeMap<String, f64>;
 
 pub(crate) async fn scrape(server: &Server) -> Scrape {
-    let response = server.client().get("/metrics").send().await.unwrap();
-    let text = response.text().await.unwrap();
+    let text = server.client().text("/metrics").await;
     let samples = text.lines().filter(|line| line.starts_with("session_"));
     let samples = samples.map(|line| line.rsplit_once(' ').unwrap());
     let mut scrape: Scrape = samples

@@ -81,7 +81,7 @@ impl Site {
                 server.terminate();
                 eventually("it stops", async || !server.is_running()).await;
                 *server = start_server(&self.folder, &self.common, step).await;
-                let health = server.client().get("/healthz").send().await.unwrap();
+                let health = server.client().fetch("/healthz").await;
                 assert_eq!(health.status(), 200, "{step}: {}", server.log());
                 drop(server);
                 let requests = || self.requests.load(Ordering::Relaxed);

@@ -22,7 +22,7 @@ async fn a_redis_failure_is_logged_once_with_its_cause() {
         async || shop.page().await,
     )
     .await;
-    let (status, reason) = shop.health().await;
+    let (status, reason) = shop.server.health().await;
     assert_eq!(status, StatusCode::SERVICE_UNAVAILABLE);
     assert!(reason.contains("redis store: out of reach"), "{reason}");
     assert_eq!(shop.server.metric("session_store_reachable").await, 0);
@@ -43,7 +43,7 @@ async fn a_redis_failure_is_logged_once_with_its_cause() {
     .await;
     // Signed-in users notice nothing.
     assert_eq!(shop.alice.subject().await.as_deref(), Some("alice"));
-    let (status, reason) = shop.health().await;
+    let (status, reason) = shop.server.health().await;
     assert_eq!(status, StatusCode::OK);
     assert!(reason.contains("full"), "{reason}");
     assert_eq!(shop.server.metric("session_store_fullness").await, 1);

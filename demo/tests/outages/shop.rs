@@ -3,7 +3,6 @@
 use std::cell::Cell;
 
 use futures_util::future::join_all;
-use reqwest::StatusCode;
 
 use crate::support::{Client, Server, eventually};
 
@@ -19,8 +18,7 @@ pub(crate) struct Shop {
 impl Shop {
     pub(crate) async fn on(url: &str) -> Self {
         let server = Server::start(&["--insecure-cookies", "--store", url]);
-        let alice = server.client();
-        alice.sign_in("alice").await;
+        let alice = server.signed_in("alice").await;
         Self {
             server,
             alice,
@@ -53,12 +51,7 @@ impl Shop {
     pub(crate) async fn works_again(&self) {
         eventually("the outage is over", async || {
             let _ = self.server.client().try_sign_in("bob", false).await;
-            self.server
-                .client()
-                .put("n", &1.into())
-                .send()
-                .await
-                .unwrap();
+            self.server.client().try_write("n", &1.into()).await;
             let log = self.server.log();
             log.rfind("the session store works again") > log.rfind("ERROR")
         })
@@ -76,13 +69,8 @@ impl Shop {
     }
 
     pub(crate) async fn page(&self) {
-        let response = self.alice.get("/api/session").send().await.unwrap();
+        let response = self.alice.fetch("/api/session").await;
         assert!(response.status().is_server_error());
-    }
-
-    pub(crate) async fn health(&self) -> (StatusCode, String) {
-        let response = self.alice.get("/healthz").send().await.unwrap();
-        (response.status(), response.text().await.unwrap())
     }
 
     pub(crate) async fn errors(&self, call: &str, kind: &str) -> u64 {

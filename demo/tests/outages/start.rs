@@ -13,23 +13,16 @@ async fn starts_before_its_store(redis: &mut RedisServer, flags: &[&str]) -> (Se
     let waiting = ["--insecure-cookies", "--wait-for-store", "--store", &url];
     let server = Server::start(&[&waiting, flags].concat());
     let client = server.client();
-    let response = async |path: &str| client.get(path).send().await.unwrap().status();
-    assert_eq!(response("/livez").await, StatusCode::OK);
-    assert_eq!(response("/metrics").await, StatusCode::OK);
+    assert_eq!(client.status("/livez").await, StatusCode::OK);
+    assert_eq!(client.status("/metrics").await, StatusCode::OK);
     eventually("it says why it is not ready", async || {
-        let told = client.get("/healthz").send().await.unwrap();
-        assert_eq!(told.status(), StatusCode::SERVICE_UNAVAILABLE);
-        told.text()
-            .await
-            .unwrap()
-            .contains("redis store: out of reach")
+        let (status, told) = server.health().await;
+        assert_eq!(status, StatusCode::SERVICE_UNAVAILABLE);
+        told.contains("redis store: out of reach")
     })
     .await;
     redis.restart();
-    eventually("it is ready", async || {
-        response("/healthz").await == StatusCode::OK
-    })
-    .await;
+    client.until_ok("/healthz").await;
     client.sign_in("alice").await;
     (server, client)
 }

@@ -25,7 +25,7 @@ async fn a_slow_request_writes_its_entry() {
     let server = Server::lab();
     let client = server.client();
     let body = json!({"ms": 5, "name": "late", "value": [1]});
-    let response = client.post("/api/slow", &body).send().await.unwrap();
+    let response = client.call_with("/api/slow", &body).await;
     assert_eq!(response.status(), StatusCode::NO_CONTENT);
     assert_eq!(client.entry("late").await, json!([1]));
 }
@@ -78,7 +78,7 @@ async fn reading_stores_nothing_and_sets_no_cookie() {
     // Reading a session neither renews it nor sets the cookie again.
     client.write("n", &json!(1)).await;
     for _ in 0..3 {
-        let response = client.get("/api/session").send().await.unwrap();
+        let response = client.fetch("/api/session").await;
         assert_eq!(set_cookies(&response), [""; 0]);
     }
 }
@@ -151,29 +151,16 @@ async fn devices_are_listed_and_signed_out_by_handles_that_grant_nothing() {
     let thief = server.client();
     thief.plant(&format!("id={handle}"));
     assert_eq!(thief.id().await, None);
-    let bob = server.client();
-    bob.sign_in("bob").await;
-    let stolen = bob
-        .delete(&format!("/api/devices/{handle}"))
-        .send()
-        .await
-        .unwrap();
+    let bob = server.signed_in("bob").await;
+    let stolen = bob.sign_out_device(handle).await;
     assert_eq!(problem(stolen, 404).await, "not-found");
     assert_eq!(laptop.subject().await.as_deref(), Some("alice"));
-    let out = phone
-        .delete(&format!("/api/devices/{handle}"))
-        .send()
-        .await
-        .unwrap();
+    let out = phone.sign_out_device(handle).await;
     assert_eq!(out.status(), StatusCode::NO_CONTENT);
     assert_eq!(laptop.id().await, None);
-    let again = phone
-        .delete(&format!("/api/devices/{handle}"))
-        .send()
-        .await
-        .unwrap();
+    let again = phone.sign_out_device(handle).await;
     assert_eq!(problem(again, 404).await, "not-found");
-    let nobody = server.client().get("/api/devices").send().await.unwrap();
+    let nobody = server.client().fetch("/api/devices").await;
     assert_eq!(problem(nobody, 401).await, "not-signed-in");
 }
 
@@ -185,14 +172,10 @@ async fn a_sign_in_does_the_same_for_a_user_that_does_not_exist() {
     let client = server.client();
     for ms in [0, 60_000] {
         let fault = json!({"kind": "unavailable", "ms": ms});
-        client
-            .post("/api/lab/store-fault", &fault)
-            .send()
-            .await
-            .unwrap();
+        client.call_with("/api/lab/store-fault", &fault).await;
         for user in ["alice", "nobody"] {
             let body = json!({"user": user, "password": "wrong"});
-            let response = client.post("/api/sign-in", &body).send().await.unwrap();
+            let response = client.call_with("/api/sign-in", &body).await;
             assert_eq!(problem(response, 401).await, "wrong-credentials", "{user}");
         }
     }

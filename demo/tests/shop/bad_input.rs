@@ -5,15 +5,15 @@ use std::io::{Read, Write};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use crate::support::{Client, Server, problem, set_cookies};
+use crate::support::{Client, HTML, Server, problem, set_cookies};
 
-/// Returns a client whose session has some content, and the session as the server shows it.
-async fn a_session(server: &Server) -> (Client, Value) {
-    let client = server.client();
-    client.sign_in("alice").await;
+/// Returns a server, a client whose session has some content, and that session as it is shown.
+async fn a_session() -> (Server, Client, Value) {
+    let server = Server::lab();
+    let client = server.signed_in("alice").await;
     client.write("kept", &json!([1, {"two": "drei"}])).await;
     let session = client.session().await;
-    (client, session)
+    (server, client, session)
 }
 
 async fn is_unchanged(mut server: Server, client: &Client, before: &Value) {
@@ -34,8 +34,7 @@ fn put(client: &Client, name: &str, body: impl Into<reqwest::Body>) -> reqwest::
 
 #[tokio::test]
 async fn invalid_json_is_refused() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     let deep = "[".repeat(50_000);
     let bad: Vec<&[u8]> = vec![
         b"",
@@ -90,8 +89,7 @@ async fn invalid_json_is_refused() {
 
 #[tokio::test]
 async fn json_of_another_shape_is_refused() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     let bad = [
         ("/api/sign-in", json!({"user": "alice"})),
         ("/api/sign-in", json!({"user": 1, "password": 2})),
@@ -116,7 +114,7 @@ async fn json_of_another_shape_is_refused() {
         ("/api/lab/lose-response", json!({"after": "lunch"})),
     ];
     for (path, body) in bad {
-        let response = client.post(path, &body).send().await.unwrap();
+        let response = client.call_with(path, &body).await;
         assert_eq!(problem(response, 400).await, "bad-json", "{path} {body}");
     }
     let out_of_bounds = [
@@ -135,7 +133,7 @@ async fn json_of_another_shape_is_refused() {
         ),
     ];
     for (path, body) in out_of_bounds {
-        let response = client.post(path, &body).send().await.unwrap();
+        let response = client.call_with(path, &body).await;
         assert_eq!(
             problem(response, 400).await,
             "out-of-bounds",
@@ -155,7 +153,7 @@ async fn numbers_that_would_overflow_stay_at_the_end_of_their_range() {
     client.write("n", &json!(i64::MAX)).await;
     let path = "/api/session/entries/n/increment";
     for by in [1, i64::MAX] {
-        let response = client.post(path, &json!({"by": by})).send().await.unwrap();
+        let response = client.call_with(path, &json!({"by": by})).await;
         assert_eq!(response.status(), StatusCode::OK);
     }
     assert_eq!(client.entry("n").await, i64::MAX);
@@ -163,8 +161,7 @@ async fn numbers_that_would_overflow_stay_at_the_end_of_their_range() {
 
 #[tokio::test]
 async fn a_body_without_the_json_content_type_is_refused() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     for kind in [
         "text/plain",
         "application/x-www-form-urlencoded",
@@ -196,21 +193,18 @@ async fn a_body_without_the_json_content_type_is_refused() {
 /// SECURITY 43.
 #[tokio::test]
 async fn a_value_of_one_mebibyte_is_kept_and_a_longer_one_is_refused() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     let text = |len: usize| format!("\"{}\"", "x".repeat(len - 2));
     for len in [(1 << 20) + 1, (1 << 20) + (4 << 10), 2 << 20, 6 << 20] {
         let response = put(&client, "big", text(len)).send().await.unwrap();
         assert_eq!(problem(response, 413).await, "too-large", "{len}");
     }
     let response = client
-        .post(
+        .call_with(
             "/api/sign-in",
             &json!({"user": "alice", "password": text(1 << 20)}),
         )
-        .send()
-        .await
-        .unwrap();
+        .await;
     assert_eq!(problem(response, 413).await, "too-large");
     let response = put(&client, "big", text(1 << 20)).send().await.unwrap();
     assert_eq!(response.status(), StatusCode::NO_CONTENT);
@@ -235,8 +229,7 @@ async fn a_value_of_one_mebibyte_is_kept_and_a_longer_one_is_refused() {
 /// SECURITY 43.
 #[tokio::test]
 async fn of_many_entries_written_at_once_those_beyond_the_bound_are_refused() {
-    let server = Server::lab();
-    let (client, _) = a_session(&server).await;
+    let (_server, client, _) = a_session().await;
     let mut tasks = Vec::new();
     for worker in 0..20 {
         let client = client.clone();
@@ -271,8 +264,7 @@ async fn of_many_entries_written_at_once_those_beyond_the_bound_are_refused() {
 
 #[tokio::test]
 async fn names_of_every_byte_are_kept_or_refused() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     for byte in 0..=255_u8 {
         let response = put(&client, &format!("a%{byte:02X}b"), "1")
             .send()
@@ -326,8 +318,7 @@ async fn names_of_every_byte_are_kept_or_refused() {
 
 #[tokio::test]
 async fn unknown_paths_and_methods_are_reported() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     for path in [
         "/api",
         "/api/",
@@ -335,7 +326,7 @@ async fn unknown_paths_and_methods_are_reported() {
         "/api/lab/nothing",
         "/api/session/entries",
     ] {
-        let response = client.get(path).send().await.unwrap();
+        let response = client.fetch(path).await;
         assert_eq!(problem(response, 404).await, "not-found", "{path}");
     }
     for (method, path) in [
@@ -352,38 +343,25 @@ async fn unknown_paths_and_methods_are_reported() {
         );
     }
     for id in ["x", "%FF", "00000000000000000000000000000000", "", "a/b"] {
-        let response = client
-            .delete(&format!("/api/devices/{id}"))
-            .send()
-            .await
-            .unwrap();
+        let response = client.sign_out_device(id).await;
         assert_eq!(problem(response, 404).await, "not-found", "{id}");
     }
-    let response = client.get("/nothing").send().await.unwrap();
+    let response = client.fetch("/nothing").await;
     assert_eq!(response.status(), StatusCode::NOT_FOUND);
-    assert_eq!(
-        response.headers()["content-type"],
-        "text/html; charset=utf-8"
-    );
+    assert_eq!(response.headers()["content-type"], HTML);
     is_unchanged(server, &client, &before).await;
 }
 
 #[tokio::test]
 async fn without_the_lab_its_endpoints_are_not_there() {
     let server = Server::start(&["--insecure-cookies"]);
-    let response = server
-        .client()
-        .post("/api/lab/panic", &json!({}))
-        .send()
-        .await
-        .unwrap();
+    let response = server.client().call("/api/lab/panic").await;
     assert_eq!(problem(response, 404).await, "not-found");
 }
 
 #[tokio::test]
 async fn invalid_forms_are_refused_with_a_page() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     for (path, body) in [
         ("/cart", ""),
         ("/cart", "action=add"),
@@ -393,19 +371,16 @@ async fn invalid_forms_are_refused_with_a_page() {
         ("/sign-in", ""),
         ("/sign-in", "user=alice"),
     ] {
-        let response = client.form(path, body).send().await.unwrap();
+        let response = client.submit(path, body).await;
         assert_eq!(response.status(), StatusCode::BAD_REQUEST, "{path} {body}");
-        assert_eq!(
-            response.headers()["content-type"],
-            "text/html; charset=utf-8"
-        );
+        assert_eq!(response.headers()["content-type"], HTML);
         // People are not told about fields and parsers.
         let text = response.text().await.unwrap();
         assert!(!text.contains("eserialize"), "{text}");
     }
     for len in [100_000, 3_000_000] {
         let huge = format!("action=add&tea={}", "x".repeat(len));
-        let response = client.form("/cart", &huge).send().await.unwrap();
+        let response = client.submit("/cart", &huge).await;
         assert_eq!(response.status(), StatusCode::PAYLOAD_TOO_LARGE);
     }
     is_unchanged(server, &client, &before).await;
@@ -413,8 +388,7 @@ async fn invalid_forms_are_refused_with_a_page() {
 
 #[tokio::test]
 async fn what_is_not_http_does_no_harm() {
-    let server = Server::lab();
-    let (client, before) = a_session(&server).await;
+    let (server, client, before) = a_session().await;
     for request in [
         b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03".as_slice(),
         b"GET / HTTP/1.1\r\nHost: a\r\nCookie: id=\0\r\n\r\n",

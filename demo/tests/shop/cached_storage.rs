@@ -57,17 +57,14 @@ async fn sign_out(kind: Kind, feed: Feed) -> Option<Duration> {
     };
     let (one, two) = (start("one", &url), start("two", &proxied));
 
-    let client = one.client();
-    client.sign_in("alice").await;
+    let client = one.signed_in("alice").await;
     let id = client.id().await.unwrap();
     let (here, there) = (client.copy(), client.at(&two).copy());
     // A session that is not used until everything works again.
-    let quiet = one.client();
-    quiet.sign_in("bob").await;
+    let quiet = one.signed_in("bob").await;
     let quiet_there = quiet.at(&two).copy();
     // A session that is written to, based on a copy that the second server may still have.
-    let written = one.client();
-    written.sign_in("bob").await;
+    let written = one.signed_in("bob").await;
     let written_id = written.id().await.unwrap();
     let (written_here, written_there) = (written.copy(), written.at(&two).copy());
     for client in [&quiet_there, &written_there, &there] {
@@ -81,8 +78,7 @@ async fn sign_out(kind: Kind, feed: Feed) -> Option<Duration> {
 
     proxy.set(feed.traffic());
     for client in [&quiet, &written, &client] {
-        let out = client.post("/api/sign-out", &json!({})).send().await;
-        assert_eq!(out.unwrap().status(), StatusCode::NO_CONTENT);
+        client.sign_out().await;
     }
     let ended = Instant::now();
     if feed == Feed::Stopped {
@@ -118,25 +114,18 @@ async fn sign_out(kind: Kind, feed: Feed) -> Option<Duration> {
         (&here, &id),
         (&there, &id),
     ] {
-        eventually("it answers", async || {
-            client.get("/api/session").send().await.unwrap().status() == StatusCode::OK
-        })
-        .await;
+        client.until_ok("/api/session").await;
         assert_eq!(client.subject().await, None);
-        let _ = client.put("n", &json!(1)).send().await.unwrap();
+        let _ = client.try_write("n", &json!(1)).await;
         assert_ne!(client.id().await.as_ref(), Some(id));
         assert_eq!(client.subject().await, None);
     }
     for (user, id) in [("alice", &id), ("bob", &written_id)] {
-        let again = one.client();
-        again.sign_in(user).await;
+        let again = one.signed_in(user).await;
         let devices = again.devices().await;
         assert!(devices.iter().all(|it| it["id"] != **id), "{user}");
     }
-    eventually("the second server answers from memory again", async || {
-        two.metric("session_cache_holds_lease").await == 1
-    })
-    .await;
+    two.until_metric("session_cache_holds_lease", 1).await;
     assert_eq!(quiet_there.subject().await, None, "{feed:?}: it was missed");
     served
 }
@@ -156,7 +145,7 @@ async fn served_until(client: &Client, ended: Instant, time: Duration) -> Option
 }
 
 async fn is_served(client: &Client) -> bool {
-    let response = client.get("/api/session").send().await.unwrap();
+    let response = client.fetch("/api/session").await;
     if response.status() == StatusCode::SERVICE_UNAVAILABLE {
         return false;
     }

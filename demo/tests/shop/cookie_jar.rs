@@ -1,7 +1,5 @@
 //! Session cookies in the cookie jar of another program: curl.
 
-use std::path::{Path, PathBuf};
-
 use tokio::process::Command;
 
 use crate::support::Server;
@@ -9,22 +7,19 @@ use crate::support::Server;
 /// curl with a cookie jar in a file of its own.
 struct Curl {
     base: String,
-    folder: PathBuf,
+    folder: tempfile::TempDir,
 }
 
 impl Curl {
-    fn new(server: &Server, name: &str) -> Self {
-        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-        let _ = std::fs::remove_dir_all(&folder);
-        std::fs::create_dir_all(&folder).expect("a folder for the jar");
+    fn new(server: &Server) -> Self {
         Self {
             base: server.base.clone(),
-            folder,
+            folder: tempfile::tempdir().unwrap(),
         }
     }
 
     async fn run(&self, args: &[&str], path: &str) -> String {
-        let jar = self.folder.join("jar.txt");
+        let jar = self.folder.path().join("jar.txt");
         let output = Command::new("curl")
             .args([
                 "--silent",
@@ -54,7 +49,7 @@ impl Curl {
 
     /// Returns the lines of the jar that are cookies.
     fn kept(&self) -> Vec<String> {
-        let text = std::fs::read_to_string(self.folder.join("jar.txt")).unwrap_or_default();
+        let text = std::fs::read_to_string(self.folder.path().join("jar.txt")).unwrap_or_default();
         text.lines()
             .filter(|line| line.contains('\t'))
             .map(str::to_owned)
@@ -62,7 +57,8 @@ impl Curl {
     }
 }
 
-async fn keeps_returns_and_deletes(server: &Server, curl: &Curl, name: &str, secure: &str) {
+async fn keeps_returns_and_deletes(server: &Server, name: &str, secure: &str) {
+    let curl = Curl::new(server);
     assert!(curl.run(&[], "/api/session").await.contains("\"id\":null"));
     assert_eq!(curl.kept(), [""; 0]);
 
@@ -95,26 +91,21 @@ async fn keeps_returns_and_deletes(server: &Server, curl: &Curl, name: &str, sec
 #[tokio::test]
 async fn curl_keeps_returns_and_deletes_the_plain_cookie() {
     let server = Server::start(&["--insecure-cookies"]);
-    let curl = Curl::new(&server, "curl-plain");
-    keeps_returns_and_deletes(&server, &curl, "id", "FALSE").await;
+    keeps_returns_and_deletes(&server, "id", "FALSE").await;
 }
 
 /// On a loopback address, curl accepts a Secure cookie over plain http, as browsers do.
 #[tokio::test]
 async fn curl_keeps_returns_and_deletes_the_host_cookie() {
     let server = Server::start(&[]);
-    let curl = Curl::new(&server, "curl-host");
-    keeps_returns_and_deletes(&server, &curl, "__Host-id", "TRUE").await;
+    keeps_returns_and_deletes(&server, "__Host-id", "TRUE").await;
 }
 
 #[tokio::test]
 async fn with_bound_cookies_the_devices_page_shows_which_devices_are_bound() {
     let server = Server::start(&["--bound-cookies"]);
     let (browser, key) = (server.client(), test_servers::DeviceKey::default());
-    let is_shown = async || {
-        let page = browser.get("/devices").send().await.unwrap();
-        page.text().await.unwrap().contains("bound to its key")
-    };
+    let is_shown = async || browser.text("/devices").await.contains("bound to its key");
     let signed_in = browser.try_sign_in("alice", false).await;
     let offer = signed_in.headers()["secure-session-registration"].to_str();
     assert!(!is_shown().await);

@@ -25,32 +25,21 @@ async fn a_running_server_moves_from_memory_to_redis_at_one_switch() {
         "--drain-to",
         &redis.url(),
     ]);
-    let before = server.client();
-    before.sign_in("alice").await;
+    let before = server.signed_in("alice").await;
     before.write("cart", &json!(["a book"])).await;
-    eventually("the session is counted", async || {
-        server.metric(LEFT).await == 1
-    })
-    .await;
+    server.until_metric(LEFT, 1).await;
 
     let switched = before.post("/api/lab/switch", &json!({})).send().await;
     assert_eq!(switched.unwrap().status(), StatusCode::NO_CONTENT);
-    let after = server.client();
-    after.sign_in("alice").await;
+    let after = server.signed_in("alice").await;
     assert_eq!(before.entry("cart").await, json!(["a book"]));
     assert_eq!(before.devices().await.len(), 2);
     assert_eq!(server.metric(LEFT).await, 1);
 
     let out = before.post("/api/sign-out", &json!({})).send().await;
     assert!(out.unwrap().status().is_success());
-    eventually("the old store is empty", async || {
-        server.metric(LEFT).await == 0
-    })
-    .await;
-    eventually("that is said", async || {
-        server.log().contains("can be removed")
-    })
-    .await;
+    server.until_metric(LEFT, 0).await;
+    server.until_logged("can be removed").await;
     assert_eq!(after.subject().await.as_deref(), Some("alice"));
 
     // Redis now holds all remaining sessions.
@@ -187,11 +176,9 @@ impl Load {
     async fn ends(self, left: u64) {
         let operator = self.client();
         let is_left = async |count: u64| {
-            let metrics = operator.get("/metrics").send().await.unwrap();
-            metrics
-                .text()
+            operator
+                .text("/metrics")
                 .await
-                .unwrap()
                 .contains(&format!("\n{LEFT} {count}\n"))
         };
         eventually("what is left is counted", async || is_left(left).await).await;

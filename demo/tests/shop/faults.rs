@@ -15,22 +15,18 @@ async fn inject(client: &Client, kind: &str, ms: u64) {
 #[tokio::test]
 async fn while_the_store_is_unavailable_only_routes_without_a_session_work() {
     let server = Server::lab();
-    let client = server.client();
-    client.sign_in("alice").await;
+    let client = server.signed_in("alice").await;
     client.write("n", &json!(7)).await;
     let cookie = client.cookie();
     inject(&client, "unavailable", 60_000).await;
 
     // Routes that use no session still work.
-    let style = client.get("/assets/style.css").send().await.unwrap();
+    let style = client.fetch("/assets/style.css").await;
     assert_eq!(style.status(), StatusCode::OK);
-    assert_eq!(
-        client.get("/api/nowhere").send().await.unwrap().status(),
-        StatusCode::NOT_FOUND
-    );
+    assert_eq!(client.status("/api/nowhere").await, StatusCode::NOT_FOUND);
     for refused in [
-        client.get("/api/session").send().await.unwrap(),
-        client.put("n", &json!(8)).send().await.unwrap(),
+        client.fetch("/api/session").await,
+        client.try_write("n", &json!(8)).await,
         client.try_sign_in("alice", false).await,
     ] {
         assert_eq!(set_cookies(&refused), [""; 0]);
@@ -41,9 +37,9 @@ async fn while_the_store_is_unavailable_only_routes_without_a_session_work() {
     let out = leaves.post("/api/sign-out", &json!({})).send().await;
     assert_eq!(problem(out.unwrap(), 503).await, "unavailable");
     assert_eq!(leaves.cookie(), None);
-    let page = client.get("/devices").send().await.unwrap();
+    let page = client.fetch("/devices").await;
     assert_eq!(page.status(), StatusCode::SERVICE_UNAVAILABLE);
-    let health = client.get("/healthz").send().await.unwrap();
+    let health = client.fetch("/healthz").await;
     assert_eq!(problem(health, 503).await, "not-ready");
 
     inject(&client, "unavailable", 0).await;
@@ -57,8 +53,7 @@ async fn while_the_store_is_unavailable_only_routes_without_a_session_work() {
 async fn a_failing_store_is_neither_success_nor_a_new_session() {
     // Starting a server blocks the thread, so all are started before any connection is open.
     let fails = async |server: Server, kind, expected| {
-        let client = server.client();
-        client.sign_in("alice").await;
+        let client = server.signed_in("alice").await;
         client.write("n", &json!(1)).await;
         let late = InFlight::start(&server, &client).await;
         inject(&client, kind, 60_000).await;
@@ -85,8 +80,7 @@ async fn a_failing_store_is_neither_success_nor_a_new_session() {
 #[tokio::test]
 async fn a_handler_fails_after_a_renewal_or_panics() {
     let server = Server::lab();
-    let client = server.client();
-    client.sign_in("alice").await;
+    let client = server.signed_in("alice").await;
     client.write("kept", &json!(1)).await;
     let id = client.id().await;
     // The old cookie is refused from now on, so the error response carries the new one.
@@ -110,7 +104,7 @@ async fn a_sign_in_is_slow_or_wipes_the_session_first() {
     ] {
         let client = server.client();
         client.write("n", &json!(1)).await;
-        let session = json_of(client.post(path, &body).send().await.unwrap()).await;
+        let session = json_of(client.call_with(path, &body).await).await;
         assert_eq!(session["entries"], entries, "{path}");
         assert_eq!(client.subject().await.as_deref(), Some("alice"), "{path}");
     }
@@ -125,8 +119,7 @@ async fn a_response_is_lost_after_its_action_was_carried_out() {
         ("sign-out", "signed_out", 1),
     ] {
         let server = Server::lab();
-        let client = server.client();
-        client.sign_in("alice").await;
+        let client = server.signed_in("alice").await;
         let cookie = client.cookie();
         let lost = client.post("/api/lab/lose-response", &json!({"after": after}));
         assert!(!lost.send().await.unwrap_err().is_timeout(), "{after}");

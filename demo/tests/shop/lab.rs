@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -161,7 +161,7 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
     // Anonymous visitors get no cookie, and are sent to one server after the other.
     let mut servers = Vec::new();
     for _ in 0..3 {
-        let response = you.get("/sticky/api/session").send().await.unwrap();
+        let response = you.fetch("/sticky/api/session").await;
         assert!(!response.headers().contains_key("lab-sent"));
         assert!(!response.headers().contains_key("set-cookie"));
         servers.push(
@@ -177,10 +177,10 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
     let credentials = json!({"user": "alice", "password": "wonderland"});
     for way in WAYS {
         let path = format!("/{way}/api/sign-in");
-        let response = you.post(&path, &credentials).send().await.unwrap();
+        let response = you.call_with(&path, &credentials).await;
         assert_eq!(response.status(), StatusCode::OK);
     }
-    let response = you.get("/sticky/api/session").send().await.unwrap();
+    let response = you.fetch("/sticky/api/session").await;
     let server = response.headers()["lab-server"]
         .to_str()
         .unwrap()
@@ -205,11 +205,7 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
         .into_iter()
         .zip([Value::Null, json!("alice"), json!("alice")])
     {
-        let response = you
-            .get(&format!("/{way}/api/session"))
-            .send()
-            .await
-            .unwrap();
+        let response = you.fetch(&format!("/{way}/api/session")).await;
         assert_ne!(response.headers()["lab-server"], server);
         assert_eq!(json_of(response).await["subject"], user, "{way}");
     }
@@ -233,7 +229,7 @@ async fn the_page_shows_who_loses_the_session_and_who_keeps_it() {
     for name in ["a", "b", "c"] {
         lab.does(&format!("servers/{name}/kill")).await;
     }
-    let response = you.get("/cluster/api/session").send().await.unwrap();
+    let response = you.fetch("/cluster/api/session").await;
     assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
     lab.does("start-all").await;
     lab.has_signed_in([30, 30, 31]).await;
@@ -449,14 +445,10 @@ mod timing {
     #[tokio::test]
     #[ignore = "measures time: cargo xtask test --only timing"]
     async fn every_way_loses_what_it_is_known_to_lose() {
-        let mut lab = command(&store_server()).arg("--measure").spawn().unwrap();
-        let mut table = String::new();
-        lab.stdout
-            .as_mut()
-            .unwrap()
-            .read_to_string(&mut table)
-            .unwrap();
-        assert!(lab.wait().unwrap().success());
+        let mut lab = command(&store_server());
+        let output = lab.arg("--measure").output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let table = String::from_utf8(output.stdout).unwrap();
         let rows: Vec<_> = table.lines().skip(2).collect();
         assert_eq!(
             rows,

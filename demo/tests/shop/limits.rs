@@ -13,15 +13,14 @@ async fn one_account_uses_bounded_space_and_its_device_list_reads_no_entries() {
     const SIGN_INS: usize = 30;
     let redis = RedisServer::start(&[]);
     let server = Server::start(&["--insecure-cookies", "--store", &redis.url()]);
-    let user = server.client();
-    user.sign_in("alice").await;
+    let user = server.signed_in("alice").await;
     let big = "x".repeat((1 << 20) - 100);
     for name in ["a", "b"] {
         user.write(name, &json!(big)).await;
     }
     for _ in 0..SIGN_INS {
         let body = "user=alice&password=wonderland";
-        let response = user.copy().form("/sign-in", body).send().await.unwrap();
+        let response = user.copy().submit("/sign-in", body).await;
         assert_eq!(response.status(), StatusCode::SEE_OTHER);
     }
 
@@ -32,11 +31,9 @@ async fn one_account_uses_bounded_space_and_its_device_list_reads_no_entries() {
             .find_map(|line| line.strip_prefix("total_net_output_bytes:"));
         bytes.unwrap().trim().parse::<usize>().unwrap()
     };
-    let list = server.client();
-    list.sign_in("alice").await;
+    let list = server.signed_in("alice").await;
     let before = sent();
-    let devices = list.get("/api/devices").send().await.unwrap();
-    let devices = devices.text().await.unwrap();
+    let devices = list.text("/api/devices").await;
     assert!(devices.len() < 10_000, "{}", devices.len());
     assert!(sent() - before < big.len(), "{}", sent() - before);
     assert!(list.devices().await.len() <= 10);
@@ -47,7 +44,7 @@ async fn anonymous_visitors_who_fill_the_store_block_no_sign_in() {
     let server = Server::start(&["--insecure-cookies", "--store", "memory:?max=50"]);
     let mut refused = None;
     for _ in 0..60 {
-        let response = server.client().put("n", &json!(1)).send().await.unwrap();
+        let response = server.client().try_write("n", &json!(1)).await;
         if response.status() != StatusCode::NO_CONTENT {
             refused = Some(response);
             break;
@@ -84,8 +81,7 @@ async fn anonymous_sessions_have_a_size_limit() {
             .write("n", &json!("x".repeat(48 * KIB)))
             .await;
     }
-    let metrics = server.client().get("/metrics").send().await.unwrap();
-    let metrics = metrics.text().await.unwrap();
+    let metrics = server.client().text("/metrics").await;
     let fullness = metrics
         .lines()
         .find_map(|line| line.strip_prefix("session_store_fullness "));
@@ -102,9 +98,7 @@ async fn a_full_store_evicts_no_session_of_another_user() {
     let mut clients = Vec::new();
     let users = [["alice"; 10].as_slice(), &["bob"; 5]].concat();
     for user in &users {
-        let client = server.client();
-        client.sign_in(user).await;
-        clients.push(client);
+        clients.push(server.signed_in(user).await);
     }
     for _ in 0..20 {
         let one_more = server.client();
@@ -112,7 +106,7 @@ async fn a_full_store_evicts_no_session_of_another_user() {
         assert_eq!(set_cookies(&refused), [""; 0]);
         assert_eq!(problem(refused, 503).await, "full");
         let visitor = server.client();
-        let refused = visitor.put("n", &json!(1)).send().await.unwrap();
+        let refused = visitor.try_write("n", &json!(1)).await;
         assert_eq!(problem(refused, 503).await, "full");
     }
     for (client, user) in clients.iter().zip(&users) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::{Response, StatusCode};
 use serde_json::json;
 
-use crate::support::{Client, Server, eventually};
+use crate::support::{Client, Server};
 
 /// An open panel, with the text it has received so far.
 struct Panel {
@@ -15,7 +15,7 @@ struct Panel {
 
 impl Panel {
     async fn open(client: &Client) -> Self {
-        let response = client.get("/live").send().await.unwrap();
+        let response = client.fetch("/live").await;
         assert_eq!(response.status(), StatusCode::OK);
         assert_eq!(response.headers()["content-type"], "text/event-stream");
         let text = String::new();
@@ -42,8 +42,7 @@ impl Panel {
 async fn a_panel_receives_events_until_the_session_ends() {
     let flags = ["--insecure-cookies", "--lab", "--renew-every", "1s"];
     let server = Server::start(&flags);
-    let client = server.client();
-    client.sign_in("alice").await;
+    let client = server.signed_in("alice").await;
     let mut panel = Panel::open(&client).await;
     client.write("tea", &json!("<i>sencha</i>")).await;
     panel
@@ -60,8 +59,7 @@ async fn a_panel_receives_events_until_the_session_ends() {
     panel.ends().await;
     assert!(!panel.text.contains("event: ended"), "{}", panel.text);
     let mut panel = Panel::open(&client).await;
-    let other = server.client();
-    other.sign_in("alice").await;
+    let other = server.signed_in("alice").await;
     panel.is_told("You signed in on another device").await;
     other.call("/api/sign-out-everywhere").await;
     panel.is_told("event: ended").await;
@@ -99,27 +97,26 @@ async fn a_panel_receives_no_events_of_other_users() {
 #[tokio::test]
 async fn without_a_session_there_is_no_stream() {
     let server = Server::lab();
-    let response = server.client().get("/live").send().await.unwrap();
+    let response = server.client().fetch("/live").await;
     assert_eq!(response.status(), StatusCode::NO_CONTENT);
 }
 
 #[tokio::test]
 async fn a_stream_ends_with_the_cookie_that_opened_it() {
     let server = Server::lab();
-    let victim = server.client();
-    victim.sign_in("alice").await;
+    let victim = server.signed_in("alice").await;
     victim.id().await;
     let thief = victim.copy();
-    let stolen = thief.get("/live").send().await.unwrap();
+    let stolen = thief.fetch("/live").await;
     assert_eq!(stolen.status(), StatusCode::OK);
     victim.call("/api/sign-out-others").await;
     victim.write("private", &json!("for alice alone")).await;
 
     let seen = stolen.text().await.unwrap();
     assert!(!seen.contains("alone"), "{seen}");
-    let again = thief.get("/live").send().await.unwrap();
+    let again = thief.fetch("/live").await;
     assert_eq!(again.status(), StatusCode::NO_CONTENT);
-    let own = victim.get("/live").send().await.unwrap();
+    let own = victim.fetch("/live").await;
     assert_eq!(own.status(), StatusCode::OK);
 }
 
@@ -133,21 +130,18 @@ async fn one_visitor_cannot_take_the_panels_of_all() {
     let mut open = Vec::new();
     let refused = loop {
         assert!(open.len() < 10);
-        let response = greedy.get("/live").send().await.unwrap();
+        let response = greedy.fetch("/live").await;
         if response.status() != StatusCode::OK {
             break response;
         }
         open.push(response);
     };
     assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
-    let panel = other.get("/live").send().await.unwrap();
+    let panel = other.fetch("/live").await;
     assert_eq!(panel.status(), StatusCode::OK);
     // Closing one panel makes room for another.
     open.pop();
-    eventually("there is room again", async || {
-        greedy.get("/live").send().await.unwrap().status() == StatusCode::OK
-    })
-    .await;
+    greedy.until_ok("/live").await;
 }
 
 mod timing {
@@ -157,8 +151,7 @@ mod timing {
     #[ignore = "measures time: cargo xtask test --only timing"]
     async fn listening_keeps_no_session_alive() {
         let server = Server::start(&["--insecure-cookies", "--idle-timeout", "2s"]);
-        let client = server.client();
-        client.sign_in("alice").await;
+        let client = server.signed_in("alice").await;
         let mut panel = Panel::open(&client).await;
         panel.is_told("event: ended").await;
         assert_eq!(client.id().await, None);

@@ -114,8 +114,7 @@ async fn events_are_reported_once() {
 #[tokio::test]
 async fn the_counters_of_alerts_start_at_zero() {
     let server = Server::lab();
-    let metrics = server.client().get("/metrics").send().await.unwrap();
-    let metrics = metrics.text().await.unwrap();
+    let metrics = server.client().text("/metrics").await;
     for line in [
         r#"session_store_errors_total{call="sign_in",kind="unavailable"} 0"#,
         r#"session_events_total{event="unproven"} 0"#,

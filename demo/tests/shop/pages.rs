@@ -3,21 +3,18 @@
 use reqwest::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 
-use crate::support::{Client, Server, eventually, now_ms, set_cookies};
+use crate::support::{Client, HTML, Server, eventually, now_ms, set_cookies};
 
 async fn page(client: &Client, path: &str) -> String {
-    let response = client.get(path).send().await.unwrap();
+    let response = client.fetch(path).await;
     assert_eq!(response.status(), StatusCode::OK, "{path}");
-    assert_eq!(
-        response.headers()["content-type"],
-        "text/html; charset=utf-8"
-    );
+    assert_eq!(response.headers()["content-type"], HTML);
     response.text().await.unwrap()
 }
 
 /// Sends a form and follows the redirect.
 async fn send(client: &Client, path: &str, body: &str) -> String {
-    let response = client.form(path, body).send().await.unwrap();
+    let response = client.submit(path, body).await;
     page(client, &location(&response)).await
 }
 
@@ -56,10 +53,8 @@ async fn a_visitor_shops_signs_in_orders_and_signs_out() {
         assert!(form.contains(&format!("<code>{text}</code>")), "{text}");
     }
     let wrong = client
-        .form("/sign-in", "user=alice&password=mushroom")
-        .send()
-        .await
-        .unwrap();
+        .submit("/sign-in", "user=alice&password=mushroom")
+        .await;
     assert_eq!(wrong.status(), StatusCode::UNAUTHORIZED);
     let wrong = wrong.text().await.unwrap();
     assert!(wrong.contains("role=\"alert\"") && wrong.contains("value=\"alice\""));
@@ -97,20 +92,18 @@ async fn remember_me_is_thirty_days_without_an_idle_timeout() {
 async fn private_pages_require_a_sign_in_and_are_not_cached() {
     let server = Server::lab();
     let client = server.client();
-    for path in ["/devices"] {
-        let response = client.get(path).send().await.unwrap();
-        assert_eq!(
-            location(&response),
-            "/sign-in?notice=sign-in-first&next=devices"
-        );
-    }
+    let response = client.fetch("/devices").await;
+    assert_eq!(
+        location(&response),
+        "/sign-in?notice=sign-in-first&next=devices"
+    );
     for path in [
         "/sign-out-others",
         "/sign-out-everywhere",
         "/devices/x/sign-out",
         "/check-out",
     ] {
-        let response = client.form(path, "").send().await.unwrap();
+        let response = client.submit(path, "").await;
         assert!(
             location(&response).starts_with("/sign-in?notice=sign-in-first"),
             "{path}"
@@ -118,7 +111,7 @@ async fn private_pages_require_a_sign_in_and_are_not_cached() {
     }
     client.sign_in("alice").await;
     for path in ["/", "/devices", "/sign-in"] {
-        let response = client.get(path).send().await.unwrap();
+        let response = client.fetch(path).await;
         assert_eq!(response.headers()["cache-control"], "no-store", "{path}");
     }
 }
@@ -164,9 +157,9 @@ async fn devices_are_signed_out_by_their_buttons() {
 async fn each_device_is_recognised_in_the_list() {
     let server = Server::lab();
     let client = server.client();
-    let sign_in = client.form("/tokens", "do=sign-in").send().await.unwrap();
+    let sign_in = client.submit("/tokens", "do=sign-in").await;
     assert_eq!(sign_in.status(), StatusCode::OK);
-    let sign_in = client.form("/provider", "do=sign-in").send().await.unwrap();
+    let sign_in = client.submit("/provider", "do=sign-in").await;
     assert_eq!(sign_in.status(), StatusCode::OK);
     let devices = page(&client, "/devices").await;
     assert_eq!(devices.matches(">phone</span>").count(), 1, "{devices}");
@@ -181,8 +174,8 @@ async fn a_user_who_was_signed_out_elsewhere_sees_a_notice() {
     phone.sign_in("alice").await;
     send(&phone, "/sign-out-others", "").await;
     for response in [
-        laptop.get("/devices").send().await.unwrap(),
-        laptop.form("/check-out", "").send().await.unwrap(),
+        laptop.fetch("/devices").await,
+        laptop.submit("/check-out", "").await,
     ] {
         let form = page(&laptop, &location(&response)).await;
         assert!(form.contains("was ended on another device"), "{form}");
@@ -226,7 +219,7 @@ async fn user_input_is_escaped() {
         assert!(!page.contains("<script>") && !page.contains("evil"));
     }
     let body = "user=alice&password=wonderland&next=//evil.example";
-    let response = client.form("/sign-in", body).send().await.unwrap();
+    let response = client.submit("/sign-in", body).await;
     assert_eq!(location(&response), "/?notice=signed-in");
 }
 
@@ -254,7 +247,7 @@ async fn responses_have_security_headers() {
         "/assets/live.js",
         "/healthz",
     ] {
-        let response = client.get(path).send().await.unwrap();
+        let response = client.fetch(path).await;
         let headers = response.headers();
         let policy = headers["content-security-policy"].to_str().unwrap();
         assert!(policy.starts_with("default-src 'none'; script-src 'self'"));
@@ -278,29 +271,17 @@ async fn responses_have_security_headers() {
 #[tokio::test]
 async fn a_store_failure_shows_an_error_page() {
     let server = Server::lab();
-    let client = server.client();
-    client.sign_in("alice").await;
+    let client = server.signed_in("alice").await;
     let fault = json!({"kind": "unavailable", "ms": 60_000});
-    client
-        .post("/api/lab/store-fault", &fault)
-        .send()
-        .await
-        .unwrap();
+    client.call_with("/api/lab/store-fault", &fault).await;
     for response in [
-        client.get("/").send().await.unwrap(),
-        client.get("/devices").send().await.unwrap(),
-        client
-            .form("/cart", "action=add&tea=assam")
-            .send()
-            .await
-            .unwrap(),
+        client.fetch("/").await,
+        client.fetch("/devices").await,
+        client.submit("/cart", "action=add&tea=assam").await,
     ] {
         assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
         assert_eq!(set_cookies(&response), [""; 0]);
-        assert_eq!(
-            response.headers()["content-type"],
-            "text/html; charset=utf-8"
-        );
+        assert_eq!(response.headers()["content-type"], HTML);
         let text = response.text().await.unwrap();
         assert!(text.contains("<h1>Sessions are unreachable</h1>"), "{text}");
     }
@@ -313,8 +294,7 @@ async fn a_store_failure_shows_an_error_page() {
 #[tokio::test]
 async fn a_user_whose_session_has_just_ended_sees_the_shop_anonymously() {
     let server = Server::lab();
-    let client = server.client();
-    client.sign_in("alice").await;
+    let client = server.signed_in("alice").await;
     let late = client.copy();
     send(&client, "/sign-out", "").await;
     let shop = page(&late, "/").await;
@@ -335,7 +315,7 @@ async fn checking_out_asks_for_a_recent_sign_in() {
         let server = Server::start(&["--insecure-cookies", "--fresh-sign-in", recent]);
         let client = server.client();
         send(&client, "/cart", "action=add&tea=assam").await;
-        let check_out = async || location(&client.form("/check-out", "").send().await.unwrap());
+        let check_out = async || location(&client.submit("/check-out", "").await);
         assert!(check_out().await.contains("sign-in-first"));
         let signed_in_at = client.sign_in("alice").await["authenticated_at"]
             .as_u64()
@@ -379,7 +359,7 @@ async fn confirming_the_password_places_the_order_and_keeps_the_session() {
     assert_eq!(foreign.status(), StatusCode::FORBIDDEN);
     assert_eq!(client.entry("cart").await, json!({"assam": 1}));
 
-    let confirmed = client.form("/confirm", right).send().await.unwrap();
+    let confirmed = client.submit("/confirm", right).await;
     assert_eq!(location(&confirmed), "/?notice=ordered");
     assert_eq!(client.entry("cart").await, Value::Null);
     assert_ne!(client.cookie(), cookie);
@@ -400,10 +380,10 @@ async fn a_confirmation_for_another_page_places_no_order() {
     let client = server.client();
     send(&client, "/cart", "action=add&tea=assam").await;
     let body = "password=wonderland&next=devices";
-    let anonymous = client.form("/confirm", body).send().await.unwrap();
+    let anonymous = client.submit("/confirm", body).await;
     assert!(location(&anonymous).starts_with("/sign-in?notice=sign-in-first"));
     client.sign_in("alice").await;
-    let confirmed = client.form("/confirm", body).send().await.unwrap();
+    let confirmed = client.submit("/confirm", body).await;
     assert_eq!(location(&confirmed), "/devices?notice=confirmed");
     assert_eq!(client.entry("cart").await, json!({"assam": 1}));
 }
@@ -412,8 +392,7 @@ async fn a_confirmation_for_another_page_places_no_order() {
 #[tokio::test]
 async fn requests_of_other_sites_are_refused() {
     let server = Server::lab();
-    let client = server.client();
-    client.sign_in("alice").await;
+    let client = server.signed_in("alice").await;
     let own = server.base.clone();
     let foreign: [&[(&str, &str)]; 6] = [
         &[("sec-fetch-site", "cross-site")],

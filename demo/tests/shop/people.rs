@@ -4,13 +4,9 @@
 use reqwest::{Response, StatusCode};
 use serde_json::json;
 
-use crate::support::{Client, Server, json_of, problem};
+use crate::support::{Server, json_of, problem};
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
-
-async fn send(client: &Client, path: &str, form: &str) -> Response {
-    client.form(path, form).send().await.unwrap()
-}
 
 fn location(response: &Response) -> &str {
     response.headers()["location"].to_str().unwrap()
@@ -20,7 +16,7 @@ fn location(response: &Response) -> &str {
 async fn only_staff_impersonate_and_only_the_customer_pays() {
     let server = Server::lab();
     let (alice, bob) = (server.client(), server.client());
-    let anonymous = send(&bob, "/support/act", "user=alice").await;
+    let anonymous = bob.submit("/support/act", "user=alice").await;
     assert!(location(&anonymous).starts_with("/sign-in"));
     alice.sign_in("alice").await;
     bob.sign_in("bob").await;
@@ -29,17 +25,19 @@ async fn only_staff_impersonate_and_only_the_customer_pays() {
         (&bob, "bob", StatusCode::BAD_REQUEST),
         (&bob, "%00", StatusCode::BAD_REQUEST),
     ] {
-        let response = send(client, "/support/act", &format!("user={user}")).await;
+        let response = client.submit("/support/act", &format!("user={user}")).await;
         assert_eq!(response.status(), status, "{user}");
     }
 
     let own = bob.copy();
-    send(&bob, "/support/act", "user=alice").await;
+    bob.submit("/support/act", "user=alice").await;
     assert_eq!(bob.subject().await.as_deref(), Some("alice"));
-    send(&bob, "/cart", "action=add&tea=assam").await;
-    let refused = send(&bob, "/check-out", "").await;
+    bob.submit("/cart", "action=add&tea=assam").await;
+    let refused = bob.submit("/check-out", "").await;
     assert_eq!(location(&refused), "/?notice=in-person-only");
-    let refused = send(&bob, "/confirm", "password=wonderland&next=check-out").await;
+    let refused = bob
+        .submit("/confirm", "password=wonderland&next=check-out")
+        .await;
     assert_eq!(location(&refused), "/?notice=in-person-only");
     assert_eq!(bob.entry("cart").await, json!({"assam": 1}));
     let refused = bob.call("/api/sign-out-everywhere").await;
@@ -50,7 +48,7 @@ async fn only_staff_impersonate_and_only_the_customer_pays() {
     // It ends with the staff member's session, which another browser ends here.
     own.call("/api/sign-out").await;
     assert_eq!(bob.subject().await, None);
-    let back = send(&bob, "/support/back", "").await;
+    let back = bob.submit("/support/back", "").await;
     assert_eq!(location(&back), "/");
 }
 
@@ -58,12 +56,12 @@ async fn only_staff_impersonate_and_only_the_customer_pays() {
 async fn a_wrong_code_opens_no_web_view() {
     let server = Server::lab();
     let client = server.client();
-    let page = client.get("/open").send().await.unwrap();
+    let page = client.fetch("/open").await;
     let policy = page.headers()["content-security-policy"].to_str().unwrap();
     assert!(policy.contains("script-src 'sha256-"), "{policy}");
     let huge = "x".repeat(60_000);
     for code in ["", "x", "%00", "%F0%9F%8D%B5", &huge] {
-        let response = send(&client, "/open", &format!("code={code}")).await;
+        let response = client.submit("/open", &format!("code={code}")).await;
         assert_eq!(response.status(), StatusCode::FORBIDDEN);
     }
     assert_eq!(client.cookie(), None);
@@ -75,8 +73,7 @@ async fn an_encrypted_store_shows_nothing_and_signs_nobody_out() {
     let flags = ["--listen", "127.0.0.1:0", "--insecure-cookies"];
     let encrypted = [&flags[..], &["--encryption-key", KEY]].concat();
     let server = Server::start_in(place.path(), &flags);
-    let before = server.client();
-    before.sign_in("bob").await;
+    let before = server.signed_in("bob").await;
     drop(server);
     let server = Server::start_in(place.path(), &encrypted);
     assert_eq!(before.at(&server).subject().await.as_deref(), Some("bob"));
@@ -99,7 +96,7 @@ async fn an_encrypted_store_shows_nothing_and_signs_nobody_out() {
 
     // Without the key, the session cannot be read, and what it holds is not shown.
     let server = Server::start_in(place.path(), &flags);
-    let response = client.at(&server).get("/api/session").send().await.unwrap();
+    let response = client.at(&server).fetch("/api/session").await;
     let seen = json_of(response).await;
     assert_ne!(seen["entries"]["drink"], "lapsang");
     assert_eq!(server.metric("session_store_reachable").await, 0);

@@ -13,7 +13,7 @@ async fn a_shutdown_finishes_requests_in_flight() {
     let mut server = Server::lab();
     let client = server.client();
     client.write("n", &json!(1)).await;
-    let listening = client.get("/live").send().await.unwrap();
+    let listening = client.fetch("/live").await;
     let late = InFlight::start(&server, &client).await;
     let anonymous = InFlight::start(&server, &server.client()).await;
     server.terminate();
@@ -28,13 +28,13 @@ async fn a_shutdown_finishes_requests_in_flight() {
 async fn it_is_ready_and_counts_its_responses() {
     let server = Server::start(&["--node", "north"]);
     let client = server.client();
-    let health = client.get("/healthz").send().await.unwrap();
+    let health = client.fetch("/healthz").await;
     assert_eq!(health.status(), StatusCode::OK);
     assert_eq!(client.session().await["node"], "north");
     assert_eq!(client.session().await["store"], "memory");
     for _ in 0..3 {
-        client.get("/nowhere").send().await.unwrap();
-        client.get("/elsewhere").send().await.unwrap();
+        client.fetch("/nowhere").await;
+        client.fetch("/elsewhere").await;
     }
     let labels = "http_requests_total{method=\"GET\",route=\"none\",status=\"404\"}";
     assert_eq!(server.metric(labels).await, 6);
@@ -50,14 +50,10 @@ async fn the_default_store_is_a_file_that_two_processes_share() {
         Server::start_in(place.path(), &flags)
     };
     let mut servers = [start(), start()];
-    eventually("the log names the file", async || {
-        servers[0]
-            .log()
-            .contains("demo-sessions.db: delete this file")
-    })
-    .await;
-    let alice = servers[0].client();
-    alice.sign_in("alice").await;
+    servers[0]
+        .until_logged("demo-sessions.db: delete this file")
+        .await;
+    let alice = servers[0].signed_in("alice").await;
     assert_eq!(alice.at(&servers[1]).subject().await.unwrap(), "alice");
     servers.iter_mut().for_each(Server::kill);
     let again = start();
@@ -75,20 +71,17 @@ async fn a_cache_in_front_of_the_store_is_counted_and_shown() {
     })
     .await;
     assert_eq!(server.metric("session_cache_holds_lease").await, 1);
-    let page = client.get("/").send().await.unwrap().text().await.unwrap();
+    let page = client.text("/").await;
     assert!(page.contains("behind a cache"), "{page}");
 }
 
 #[tokio::test]
 async fn a_full_store_becomes_healthy_again_without_a_request() {
     let server = Server::start(&["--insecure-cookies", "--store", "memory:?max=10"]);
-    let health = async || {
-        let response = server.client().get("/healthz").send().await.unwrap();
-        response.text().await.unwrap()
-    };
+    let health = async || server.client().text("/healthz").await;
     let visitors: Vec<_> = (0..10).map(|_| server.client()).collect();
     for visitor in &visitors {
-        visitor.put("n", &json!(1)).send().await.unwrap();
+        visitor.try_write("n", &json!(1)).await;
     }
     let full = health().await;
     assert!(full.contains("new visitors get no session"), "{full}");
@@ -104,10 +97,7 @@ async fn expired_sessions_are_removed_without_a_request() {
     for _ in 0..3 {
         server.client().write("n", &json!(1)).await;
     }
-    eventually("the store is empty", async || {
-        server.metric("session_store_sessions").await == 0
-    })
-    .await;
+    server.until_metric("session_store_sessions", 0).await;
     eventually("all are told as expired", async || {
         server.events("expired").await == 3
     })

@@ -77,15 +77,11 @@ async fn a_hundred_concurrent_increments(site: &Site) {
     let (one, two) = site.client();
     one.write("n", &json!(0)).await;
     let increments = (0..100).map(|turn| {
-        let client = if turn % 2 == 0 {
-            one.clone()
-        } else {
-            two.clone()
-        };
+        let client = [&one, &two][turn % 2].clone();
         tokio::spawn(async move {
             let body = json!({"by": 1, "hold_ms": 5});
             let path = "/api/session/entries/n/increment";
-            client.post(path, &body).send().await.unwrap().status()
+            client.call_with(path, &body).await.status()
         })
     });
     for increment in increments.collect::<Vec<_>>() {
@@ -99,8 +95,7 @@ async fn a_sign_out_while_a_slow_request_is_in_flight(site: &Site) {
     one.sign_in("alice").await;
     let thief = two.copy();
     let late = InFlight::start(&site.one, &one).await;
-    let out = two.call("/api/sign-out").await;
-    assert_eq!(out.status(), StatusCode::NO_CONTENT);
+    two.sign_out().await;
     late.comes_too_late();
     for client in [one, two, thief] {
         assert_eq!(client.session().await["id"], Value::Null);
@@ -124,26 +119,23 @@ async fn the_store_is_killed(site: &mut Site) {
     one.write("n", &json!(7)).await;
     let cookie = one.cookie();
     site.storage.kill();
-    let style = two.get("/assets/style.css").send().await.unwrap();
+    let style = two.fetch("/assets/style.css").await;
     assert_eq!(
         style.status(),
         StatusCode::OK,
         "where no session is used, nothing is wrong"
     );
     for client in [&one, &two] {
-        let response = client.get("/api/session").send().await.unwrap();
+        let response = client.fetch("/api/session").await;
         assert_eq!(set_cookies(&response), [""; 0]);
         problem(response, 503).await;
-        let response = client.put("n", &json!(8)).send().await.unwrap();
+        let response = client.try_write("n", &json!(8)).await;
         assert_eq!(set_cookies(&response), [""; 0]);
         problem(response, 503).await;
     }
     site.storage.restart();
     for client in [&one, &two] {
-        eventually("it answers again", async || {
-            client.get("/api/session").send().await.unwrap().status() == StatusCode::OK
-        })
-        .await;
+        client.until_ok("/api/session").await;
         assert_eq!(client.cookie(), cookie);
         assert_eq!(client.subject().await.as_deref(), Some("alice"));
         assert_eq!(client.entry("n").await, 7);
@@ -184,17 +176,14 @@ async fn the_store_hangs(site: &mut Site) {
     one.write("n", &json!(7)).await;
     site.storage.pause();
     let is_refused = async |client: &Client| {
-        let response = client.get("/api/session").send().await.unwrap();
+        let response = client.fetch("/api/session").await;
         assert_eq!(set_cookies(&response), [""; 0]);
         problem(response, 503).await;
     };
     tokio::join!(is_refused(&one), is_refused(&two));
     site.storage.resume();
     for client in [&one, &two] {
-        eventually("it answers again", async || {
-            client.get("/api/session").send().await.unwrap().status() == StatusCode::OK
-        })
-        .await;
+        client.until_ok("/api/session").await;
         assert_eq!(client.entry("n").await, 7);
     }
 }
@@ -246,10 +235,7 @@ async fn expired_rows_are_removed_from_postgres() {
     // The storage stays down until the cleanup of each server has failed.
     site.storage.kill();
     for server in [&site.one, &site.two] {
-        eventually("its clean-up fails", async || {
-            server.log().contains("sessions cannot be ")
-        })
-        .await;
+        server.until_logged("sessions cannot be ").await;
     }
     site.storage.restart();
     let expired = format!(

@@ -60,7 +60,7 @@ async fn a_key_and_a_secret_are_replaced_without_a_refused_token() {
     }
     let [before, after] = servers.each_ref().map(Server::client);
     for (issuer, other) in [(&before, &after), (&after, &before)] {
-        let published = json_of(other.get("/.well-known/jwks.json").send().await.unwrap()).await;
+        let published = json_of(other.fetch("/.well-known/jwks.json").await).await;
         assert_eq!(published["keys"].as_array().unwrap().len(), 2);
         let tokens = sign_in(issuer).await;
         assert_eq!(me(other, &tokens).await.status(), StatusCode::OK);

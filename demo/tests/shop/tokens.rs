@@ -35,7 +35,7 @@ pub(crate) async fn refresh(client: &Client, token: &Value) -> Response {
 
 pub(crate) async fn sign_in(client: &Client) -> Value {
     let body = json!({ "user": "alice", "password": "wonderland" });
-    let response = client.post("/api/token", &body).send().await.unwrap();
+    let response = client.call_with("/api/token", &body).await;
     assert_eq!(response.status(), StatusCode::OK);
     assert!(set_cookies(&response).is_empty());
     assert_eq!(response.headers()["cache-control"], "no-store");
@@ -55,7 +55,7 @@ async fn a_phone_signs_in_calls_the_api_refreshes_and_signs_out() {
     let server = Server::lab();
     let phone = server.client();
     let wrong = json!({ "user": "alice", "password": "builder" });
-    let wrong = phone.post("/api/token", &wrong).send().await.unwrap();
+    let wrong = phone.call_with("/api/token", &wrong).await;
     assert_eq!(wrong.status(), StatusCode::UNAUTHORIZED);
 
     let tokens = sign_in(&phone).await;
@@ -68,7 +68,7 @@ async fn a_phone_signs_in_calls_the_api_refreshes_and_signs_out() {
     assert_eq!(response["session"], response["claims"]["sid"]);
     assert!(response["expires_at"].is_u64());
 
-    let missing = phone.get("/api/me").send().await.unwrap();
+    let missing = phone.fetch("/api/me").await;
     assert_eq!(missing.status(), StatusCode::UNAUTHORIZED);
     let challenges = missing.headers().get_all("www-authenticate");
     assert!(challenges.iter().any(|it| it == "Bearer"));
@@ -154,8 +154,7 @@ async fn a_page_gets_an_access_token_for_its_cookie() {
 #[tokio::test]
 async fn phones_and_browsers_share_one_list_and_one_limit() {
     let server = Server::start(&["--insecure-cookies", "--max-sessions", "2"]);
-    let browser = server.client();
-    browser.sign_in("alice").await;
+    let browser = server.signed_in("alice").await;
     let phone = sign_in(&server.client()).await;
     assert_eq!(me(&browser, &phone).await.status(), StatusCode::OK);
     assert_eq!(browser.devices().await.len(), 2);
@@ -392,20 +391,11 @@ async fn a_phone_survives_a_killed_server_and_lost_responses_and_is_signed_out_f
     let server = start();
     hears_more().await;
 
-    let browser = server.client();
-    browser.sign_in("alice").await;
+    let browser = server.signed_in("alice").await;
     let devices = browser.devices().await;
     for device in devices.iter().filter(|device| device["current"] == false) {
-        let path = format!("/api/devices/{}", device["id"].as_str().unwrap());
-        assert!(
-            browser
-                .delete(&path)
-                .send()
-                .await
-                .unwrap()
-                .status()
-                .is_success()
-        );
+        let out = browser.sign_out_device(device["id"].as_str().unwrap());
+        assert!(out.await.status().is_success());
     }
     // Only a response that was under way still arrives.
     let answered = heard.load(Ordering::Relaxed);

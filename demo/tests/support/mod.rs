@@ -21,6 +21,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use reqwest::cookie::{CookieStore, Jar};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 use serde_json::{Value, json};
+pub(crate) use test_servers::eventually;
+
+pub(crate) const HTML: &str = "text/html; charset=utf-8";
 
 /// The timeout of a single step of a test: a guard against hangs.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
@@ -99,6 +102,27 @@ impl Server {
         Client::of(&self.base)
     }
 
+    /// Returns a new client in which this user has signed in.
+    pub(crate) async fn signed_in(&self, user: &str) -> Client {
+        let client = self.client();
+        client.sign_in(user).await;
+        client
+    }
+
+    pub(crate) async fn health(&self) -> (StatusCode, String) {
+        let response = self.client().fetch("/healthz").await;
+        (response.status(), response.text().await.unwrap())
+    }
+
+    pub(crate) async fn until_logged(&self, text: &str) {
+        eventually(text, async || self.log().contains(text)).await;
+    }
+
+    pub(crate) async fn until_metric(&self, name: &str, value: u64) {
+        let what = format!("{name} is {value}");
+        eventually(&what, async || self.metric(name).await == value).await;
+    }
+
     /// Returns the log so far.
     pub(crate) fn log(&self) -> String {
         self.log.lock().unwrap().clone()
@@ -158,8 +182,7 @@ impl Server {
 
     /// Returns one value from `/metrics`. `name` includes the labels, as in the output.
     pub(crate) async fn metric(&self, name: &str) -> u64 {
-        let text = self.client().get("/metrics").send().await.unwrap();
-        let text = text.text().await.unwrap();
+        let text = self.client().text("/metrics").await;
         text.lines()
             .find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
             .unwrap_or(0)
@@ -258,9 +281,30 @@ impl Client {
         self.request(Method::POST, path).json(body)
     }
 
+    pub(crate) async fn fetch(&self, path: &str) -> Response {
+        self.get(path).send().await.unwrap()
+    }
+
+    pub(crate) async fn status(&self, path: &str) -> StatusCode {
+        self.fetch(path).await.status()
+    }
+
+    pub(crate) async fn text(&self, path: &str) -> String {
+        self.fetch(path).await.text().await.unwrap()
+    }
+
+    pub(crate) async fn until_ok(&self, path: &str) {
+        let what = format!("{path} of {} is 200", self.base);
+        eventually(&what, async || self.status(path).await == StatusCode::OK).await;
+    }
+
+    pub(crate) async fn call_with(&self, path: &str, body: &Value) -> Response {
+        self.post(path, body).send().await.unwrap()
+    }
+
     /// Posts an empty JSON object, and returns the response.
     pub(crate) async fn call(&self, path: &str) -> Response {
-        self.post(path, &json!({})).send().await.unwrap()
+        self.call_with(path, &json!({})).await
     }
 
     pub(crate) fn put(&self, name: &str, value: &Value) -> RequestBuilder {
@@ -282,9 +326,13 @@ impl Client {
             .body(body.to_owned())
     }
 
+    pub(crate) async fn submit(&self, path: &str, form: &str) -> Response {
+        self.form(path, form).send().await.unwrap()
+    }
+
     /// Returns the session as the server sees it.
     pub(crate) async fn session(&self) -> Value {
-        json_of(self.get("/api/session").send().await.unwrap()).await
+        json_of(self.fetch("/api/session").await).await
     }
 
     pub(crate) async fn id(&self) -> Option<String> {
@@ -300,8 +348,12 @@ impl Client {
     }
 
     pub(crate) async fn write(&self, name: &str, value: &Value) {
-        let response = self.put(name, value).send().await.unwrap();
+        let response = self.try_write(name, value).await;
         assert_eq!(response.status(), StatusCode::NO_CONTENT);
+    }
+
+    pub(crate) async fn try_write(&self, name: &str, value: &Value) -> Response {
+        self.put(name, value).send().await.unwrap()
     }
 
     pub(crate) async fn sign_in(&self, user: &str) -> Value {
@@ -316,11 +368,21 @@ impl Client {
             _ => "builder",
         };
         let body = json!({"user": user, "password": password, "remember": remember});
-        self.post("/api/sign-in", &body).send().await.unwrap()
+        self.call_with("/api/sign-in", &body).await
+    }
+
+    pub(crate) async fn sign_out(&self) {
+        let response = self.call("/api/sign-out").await;
+        assert_eq!(response.status(), StatusCode::NO_CONTENT);
+    }
+
+    pub(crate) async fn sign_out_device(&self, id: &str) -> Response {
+        let request = self.delete(&format!("/api/devices/{id}"));
+        request.send().await.unwrap()
     }
 
     pub(crate) async fn devices(&self) -> Vec<Value> {
-        let response = self.get("/api/devices").send().await.unwrap();
+        let response = self.fetch("/api/devices").await;
         assert_eq!(response.status(), StatusCode::OK);
         match json_of(response).await {
             Value::Array(devices) => devices,
@@ -408,15 +470,4 @@ pub(crate) async fn problem(response: Response, status: u16) -> String {
 pub(crate) fn now_ms() -> u64 {
     let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
     u64::try_from(elapsed.as_millis()).unwrap()
-}
-
-/// Waits until `is_so` returns `true`, for something that another process is about to do.
-pub(crate) async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !is_so().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let waited = tokio::time::timeout(LIMIT * 2, waiting).await;
-    assert!(waited.is_ok(), "it never happened: {what}");
 }

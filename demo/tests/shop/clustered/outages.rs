@@ -9,7 +9,7 @@ use std::time::Instant;
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 
-use super::site::{NAMES, Nodes, Site, foreign_cookie, is_certain, is_served_as_anonymous, status};
+use super::site::{NAMES, Nodes, Site, foreign_cookie, is_certain, is_served_as_anonymous};
 use crate::support::{Client, Server, eventually, host, json_of, now_ms, problem, set_cookies};
 
 #[tokio::test]
@@ -19,7 +19,7 @@ async fn a_server_is_ready_once_it_has_found_the_others() {
     let client = one.client();
     client.plant(&foreign_cookie().await);
     for path in ["/healthz", "/api/session"] {
-        let response = client.get(path).send().await.unwrap();
+        let response = client.fetch(path).await;
         assert_eq!(set_cookies(&response), [""; 0]);
         problem(response, 503).await;
     }
@@ -38,11 +38,8 @@ async fn a_waiting_server_reports_why_in_its_probe_log_and_metrics() {
     let _mute = TcpListener::bind(&seed).unwrap();
     let server = nodes.start(0);
     let reason = format!("{seed} may hold sessions");
-    eventually("the log names the seed", async || {
-        server.log().contains(&reason)
-    })
-    .await;
-    let (status, told) = health(&server).await;
+    server.until_logged(&reason).await;
+    let (status, told) = server.health().await;
     assert_eq!(status, StatusCode::SERVICE_UNAVAILABLE);
     assert!(told.contains(&reason), "{told}");
     assert_eq!(obstacle(&server, "silent seed").await, 1);
@@ -66,19 +63,17 @@ async fn a_server_that_was_replaced_is_not_healthy_and_serves_nobody() {
         obstacle(old, "replaced or forgotten").await == 1
     })
     .await;
-    let (health, told) = health(old).await;
+    let (health, told) = old.health().await;
     assert_eq!(health, StatusCode::SERVICE_UNAVAILABLE);
     assert!(told.contains("has replaced it"), "{told}");
-    assert_eq!(status(&alice).await, StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(
+        alice.status("/api/session").await,
+        StatusCode::SERVICE_UNAVAILABLE
+    );
     assert_eq!(
         alice.at(&site.servers[1]).subject().await.as_deref(),
         Some("alice")
     );
-}
-
-async fn health(server: &Server) -> (StatusCode, String) {
-    let response = server.client().get("/healthz").send().await.unwrap();
-    (response.status(), response.text().await.unwrap())
 }
 
 async fn obstacle(server: &Server, reason: &str) -> u64 {
@@ -95,10 +90,7 @@ async fn a_ready_server_replicates_with_all_others() {
         site.servers[2] = site.nodes.start(2);
         let server = &site.servers[2];
         let client = server.client();
-        eventually("it is ready", async || {
-            client.get("/healthz").send().await.unwrap().status() == StatusCode::OK
-        })
-        .await;
+        client.until_ok("/healthz").await;
         for other in &NAMES[..2] {
             let linked = format!("session_cluster_member_linked{{node=\"{other}\"}}");
             assert_eq!(server.metric(&linked).await, 1, "{other}");
@@ -128,7 +120,7 @@ async fn sign_out_while_one_server_hangs(site: Site) -> StatusCode {
     site.servers[2].resume();
     for thief in &thieves {
         eventually("it is refused", async || {
-            status(thief).await == StatusCode::OK && thief.id().await.is_none()
+            thief.status("/api/session").await == StatusCode::OK && thief.id().await.is_none()
         })
         .await;
     }
@@ -153,11 +145,9 @@ async fn a_killed_server_comes_back_with_all_sessions() {
         eventually("its entry is there", async || client.entry("n").await == 7).await;
     }
     one.write("n", &json!(8)).await;
-    let other = site.servers[1].client();
-    other.sign_in("bob").await;
+    let other = site.servers[1].signed_in("bob").await;
     let thief = other.at(&site.servers[0]).copy();
-    let out = other.post("/api/sign-out", &json!({})).send().await;
-    assert_eq!(out.unwrap().status(), StatusCode::NO_CONTENT);
+    other.sign_out().await;
     assert_eq!(thief.subject().await, None);
     // The server that is down might know the session and come back.
     let anonymous = site.servers[0].client();
@@ -166,7 +156,7 @@ async fn a_killed_server_comes_back_with_all_sessions() {
     assert_eq!(site.servers[0].events("uncertain_token").await, 1);
     let gone = "session_cluster_member_linked{node=\"three\"}";
     assert_eq!(site.servers[0].metric(gone).await, 0);
-    let health = one.get("/healthz").send().await.unwrap();
+    let health = one.fetch("/healthz").await;
     assert_eq!(health.status(), StatusCode::OK);
 
     site.servers[2] = site.nodes.start(2);
@@ -313,13 +303,9 @@ async fn a_node_of_another_authority_is_refused_and_the_metrics_show_it() {
         let up = format!("session_cluster_member_up{{node=\"{other}\"}}");
         assert_eq!(site.servers[0].metric(&up).await, 1);
         let lag = format!("session_cluster_member_lag{{node=\"{other}\"}}");
-        eventually("it has all", async || {
-            site.servers[0].metric(&lag).await == 0
-        })
-        .await;
+        site.servers[0].until_metric(&lag, 0).await;
     }
-    let metrics = one.get("/metrics").send().await.unwrap();
-    let metrics = metrics.text().await.unwrap();
+    let metrics = one.text("/metrics").await;
     assert!(!metrics.contains("mallory"), "{metrics}");
     let expires = "session_cluster_certificate_expires_seconds";
     let expires_at_ms = site.servers[0].metric(expires).await * 1_000;
@@ -344,7 +330,7 @@ async fn a_user_with_an_expired_cookie_signs_in_and_out_while_a_node_is_down() {
     eventually("it has expired", async || now_ms() > expires_at).await;
 
     for path in ["/", "/sign-in", "/api/session"] {
-        let page = client.get(path).send().await.unwrap();
+        let page = client.fetch(path).await;
         assert_eq!(page.status(), StatusCode::OK, "{path}");
         assert_eq!(set_cookies(&page), [""; 0], "{path}");
     }
@@ -352,7 +338,7 @@ async fn a_user_with_an_expired_cookie_signs_in_and_out_while_a_node_is_down() {
     client.try_sign_in("alice", true).await;
     assert_eq!(client.subject().await.as_deref(), Some("alice"));
     client.plant(&cookie);
-    let out = client.form("/sign-out", "").send().await.unwrap();
+    let out = client.submit("/sign-out", "").await;
     assert_eq!(out.status(), StatusCode::SEE_OTHER);
     assert_eq!(client.cookie(), None);
 }
@@ -371,10 +357,7 @@ async fn refused_connections_are_logged_at_most_once_a_second() {
     }
     let refused = "session_cluster_refused_total{reason=\"oversized\"}";
     assert!(server.metric(refused).await > 0);
-    eventually("it is logged", async || {
-        server.log().contains("refused a connection")
-    })
-    .await;
+    server.until_logged("refused a connection").await;
     let log = server.log();
     let lines = log.matches("refused a connection").count();
     let seconds = usize::try_from(began.elapsed().as_secs()).unwrap();

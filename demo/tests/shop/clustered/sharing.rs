@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use reqwest::StatusCode;
 use serde_json::{Value, json};
 
 use super::site::{NAMES, Site};
@@ -51,8 +50,7 @@ async fn a_sign_out_at_one_is_refused_by_all_and_what_is_in_flight_writes_nothin
         assert_eq!(thief.subject().await.as_deref(), Some("alice"));
     }
     let late = InFlight::start(&site.servers[0], &one).await;
-    let out = two.call("/api/sign-out").await;
-    assert_eq!(out.status(), StatusCode::NO_CONTENT);
+    two.sign_out().await;
     // All servers had the sign-out before it was answered, so there is no need to wait.
     for thief in &thieves {
         assert_eq!(thief.session().await["id"], Value::Null);
@@ -69,9 +67,7 @@ async fn a_sign_out_everywhere_is_refused_by_all() {
     let site = Site::start(&[]).await;
     let mut devices = Vec::new();
     for server in &site.servers {
-        let client = server.client();
-        client.sign_in("alice").await;
-        devices.push(client);
+        devices.push(server.signed_in("alice").await);
     }
     let [other, ..] = site.client();
     other.sign_in("bob").await;
@@ -105,8 +101,7 @@ async fn a_sign_out_at_one_is_refused_behind_the_caches_of_the_others() {
         })
         .await;
     }
-    let out = clients[0].post("/api/sign-out", &json!({})).send().await;
-    assert_eq!(out.unwrap().status(), StatusCode::NO_CONTENT);
+    clients[0].sign_out().await;
     let ended = Instant::now();
     for copy in &copies {
         // No request that begins after the bound gets the session.
@@ -149,8 +144,7 @@ async fn a_limit_of_three_is_kept_over_all_servers() {
     .await;
     // Sign-ins one after the other never exceed the limit.
     for server in &site.servers {
-        let client = server.client();
-        client.sign_in("alice").await;
+        let client = server.signed_in("alice").await;
         for (index, _) in NAMES.iter().enumerate() {
             let there = client.at(&site.servers[index]);
             assert_eq!(there.subject().await.as_deref(), Some("alice"));

@@ -84,21 +84,11 @@ impl Site {
     /// Waits until every server is ready and connected to all others.
     pub(super) async fn is_whole(&self) {
         for (index, server) in self.servers.iter().enumerate() {
-            eventually("it is ready", async || {
-                server
-                    .client()
-                    .get("/healthz")
-                    .send()
-                    .await
-                    .unwrap()
-                    .status()
-                    == StatusCode::OK
-            })
-            .await;
+            server.client().until_ok("/healthz").await;
             for other in NAMES.iter().filter(|name| **name != NAMES[index]) {
                 for suffix in ["up", "linked", "ready"] {
                     let metric = format!("session_cluster_member_{suffix}{{node=\"{other}\"}}");
-                    eventually(&metric, async || server.metric(&metric).await == 1).await;
+                    server.until_metric(&metric, 1).await;
                 }
             }
         }
@@ -119,13 +109,9 @@ pub(super) async fn foreign_cookie() -> String {
     client.cookie().unwrap()
 }
 
-pub(super) async fn status(client: &Client) -> StatusCode {
-    client.get("/api/session").send().await.unwrap().status()
-}
-
 /// Checks that the client is served as a visitor who is not signed in, and keeps its cookie.
 pub(super) async fn is_served_as_anonymous(client: &Client) {
-    let response = client.get("/api/session").send().await.unwrap();
+    let response = client.fetch("/api/session").await;
     assert_eq!(response.status(), StatusCode::OK);
     assert_eq!(set_cookies(&response), [""; 0]);
     assert_eq!(json_of(response).await["id"], Value::Null);
