@@ -6,7 +6,7 @@ use std::thread::{self, available_parallelism};
 use std::time::Duration;
 
 use crate::process::now;
-use crate::steps::{Context, Report, STEPS, Stage, Step};
+use crate::steps::{BUILD, Context, Report, STEPS, Stage, Step};
 use crate::tier::Tier;
 use crate::workspace::Workspace;
 
@@ -58,12 +58,8 @@ impl Options {
     }
 }
 
-fn step_names() -> clap::builder::PossibleValuesParser {
-    STEPS
-        .iter()
-        .map(|step| step.name)
-        .collect::<Vec<_>>()
-        .into()
+fn step_names() -> Vec<&'static str> {
+    STEPS.iter().map(|step| step.name).collect()
 }
 
 /// Runs the steps; `true` when nothing failed.
@@ -115,7 +111,7 @@ fn list() -> String {
 /// The name of a step, its report, and the time that it took.
 type Outcome<'a> = (&'a str, Report, Duration);
 
-/// Runs the steps, stage by stage. A decisive failure ends the run.
+/// Runs the steps, stage by stage. A failed build ends the run.
 fn run<'a>(steps: &[&'a Step], context: &Context, say: impl Fn(String) + Sync) -> Vec<Outcome<'a>> {
     let is_hopeless = AtomicBool::new(false);
     let run_stage = |stage| {
@@ -124,7 +120,7 @@ fn run<'a>(steps: &[&'a Step], context: &Context, say: impl Fn(String) + Sync) -
             if step.stage == stage && !is_hopeless.load(Ordering::Relaxed) {
                 let label = format!("[{}/{}] {}", position + 1, steps.len(), step.name);
                 let (report, time) = run_step(step, &label, context, &say);
-                is_hopeless.fetch_or(step.decisive && report.failed > 0, Ordering::Relaxed);
+                is_hopeless.fetch_or(step.name == BUILD && report.failed > 0, Ordering::Relaxed);
                 results.push((step.name, report, time));
             }
         }
@@ -163,7 +159,8 @@ fn run_step(
     if report.failures.len() > 1 {
         report.failures.iter().cloned().for_each(&say);
     }
-    say(format!("{label}: {}, {}", verdict(&report), seconds(time)));
+    let seconds = time.as_secs_f64();
+    say(format!("{label}: {}, {seconds:.1} s", verdict(&report)));
     (report, time)
 }
 
@@ -176,10 +173,6 @@ fn verdict(report: &Report) -> String {
             format!("{passed} passed, {failed} failed, {ignored} ignored")
         }
     }
-}
-
-fn seconds(time: Duration) -> String {
-    format!("{:.1} s", time.as_secs_f64())
 }
 
 /// The number of failures that the summary names. All of them stand above it.
@@ -246,22 +239,14 @@ mod tests {
     use super::*;
     use crate::workspace::tests::example;
 
-    fn step(name: &'static str, decisive: bool, run: fn(&Context) -> Report) -> Step {
+    fn step(name: &'static str, stage: Stage, run: fn(&Context) -> Report) -> Step {
         Step {
             name,
             why: "",
             tier: Tier::Quick,
-            stage: Stage::First,
-            needs: &[],
-            decisive,
-            run,
-        }
-    }
-
-    fn staged(name: &'static str, stage: Stage, run: fn(&Context) -> Report) -> Step {
-        Step {
             stage,
-            ..step(name, false, run)
+            needs: &[],
+            run,
         }
     }
 
@@ -292,7 +277,10 @@ mod tests {
 
     #[test]
     fn a_failing_step_does_not_keep_the_others_from_running() {
-        let (said, summary) = outcome(&[step("one", false, bad), step("two", false, good)]);
+        let (said, summary) = outcome(&[
+            step("one", Stage::First, bad),
+            step("two", Stage::First, good),
+        ]);
         assert_eq!(said.len(), 4);
         assert!(said[0].starts_with("[1/2] one ..."), "{said:?}");
         assert!(said[1].starts_with("[1/2] one: FAILED, "), "{said:?}");
@@ -333,19 +321,19 @@ mod tests {
             let failures = (0..30).map(|n| Report::check(Err(format!("number {n}"))));
             failures.fold(Report::default(), Report::and)
         }
-        let (said, summary) = outcome(&[step("one", false, many)]);
+        let (said, summary) = outcome(&[step("one", Stage::First, many)]);
         assert!(summary.contains(&"FAILED: 20 more, see above".to_owned()));
         assert!(said.contains(&"number 29".to_owned()));
     }
 
     #[test]
-    fn a_decisive_failure_ends_the_run() {
+    fn a_failed_build_ends_the_run() {
         let (said, summary) = outcome(&[
-            step("build", true, bad),
-            step("lints", false, good),
-            staged("tests", Stage::Tests, good),
-            staged("docs", Stage::Background, good),
-            staged("timing", Stage::Last, good),
+            step("build", Stage::First, bad),
+            step("lints", Stage::First, good),
+            step("tests", Stage::Tests, good),
+            step("docs", Stage::Background, good),
+            step("timing", Stage::Last, good),
         ]);
         assert_eq!(said.len(), 2);
         assert_eq!(summary[0], "FAILED: build: see above");
@@ -369,10 +357,10 @@ mod tests {
             Report::check(Ok(()))
         }
         let (said, summary) = outcome(&[
-            staged("timing", Stage::Last, good),
-            staged("tests", Stage::Tests, meet),
-            staged("docs", Stage::Background, meet),
-            staged("features", Stage::Background, bad),
+            step("timing", Stage::Last, good),
+            step("tests", Stage::Tests, meet),
+            step("docs", Stage::Background, meet),
+            step("features", Stage::Background, bad),
         ]);
         assert_eq!(said[6], "[1/4] timing ...", "{said:?}");
         assert_eq!(summary[0], "FAILED: features: see above");
@@ -408,8 +396,11 @@ mod tests {
     }
 
     #[test]
-    fn a_decisive_step_that_holds_stops_nothing() {
-        let (_, summary) = outcome(&[step("build", true, good), step("tests", false, good)]);
+    fn a_build_that_succeeds_stops_nothing() {
+        let (_, summary) = outcome(&[
+            step("build", Stage::First, good),
+            step("tests", Stage::First, good),
+        ]);
         assert_eq!(
             summary.last().map(String::as_str),
             Some("10 passed, 0 failed, 2 skipped")

@@ -27,8 +27,6 @@ pub(crate) struct Step {
     pub(crate) stage: Stage,
     /// Programs that are installed before it runs.
     pub(crate) needs: &'static [Tool],
-    /// Set if no later step can work when this one fails.
-    pub(crate) decisive: bool,
     pub(crate) run: fn(&Context) -> Report,
 }
 
@@ -140,6 +138,9 @@ impl Report {
     }
 }
 
+/// The name of the step without which no later one can work.
+pub(crate) const BUILD: &str = "build";
+
 /// The steps, stage by stage: what is quick and fails most often comes first. `system` waits the
 /// most, so it comes early, while the background has work.
 pub(crate) const STEPS: &[Step] = &[
@@ -149,7 +150,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
-        decisive: false,
         run: checks::formatting,
     },
     Step {
@@ -158,16 +158,14 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
-        decisive: false,
         run: links::in_repository,
     },
     Step {
-        name: "build",
+        name: BUILD,
         why: "everything compiles, tests included",
         tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
-        decisive: true,
         run: checks::build,
     },
     Step {
@@ -176,7 +174,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::First,
         needs: &[],
-        decisive: false,
         run: checks::lints,
     },
     Step {
@@ -185,7 +182,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        decisive: false,
         run: suites::unit,
     },
     Step {
@@ -197,7 +193,6 @@ pub(crate) const STEPS: &[Step] = &[
             REDIS, POSTGRES, MARIADB, PGBOUNCER, CURL, HAPROXY, NGINX, IP, KILL, OPENSSL, AUTHLIB,
             OAUTHLIB,
         ],
-        decisive: false,
         run: suites::system,
     },
     Step {
@@ -206,7 +201,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        decisive: false,
         run: suites::suite,
     },
     Step {
@@ -223,7 +217,6 @@ pub(crate) const STEPS: &[Step] = &[
             PYJWT,
             PYTHON_CRYPTOGRAPHY,
         ],
-        decisive: false,
         run: suites::integration,
     },
     Step {
@@ -232,7 +225,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        decisive: false,
         run: suites::recorded,
     },
     Step {
@@ -241,7 +233,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Tests,
         needs: &[FIREFOX, NGINX, REDIS],
-        decisive: false,
         run: suites::browser,
     },
     Step {
@@ -250,7 +241,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Tests,
         needs: &[VALGRIND],
-        decisive: false,
         run: instructions::check,
     },
     Step {
@@ -259,7 +249,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, KILL, OPENSSL, PROMTOOL],
-        decisive: false,
         run: suites::operations,
     },
     Step {
@@ -268,7 +257,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB, IP, IPTABLES],
-        decisive: false,
         run: suites::soak,
     },
     Step {
@@ -277,7 +265,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        decisive: false,
         run: suites::together,
     },
     Step {
@@ -286,7 +273,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        decisive: false,
         run: suites::containers,
     },
     Step {
@@ -295,7 +281,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        decisive: false,
         run: suites::other_servers,
     },
     Step {
@@ -304,7 +289,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        decisive: false,
         run: suites::doctests,
     },
     Step {
@@ -313,7 +297,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        decisive: false,
         run: releases::check,
     },
     Step {
@@ -322,7 +305,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        decisive: false,
         run: checks::docs,
     },
     Step {
@@ -331,7 +313,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        decisive: false,
         run: footprint::check,
     },
     Step {
@@ -340,7 +321,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        decisive: false,
         run: floors::check,
     },
     Step {
@@ -349,7 +329,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[CARGO_DENY],
-        decisive: false,
         run: dependencies::policy,
     },
     Step {
@@ -358,7 +337,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[CARGO_DENY],
-        decisive: false,
         run: dependencies::advisories,
     },
     Step {
@@ -367,7 +345,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        decisive: false,
         run: rust_version::check,
     },
     Step {
@@ -376,7 +353,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        decisive: false,
         run: statements::check,
     },
     Step {
@@ -385,7 +361,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[CXX],
-        decisive: false,
         run: fuzz::step,
     },
     Step {
@@ -394,7 +369,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        decisive: false,
         run: checks::packages,
     },
     Step {
@@ -403,7 +377,6 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[CARGO_HACK],
-        decisive: false,
         run: checks::features,
     },
     Step {
@@ -414,7 +387,6 @@ pub(crate) const STEPS: &[Step] = &[
         needs: &[
             REDIS, POSTGRES, MARIADB, PGBOUNCER, CURL, HAPROXY, NGINX, IP, KILL,
         ],
-        decisive: false,
         run: suites::timing,
     },
 ];

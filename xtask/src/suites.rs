@@ -202,7 +202,7 @@ pub(crate) fn other_servers(context: &Context) -> Report {
             Ok(program) => program,
             Err(why) => return Report::ignored(why),
         };
-        println!("{}:", server.name());
+        println!("{}:", server.name);
         let choice = Choice::Other(variable, program.into());
         with_servers(context, &choice, |variables| {
             let reports = runs.iter().map(|(name, filter)| {

@@ -18,7 +18,7 @@ use crate::workspace::Workspace;
 /// A program that a step needs.
 #[derive(Debug)]
 pub(crate) struct Tool {
-    name: &'static str,
+    pub(crate) name: &'static str,
     /// The names of the program, the preferred one first. A Python module is named by its file.
     programs: &'static [&'static str],
     /// Where to get it, tried in turn.
@@ -54,46 +54,25 @@ pub(crate) const CARGO_HACK: Tool = Tool {
 };
 
 /// A cookie jar that nobody here wrote.
-pub(crate) const CURL: Tool = Tool {
-    name: "curl",
-    programs: &["curl"],
-    sources: &[Source::Debian],
-};
+pub(crate) const CURL: Tool = Tool::debian("curl", &["curl"]);
 
 /// A compiler for libFuzzer.
-pub(crate) const CXX: Tool = Tool {
-    name: "g++",
-    programs: &["c++"],
-    sources: &[Source::Debian],
-};
+pub(crate) const CXX: Tool = Tool::debian("g++", &["c++"]);
 
 /// A load balancer in front of several servers.
-pub(crate) const HAPROXY: Tool = Tool {
-    name: "haproxy",
-    programs: &["haproxy"],
-    sources: &[Source::Debian],
-};
+pub(crate) const HAPROXY: Tool = Tool::debian("haproxy", &["haproxy"]);
 
 /// Another load balancer.
-pub(crate) const NGINX: Tool = Tool {
-    name: "nginx",
-    programs: &["nginx"],
-    sources: &[Source::Debian],
-};
+pub(crate) const NGINX: Tool = Tool::debian("nginx", &["nginx"]);
 
 /// A browser, for its cookie jar too.
-pub(crate) const CHROMIUM: Tool = Tool {
-    name: "chromium",
-    programs: &["chromium", "chromium-browser", "google-chrome"],
-    sources: &[Source::Debian],
-};
+pub(crate) const CHROMIUM: Tool = Tool::debian(
+    "chromium",
+    &["chromium", "chromium-browser", "google-chrome"],
+);
 
 /// Another browser.
-pub(crate) const FIREFOX: Tool = Tool {
-    name: "firefox-esr",
-    programs: &["firefox-esr", "firefox"],
-    sources: &[Source::Debian],
-};
+pub(crate) const FIREFOX: Tool = Tool::debian("firefox-esr", &["firefox-esr", "firefox"]);
 
 /// htmx 2 and 4, as pages load them.
 pub(crate) const HTMX: Tool = Tool {
@@ -103,95 +82,47 @@ pub(crate) const HTMX: Tool = Tool {
 };
 
 /// Tokens as others make and check them.
-pub(crate) const JOSE: Tool = Tool {
-    name: "jose",
-    programs: &["jose"],
-    sources: &[Source::Debian],
-};
+pub(crate) const JOSE: Tool = Tool::debian("jose", &["jose"]);
 
 /// Keys as people make them.
-pub(crate) const OPENSSL: Tool = Tool {
-    name: "openssl",
-    programs: &["openssl"],
-    sources: &[Source::Debian],
-};
+pub(crate) const OPENSSL: Tool = Tool::debian("openssl", &["openssl"]);
 
 /// Signals for the servers that tests start.
-pub(crate) const KILL: Tool = Tool {
-    name: "procps",
-    programs: &["kill"],
-    sources: &[Source::Debian],
-};
+pub(crate) const KILL: Tool = Tool::debian("procps", &["kill"]);
 
 /// The installer of [`HTMX`].
-const PIP: Tool = Tool {
-    name: "python3-pip",
-    programs: &["pip3", "pip"],
-    sources: &[Source::Debian],
-};
+const PIP: Tool = Tool::debian("python3-pip", &["pip3", "pip"]);
 
 /// Tokens in Python.
-pub(crate) const PYJWT: Tool = Tool {
-    name: "python3-jwt",
-    programs: &["jwt/__init__.py"],
-    sources: &[Source::Debian],
-};
+pub(crate) const PYJWT: Tool = Tool::debian("python3-jwt", &["jwt/__init__.py"]);
 
 /// An OAuth client.
-pub(crate) const AUTHLIB: Tool = Tool {
-    name: "python3-authlib",
-    programs: &["authlib/__init__.py"],
-    sources: &[Source::Debian],
-};
+pub(crate) const AUTHLIB: Tool = Tool::debian("python3-authlib", &["authlib/__init__.py"]);
 
 /// Another OAuth client.
-pub(crate) const OAUTHLIB: Tool = Tool {
-    name: "python3-requests-oauthlib",
-    programs: &["requests_oauthlib/__init__.py"],
-    sources: &[Source::Debian],
-};
+pub(crate) const OAUTHLIB: Tool = Tool::debian(
+    "python3-requests-oauthlib",
+    &["requests_oauthlib/__init__.py"],
+);
 
 /// Keys for [`PYJWT`].
-pub(crate) const PYTHON_CRYPTOGRAPHY: Tool = Tool {
-    name: "python3-cryptography",
-    programs: &["cryptography/__init__.py"],
-    sources: &[Source::Debian],
-};
+pub(crate) const PYTHON_CRYPTOGRAPHY: Tool =
+    Tool::debian("python3-cryptography", &["cryptography/__init__.py"]);
 
 /// A server for the Redis store.
-pub(crate) const REDIS: Tool = Tool {
-    name: "redis-server",
-    programs: &["redis-server"],
-    sources: &[Source::Debian],
-};
+pub(crate) const REDIS: Tool = Tool::debian("redis-server", &["redis-server"]);
 
 /// A server for the MySQL store.
-pub(crate) const MARIADB: Tool = Tool {
-    name: "mariadb-server",
-    programs: &["mariadbd"],
-    sources: &[Source::Debian],
-};
+pub(crate) const MARIADB: Tool = Tool::debian("mariadb-server", &["mariadbd"]);
 
 /// A pooler in front of PostgreSQL.
-pub(crate) const PGBOUNCER: Tool = Tool {
-    name: "pgbouncer",
-    programs: &["pgbouncer"],
-    sources: &[Source::Debian],
-};
+pub(crate) const PGBOUNCER: Tool = Tool::debian("pgbouncer", &["pgbouncer"]);
 
 /// Compose, for the files of `docs/containers`.
-pub(crate) const COMPOSE: Tool = Tool {
-    name: "docker-compose",
-    programs: &["docker-compose"],
-    sources: &[Source::Debian],
-};
+pub(crate) const COMPOSE: Tool = Tool::debian("docker-compose", &["docker-compose"]);
 
 /// A server for the PostgreSQL store.
-pub(crate) const POSTGRES: Tool = Tool {
-    name: "postgresql",
-    programs: &["postgres"],
-    sources: &[Source::Debian],
-};
+pub(crate) const POSTGRES: Tool = Tool::debian("postgresql", &["postgres"]);
 
 /// A server for the Redis store that has `SET … IFEQ`.
 pub(crate) const VALKEY: Tool = Tool {
@@ -231,37 +162,25 @@ pub(crate) const OTHER_MYSQL: [Tool; 2] = [
 ];
 
 /// Networks of their own for the nodes of a cluster.
-pub(crate) const IP: Tool = Tool {
-    name: "iproute2",
-    programs: &["ip"],
-    sources: &[Source::Debian],
-};
+pub(crate) const IP: Tool = Tool::debian("iproute2", &["ip"]);
 
 /// Lost packets in these networks.
-pub(crate) const IPTABLES: Tool = Tool {
-    name: "iptables",
-    programs: &["iptables"],
-    sources: &[Source::Debian],
-};
+pub(crate) const IPTABLES: Tool = Tool::debian("iptables", &["iptables"]);
 
 /// Evaluates alerting rules.
-pub(crate) const PROMTOOL: Tool = Tool {
-    name: "prometheus",
-    programs: &["promtool"],
-    sources: &[Source::Debian],
-};
+pub(crate) const PROMTOOL: Tool = Tool::debian("prometheus", &["promtool"]);
 
 /// Counts instructions.
-pub(crate) const VALGRIND: Tool = Tool {
-    name: "valgrind",
-    programs: &["valgrind"],
-    sources: &[Source::Debian],
-};
+pub(crate) const VALGRIND: Tool = Tool::debian("valgrind", &["valgrind"]);
 
 impl Tool {
-    /// The tool's name.
-    pub(crate) const fn name(&self) -> &'static str {
-        self.name
+    /// The tool that the Debian package of this name installs.
+    const fn debian(name: &'static str, programs: &'static [&'static str]) -> Self {
+        Self {
+            name,
+            programs,
+            sources: &[Source::Debian],
+        }
     }
 
     /// Returns the path of the tool, after installing it if it is missing.
@@ -314,13 +233,10 @@ impl Tool {
             Source::Python(package) => Some(python_folder(workspace, package)),
             Source::Debian | Source::Crate(_) => None,
         });
-        let only_there = matches!(self.sources, [Source::Conda(_)]);
-        let usual = if only_there {
-            Vec::new()
-        } else {
-            machine_folders(workspace)
-        };
-        own.chain(usual).collect()
+        match self.sources {
+            [Source::Conda(_)] => own.collect(),
+            _ => own.chain(machine_folders(workspace)).collect(),
+        }
     }
 }
 
