@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::links;
+use crate::files;
 use crate::steps::Report;
 
 /// The maximum width of a comment line, in characters.
@@ -14,11 +14,8 @@ const RECORDED: &str = "tests/compat/programs/tests";
 
 /// Checks the Rust files under `root`, and names each comment line that is too wide.
 pub(crate) fn check(root: &Path) -> Report {
-    let mut files = Vec::new();
-    links::find(root, "rs", &mut files);
-    files.sort();
     let mut failures = Vec::new();
-    for path in &files {
+    for path in &files::find(root, "rs") {
         let file = path.strip_prefix(root).unwrap_or(path);
         if file.starts_with(RECORDED) {
             continue;

@@ -7,12 +7,12 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use crate::files::{self, describe};
 use crate::process;
 use crate::tools::{POSTGRES, REDIS, Tool};
 use crate::workspace::Workspace;
@@ -140,10 +140,10 @@ impl Image {
             .map_err(describe(entry_point))?
             .hash(&mut hasher);
         for file in files {
-            each_file(file, &mut |path, found| {
+            for path in files::all(file).map_err(describe(file))? {
+                let found = path.metadata().map_err(describe(file))?;
                 (path, found.len(), found.mtime()).hash(&mut hasher);
-            })
-            .map_err(describe(file))?;
+            }
         }
         Ok(format!("{:016x}", hasher.finish()))
     }
@@ -274,20 +274,6 @@ fn libraries(said: &str) -> Result<Vec<PathBuf>, String> {
     Ok(found)
 }
 
-/// Calls `on_file` for a file, or for all files in a folder, always in the same order.
-fn each_file(path: &Path, on_file: &mut impl FnMut(&Path, &fs::Metadata)) -> io::Result<()> {
-    let found = fs::metadata(path)?;
-    if !found.is_dir() {
-        on_file(path, &found);
-        return Ok(());
-    }
-    let mut paths: Vec<_> = fs::read_dir(path)?
-        .map(|entry| entry.map(|entry| entry.path()))
-        .collect::<io::Result<_>>()?;
-    paths.sort();
-    paths.iter().try_for_each(|path| each_file(path, on_file))
-}
-
 fn docker(args: &[&str]) -> Command {
     let mut command = Command::new("docker");
     command.args(args);
@@ -303,10 +289,6 @@ fn said(mut command: Command, limit: Duration) -> Result<String, String> {
         let last = text.lines().rfind(|line| !line.trim().is_empty());
         Err(last.unwrap_or("it failed and said nothing").to_owned())
     }
-}
-
-fn describe(path: &Path) -> impl Fn(io::Error) -> String {
-    move |error| format!("{}: {error}", path.display())
 }
 
 #[cfg(test)]

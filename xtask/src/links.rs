@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
+use crate::files::find;
 use crate::steps::{Context, Report};
 
 /// The folder of the guides in the built documentation.
@@ -13,8 +14,7 @@ const GUIDES: &str = "doc/session_tower/guide";
 
 /// Checks the links of all Markdown files to files of the repository, and to headings in them.
 pub(crate) fn in_repository(context: &Context) -> Report {
-    let mut files = Vec::new();
-    find(&context.workspace.root, "md", &mut files);
+    let files = find(&context.workspace.root, "md");
     let pages = files.iter().filter_map(|path| {
         let text = fs::read_to_string(path).ok()?;
         Some((path.clone(), Page::read(&text)))
@@ -28,8 +28,7 @@ pub(crate) fn in_repository(context: &Context) -> Report {
 ///
 /// The links that do.
 pub(crate) fn in_guides(target: &Path) -> Result<(), String> {
-    let mut files = Vec::new();
-    find(&target.join(GUIDES), "html", &mut files);
+    let files = find(&target.join(GUIDES), "html");
     let mut dead = Vec::new();
     for path in &files {
         let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
@@ -124,23 +123,6 @@ fn judge(pages: &BTreeMap<PathBuf, Page>) -> Report {
 
 fn is_relative(link: &str) -> bool {
     !link.is_empty() && !link.starts_with('/') && !link.contains(':')
-}
-
-/// Finds the files with this ending. Links to files are left out: each page is read once, where it
-/// is.
-pub(crate) fn find(folder: &Path, ending: &str, found: &mut Vec<PathBuf>) {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    for entry in entries {
-        let (path, name) = (entry.path(), entry.file_name());
-        let Ok(kind) = entry.file_type() else {
-            continue;
-        };
-        if kind.is_dir() && name != "target" && !name.to_string_lossy().starts_with('.') {
-            find(&path, ending, found);
-        } else if kind.is_file() && path.extension().is_some_and(|it| it == ending) {
-            found.push(path);
-        }
-    }
 }
 
 #[cfg(test)]

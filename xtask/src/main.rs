@@ -8,6 +8,7 @@ mod checks;
 mod comments;
 mod counts;
 mod dependencies;
+mod files;
 mod floors;
 mod footprint;
 mod fuzz;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
 
+use crate::files;
 use crate::steps::{Context, Report};
 
 const STATEMENTS: &str = "docs/security.md";
@@ -18,7 +18,9 @@ pub(crate) fn check(context: &Context) -> Report {
         Err(error) => return Report::check(Err(format!("{STATEMENTS}: {error}"))),
     };
     let mut tested = BTreeSet::new();
-    read_tests(root, &mut tested);
+    for source in files::find(root, "rs").iter().flat_map(fs::read_to_string) {
+        tested.extend(source.lines().flat_map(carried));
+    }
     judge(&page, &tested)
 }
 
@@ -70,22 +72,6 @@ fn argued(page: &str) -> BTreeSet<u32> {
     numbers
         .filter_map(|(number, _)| number.parse().ok())
         .collect()
-}
-
-fn read_tests(folder: &Path, tested: &mut BTreeSet<u32>) {
-    let Ok(entries) = fs::read_dir(folder) else {
-        return;
-    };
-    for path in entries.flatten().map(|entry| entry.path()) {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if path.is_dir() && name != "target" && !name.starts_with('.') {
-            read_tests(&path, tested);
-        } else if name.ends_with(".rs")
-            && let Ok(source) = fs::read_to_string(&path)
-        {
-            tested.extend(source.lines().flat_map(carried));
-        }
-    }
 }
 
 /// The numbers of a doc comment such as `/// SECURITY 24, 25: …`.

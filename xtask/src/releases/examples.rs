@@ -5,8 +5,8 @@ use std::{fs, io};
 
 use serde::Deserialize;
 
-use crate::process;
 use crate::workspace::Workspace;
+use crate::{files, process};
 
 /// The package, and its folder, whose library is the README and the pages of `docs/`.
 const PAGES: &str = "examples";
@@ -132,7 +132,7 @@ fn module(example: &Example, earlier: &str) -> Option<String> {
 /// that the `earlier` releases lack.
 pub(super) fn copy(root: &Path, folder: &Path, earlier: &str) -> io::Result<()> {
     let examples = root.join(PAGES);
-    for file in super::files(&examples)? {
+    for file in files::all(&examples)? {
         let to = folder.join(file.strip_prefix(&examples).unwrap_or(&file));
         let is_program = to.extension().is_some_and(|extension| extension == "rs");
         if is_program && !NOT_FOR_LIBRARIES.iter().any(|name| to == folder.join(name)) {
@@ -142,7 +142,7 @@ pub(super) fn copy(root: &Path, folder: &Path, earlier: &str) -> io::Result<()> 
     }
     fs::create_dir_all(folder.join("store"))?;
     let mut modules = String::new();
-    for file in super::files(&root.join(STORES))? {
+    for file in files::all(&root.join(STORES))? {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         let code = fs::read_to_string(&file)?;
         if name != "lib" && !earlier.contains(&code) {

@@ -21,7 +21,7 @@ use crate::steps::{Context, Report};
 use crate::tier::Tier;
 use crate::tools::{MARIADB, POSTGRES, REDIS};
 use crate::workspace::Workspace;
-use crate::{checks, process};
+use crate::{checks, files, process};
 
 /// The folders of the releases.
 const RELEASES: &str = "tests/compat/programs/tests";
@@ -108,14 +108,14 @@ fn freeze_programs(workspace: &Workspace, release: &str) -> Result<(), String> {
         fs::write(folder.join(SIGNATURES), lines(&signatures))?;
         fs::write(folder.join(HASHES), lines(&hashes(&folder)?))
     };
-    write().map_err(|error: std::io::Error| format!("{}: {error}", folder.display()))?;
+    write().map_err(files::describe(&folder))?;
     println!("{} is written", folder.display());
     Ok(())
 }
 
 /// The files of all recorded releases as one text.
 fn recorded_text(root: &Path) -> std::io::Result<String> {
-    let files = files(&root.join(RELEASES))?;
+    let files = files::all(&root.join(RELEASES))?;
     files.iter().map(fs::read_to_string).collect()
 }
 
@@ -141,7 +141,7 @@ pub(crate) fn check(context: &Context) -> Report {
 
 /// The folders of all releases.
 fn releases(root: &Path) -> Result<Vec<PathBuf>, String> {
-    let found = files(&root.join(RELEASES)).map_err(|error| format!("{RELEASES}: {error}"))?;
+    let found = files::all(&root.join(RELEASES)).map_err(|error| format!("{RELEASES}: {error}"))?;
     let lists = found.iter().filter(|file| file.ends_with(SIGNATURES));
     let folders: Vec<_> = lists
         .filter_map(|file| Some(file.parent()?.to_owned()))
@@ -189,7 +189,7 @@ fn unedited(release: &Path) -> Result<(), String> {
 
 /// A line for each file of a release, but for the one with these lines.
 fn hashes(release: &Path) -> std::io::Result<BTreeSet<String>> {
-    let files = files(release)?.into_iter();
+    let files = files::all(release)?.into_iter();
     let files = files.filter(|file| !file.ends_with(HASHES));
     let line = |file: PathBuf| {
         let hash = Sha256::digest(fs::read(&file)?);
@@ -198,21 +198,6 @@ fn hashes(release: &Path) -> std::io::Result<BTreeSet<String>> {
         Ok(format!("{hash}  {}", name.display()))
     };
     files.map(line).collect()
-}
-
-/// The files in a folder and those below it.
-fn files(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    for entry in folder.read_dir()? {
-        let path = entry?.path();
-        if path.is_dir() {
-            found.extend(files(&path)?);
-        } else {
-            found.push(path);
-        }
-    }
-    found.sort();
-    Ok(found)
 }
 
 fn lines(lines: &BTreeSet<String>) -> String {
