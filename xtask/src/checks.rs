@@ -20,8 +20,8 @@ pub(crate) fn documentation(workspace: &Workspace) -> Command {
 }
 
 pub(crate) fn formatting(context: &Context) -> Report {
-    run(&mut context.workspace.cargo(&["fmt", "--all", "--check"]))
-        .and(comments::check(&context.workspace.root))
+    let mut command = context.workspace.cargo(&["fmt", "--all", "--check"]);
+    Report::check(run(&mut command)).and(comments::check(&context.workspace.root))
 }
 
 pub(crate) fn build(context: &Context) -> Report {
@@ -53,7 +53,7 @@ pub(crate) fn packages(context: &Context) -> Report {
     );
     // A package does not have the workspace's profile.
     command.env("CARGO_PROFILE_DEV_DEBUG", "false");
-    run(&mut command)
+    Report::check(run(&mut command))
 }
 
 pub(crate) fn features(context: &Context) -> Report {
@@ -65,20 +65,16 @@ pub(crate) fn features(context: &Context) -> Report {
     for member in context.workspace.public().filter(has_features) {
         command.args(["--package", &member.name]);
     }
-    run(&mut command)
+    Report::check(run(&mut command))
 }
 
 pub(crate) fn docs(context: &Context) -> Report {
     let mut command = documentation(&context.workspace);
     // Only rustdoc reads them: nothing is compiled anew.
-    match process::show(command.env("RUSTDOCFLAGS", "-Dwarnings")) {
-        Ok(()) => Report::check(links::in_guides(&context.workspace.target)),
-        Err(why) => Report::check(Err(format!("{}: {why}", process::shown(&command)))),
-    }
+    let built = run(command.env("RUSTDOCFLAGS", "-Dwarnings"));
+    Report::check(built.and_then(|()| links::in_guides(&context.workspace.target)))
 }
 
-fn run(command: &mut Command) -> Report {
-    Report::check(
-        process::show(command).map_err(|why| format!("{}: {why}", process::shown(command))),
-    )
+fn run(command: &mut Command) -> Result<(), String> {
+    process::show(command).map_err(|why| format!("{}: {why}", process::shown(command)))
 }

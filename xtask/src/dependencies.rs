@@ -11,18 +11,12 @@ const ADVISORIES_LIMIT: Duration = Duration::from_secs(120);
 /// Licences and sources of everything, tests included; and the edges between crates, where a
 /// crate's own tests may use what the crate itself may not.
 pub(crate) fn policy(context: &Context) -> Report {
-    let deny = |args| process::show(&mut context.workspace.cargo(args));
-    let everything = deny(&["deny", "--all-features", "check", "licenses", "sources"]);
+    let deny = || context.workspace.cargo(&["deny", "--all-features"]);
+    let everything = process::show(deny().args(["check", "licenses", "sources"]));
+    let mut edges = deny();
     // An edge that may exist need not; which crate is the parent is said without the whole graph.
-    let check_edges = [
-        "--exclude-dev",
-        "check",
-        "--hide-inclusion-graph",
-        "--allow",
-        "unused-wrapper",
-        "bans",
-    ];
-    let edges = deny(&[&["deny", "--all-features"][..], &check_edges].concat());
+    edges.args(["--exclude-dev", "check", "--hide-inclusion-graph"]);
+    let edges = process::show(edges.args(["--allow", "unused-wrapper", "bans"]));
     Report::check(match (everything, edges) {
         (Ok(()), Ok(())) => Ok(()),
         (Err(_), Ok(())) => Err("licences or sources: see above".to_owned()),

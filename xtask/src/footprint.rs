@@ -51,10 +51,7 @@ fn crates(workspace: &Workspace, dependencies: &str) -> Result<BTreeSet<String>,
     let mut command = workspace.cargo(&["tree", "--edges", "normal,build", "--prefix", "none"]);
     command.args(["--format", "{p}", "--quiet", "--manifest-path"]);
     command.arg(&manifest);
-    match process::capture(&mut command, LIMIT)? {
-        (true, text) => Ok(names(&text)),
-        (false, text) => Err(text),
-    }
+    Ok(names(&process::output(&mut command, LIMIT)?))
 }
 
 /// The names in what `cargo tree` prints: `tokio v1.54.1`, and `(*)` after one that it has printed

@@ -75,11 +75,8 @@ const WORK: Duration = Duration::from_secs(5 * 60);
 ///
 /// When none does.
 pub(crate) fn engine() -> Result<(), String> {
-    said(
-        docker(&["version", "--format", "{{.Server.Version}}"]),
-        ANSWER,
-    )
-    .map(drop)
+    let version = docker(&["version", "--format", "{{.Server.Version}}"]);
+    said(version, ANSWER).map(drop)
 }
 
 /// Makes the images that are missing or out of date, and says what became of each.
@@ -107,7 +104,8 @@ impl Image {
             .join("tests/servers/images")
             .join(self.entry_point);
         let inputs = self.fingerprint(&files, &entry_point)?;
-        if self.label().is_some_and(|label| label == inputs) {
+        let label = self.inspect(&format!("{{{{index .Config.Labels {LABEL:?}}}}}"));
+        if label.is_ok_and(|label| label == inputs) {
             return Ok("is up to date");
         }
         let scratch = workspace
@@ -120,14 +118,10 @@ impl Image {
         made.map(|()| "made")
     }
 
-    /// The fingerprint of the image that the engine has.
-    fn label(&self) -> Option<String> {
-        let label = format!("{{{{index .Config.Labels {LABEL:?}}}}}");
-        said(
-            docker(&["image", "inspect", "--format", &label, self.name]),
-            ANSWER,
-        )
-        .ok()
+    /// Asks the engine about the image of this name that it has.
+    fn inspect(&self, format: &str) -> Result<String, String> {
+        let inspect = docker(&["image", "inspect", "--format", format, self.name]);
+        said(inspect, ANSWER)
     }
 
     /// A number that changes whenever what the image is made of does.
@@ -187,21 +181,12 @@ impl Image {
     }
 
     fn import(&self, archive: &Path, inputs: &str) -> Result<(), String> {
-        let before = said(
-            docker(&["image", "inspect", "--format", "{{.Id}}", self.name]),
-            ANSWER,
-        );
+        let before = self.inspect("{{.Id}}");
         let mut import = docker(&["import"]);
-        let ours = [
-            format!("LABEL {LABEL}={inputs}"),
-            format!("USER {USER}"),
-            r#"ENTRYPOINT ["/entrypoint.sh"]"#.to_owned(),
-        ];
-        for change in ours
-            .iter()
-            .map(String::as_str)
-            .chain(self.changes.iter().copied())
-        {
+        import.args(["--change", &format!("LABEL {LABEL}={inputs}")]);
+        import.args(["--change", &format!("USER {USER}")]);
+        import.args(["--change", r#"ENTRYPOINT ["/entrypoint.sh"]"#]);
+        for change in self.changes {
             import.args(["--change", change]);
         }
         import.arg(archive).arg(self.name);

@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use crate::process;
-use crate::programs::Kind;
 use crate::steps::{Context, Report};
 
 /// What the layer adds to each request, as a multiple of the bare router's instructions. Lower a
@@ -31,13 +30,8 @@ pub(crate) fn check(context: &Context) -> Report {
 
 /// Returns a line for each request, which begins with its route and its ratio.
 fn count(context: &Context) -> Result<String, String> {
-    let mut programs = context.programs()?.iter();
-    let benches = programs.find(|it| it.kind == Kind::Binary && it.name == "benches");
-    let benches = benches.ok_or("the program `benches` was not built")?;
-    match process::capture(benches.command(&Vec::new()).arg("--instructions"), LIMIT)? {
-        (true, text) => Ok(text),
-        (false, text) => Err(text),
-    }
+    let mut benches = context.binary("benches")?.command(&Vec::new());
+    process::output(benches.arg("--instructions"), LIMIT)
 }
 
 fn judge(text: &str, route: &str, recorded: f64) -> Result<(), String> {

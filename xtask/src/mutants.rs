@@ -85,20 +85,19 @@ const LIMIT: Duration = Duration::from_secs(15 * 60);
 /// When the workspace cannot be copied, a test fails although no line is broken, or a mutation does
 /// not match its file or does not compile.
 pub(crate) fn run(options: &Options) -> Result<bool, String> {
-    let workspace = Workspace::load()?;
-    let lab = Lab::set_up(&workspace)?;
+    let lab = Lab::set_up(Workspace::load()?)?;
     let name = options.name.as_deref();
     let (mut caught, mut count) = (0, 0);
     for subject in SUBJECTS {
         if name.is_some_and(|name| name != subject.name) {
             continue;
         }
-        lab.build(&workspace, &subject)?;
-        if let Some(how) = lab.violation(&workspace, &subject, None)? {
+        lab.build(&subject)?;
+        if let Some(how) = lab.violation(&subject, None)? {
             return Err(format!("the test fails although no line is broken: {how}"));
         }
         for (line, mutation) in subject.mutations.iter().enumerate() {
-            let violation = lab.violation(&workspace, &subject, Some(line));
+            let violation = lab.violation(&subject, Some(line));
             let violation = violation.map_err(|why| format!("{}: {why}", mutation.wrong))?;
             caught += usize::from(violation.is_some());
             count += 1;
@@ -138,28 +137,21 @@ impl Mutation {
 /// The copy of the workspace.
 struct Lab {
     root: PathBuf,
-    target: PathBuf,
+    original: Workspace,
 }
 
 impl Lab {
-    fn set_up(workspace: &Workspace) -> Result<Self, String> {
-        let here = workspace.target.join("mutants");
-        let lab = Self {
-            root: here.join("workspace"),
-            target: here.join("target"),
-        };
-        match fs::remove_dir_all(&lab.root) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(describe(&lab.root)(error));
-            }
-            _ => {}
+    fn set_up(original: Workspace) -> Result<Self, String> {
+        let root = original.target.join("mutants/workspace");
+        if root.exists() {
+            fs::remove_dir_all(&root).map_err(describe(&root))?;
         }
-        copy(&workspace.root, &lab.root, &workspace.target)?;
-        Ok(lab)
+        copy(&original.root, &root, &original.target)?;
+        Ok(Self { root, original })
     }
 
     /// Puts all mutations into a crate, and builds its test.
-    fn build(&self, workspace: &Workspace, subject: &Subject) -> Result<(), String> {
+    fn build(&self, subject: &Subject) -> Result<(), String> {
         println!(
             "building {} with {} mutants",
             subject.name,
@@ -172,7 +164,7 @@ impl Lab {
         }
         let root = sources.join("lib.rs");
         write(&root, &(read(&root)? + SWITCH))?;
-        let mut build = self.cargo(workspace, subject);
+        let mut build = self.cargo(subject);
         match process::capture(build.arg("--no-run"), LIMIT)? {
             (true, _) => Ok(()),
             (false, said) => Err(format!("a mutant does not compile:\n{said}")),
@@ -180,13 +172,8 @@ impl Lab {
     }
 
     /// Runs the test with this line broken, or none. Returns the violation that it found.
-    fn violation(
-        &self,
-        workspace: &Workspace,
-        subject: &Subject,
-        line: Option<usize>,
-    ) -> Result<Option<String>, String> {
-        let mut test = self.cargo(workspace, subject);
+    fn violation(&self, subject: &Subject, line: Option<usize>) -> Result<Option<String>, String> {
+        let mut test = self.cargo(subject);
         if let Some(line) = line {
             test.env(VARIABLE, line.to_string());
         }
@@ -199,12 +186,13 @@ impl Lab {
         }
     }
 
-    fn cargo(&self, workspace: &Workspace, subject: &Subject) -> Command {
-        let mut command = workspace.cargo(&["test"]);
+    fn cargo(&self, subject: &Subject) -> Command {
+        let target = self.original.target.join("mutants/target");
+        let mut command = self.original.cargo(&["test"]);
         command
             .args(subject.test)
             .current_dir(&self.root)
-            .env("CARGO_TARGET_DIR", &self.target)
+            .env("CARGO_TARGET_DIR", target)
             .env("CARGO_TERM_COLOR", "never")
             .env("RUST_BACKTRACE", "0");
         command

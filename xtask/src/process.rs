@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::io::{self, BufRead as _, BufReader};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -81,13 +81,20 @@ pub(crate) fn capture(command: &mut Command, limit: Duration) -> Result<(bool, S
     Ok((status.success(), text))
 }
 
+/// Runs a program and returns what it says on both outputs.
+///
+/// # Errors
+///
+/// As [`capture`], and with that text when it does not succeed.
+pub(crate) fn output(command: &mut Command, limit: Duration) -> Result<String, String> {
+    let (succeeded, text) = capture(command, limit)?;
+    if succeeded { Ok(text) } else { Err(text) }
+}
+
 /// A program that runs in the background. It ends when this is dropped, because its input ends
 /// then.
 #[derive(Debug)]
-pub(crate) struct Service {
-    child: Child,
-    input: Option<ChildStdin>,
-}
+pub(crate) struct Service(Child);
 
 impl Service {
     /// Starts a program, and returns it with the first `count` lines that it prints.
@@ -105,9 +112,8 @@ impl Service {
             .stdout(Stdio::piped())
             .spawn()
             .map_err(|error| format!("cannot start {}: {error}", shown(command)))?;
-        let input = child.stdin.take();
         let output = child.stdout.take().ok_or("it has no output")?;
-        let service = Self { child, input };
+        let service = Self(child);
         let (lines, until) = (read_lines(output), now() + limit);
         let first = (0..count).map(|_| lines.recv_timeout(until.saturating_duration_since(now())));
         match first.collect() {
@@ -124,8 +130,8 @@ impl Service {
 
 impl Drop for Service {
     fn drop(&mut self) {
-        self.input = None;
-        let _ = self.child.wait();
+        // Waiting closes its input first.
+        let _ = self.0.wait();
     }
 }
 
@@ -231,20 +237,11 @@ fn follow(
 fn read_lines(output: impl io::Read + Send + 'static) -> Receiver<String> {
     let (sender, lines) = mpsc::sync_channel(1024);
     thread::spawn(move || {
-        let mut output = BufReader::new(output);
-        let mut line = Vec::new();
-        while output
-            .read_until(b'\n', &mut line)
-            .is_ok_and(|length| length > 0)
-        {
+        for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
             let text = String::from_utf8_lossy(&line);
-            if sender
-                .send(text.trim_end_matches(['\r', '\n']).to_owned())
-                .is_err()
-            {
+            if sender.send(text.trim_end_matches('\r').to_owned()).is_err() {
                 return;
             }
-            line.clear();
         }
     });
     lines

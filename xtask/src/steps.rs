@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use crate::programs::{self, Build, Program};
+use crate::programs::{self, Build, Kind, Program};
 use crate::tier::Tier;
 use crate::tools::{
     AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE, KILL,
@@ -87,6 +87,13 @@ impl Context {
     /// As [`Context::build`].
     pub(crate) fn programs(&self) -> Result<&[Program], String> {
         self.build().map(|build| build.programs.as_slice())
+    }
+
+    /// The binary of this name in that build.
+    pub(crate) fn binary(&self, name: &str) -> Result<&Program, String> {
+        let mut programs = self.programs()?.iter();
+        let found = programs.find(|it| it.kind == Kind::Binary && it.name == name);
+        found.ok_or_else(|| format!("the program {name} was not built"))
     }
 }
 

@@ -1,7 +1,6 @@
 //! The steps that run tests.
 
 use std::env;
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -9,7 +8,7 @@ use crate::counts::{Counts, Line};
 use crate::images;
 use crate::process;
 use crate::programs::{self, Kind, Program, Variables, cargo_test};
-use crate::servers::{Choice, Servers};
+use crate::servers::{self, Choice};
 use crate::steps::{Context, Report};
 use crate::tier::Tier;
 use crate::tools::{CHROMIUM, COMPOSE, HTMX, OTHER_MYSQL, OTHER_REDIS, Tool};
@@ -134,22 +133,17 @@ pub(crate) fn recorded(context: &Context) -> Report {
 
 /// Servers of earlier releases beside today's.
 pub(crate) fn together(context: &Context) -> Report {
-    match is_shallow(&context.workspace.root) {
-        Ok(false) => of_releases(context, |name| name == TOGETHER),
-        Ok(true) => Report::ignored(
+    let mut git = Command::new("git");
+    git.args(["rev-parse", "--is-shallow-repository"])
+        .current_dir(&context.workspace.root);
+    match process::output(&mut git, GIT_LIMIT) {
+        Ok(is_shallow) if is_shallow.trim() != "true" => {
+            of_releases(context, |name| name == TOGETHER)
+        }
+        Ok(_) => Report::ignored(
             "this clone does not have the whole history: run `git fetch --unshallow --tags`",
         ),
         Err(why) => Report::check(Err(why)),
-    }
-}
-
-fn is_shallow(folder: &Path) -> Result<bool, String> {
-    let mut git = Command::new("git");
-    git.args(["rev-parse", "--is-shallow-repository"])
-        .current_dir(folder);
-    match process::capture(&mut git, GIT_LIMIT)? {
-        (true, answer) => Ok(answer.trim() == "true"),
-        (false, answer) => Err(answer),
     }
 }
 
@@ -177,41 +171,29 @@ pub(crate) fn containers(context: &Context) -> Report {
     }
     let themselves =
         |program: &Program| program.kind == Kind::Integration && program.name == CONTAINERS;
-    with_servers(context, &Choice::Containers, |variables| {
-        let names = [
-            "redis_test_clock::",
-            "redis_server_clock::",
-            "redis_cluster::",
-            "redis_sentinel::",
-            "postgres_test_clock::",
-            "postgres_server_clock::",
-        ];
-        let reports = names.iter().map(|name| stores(context, name, variables));
-        reports.fold(Report::default(), Report::and)
-    })
-    .and(run(context, themselves, &[], &Vec::new()))
+    let runs = [
+        (STORES, "redis_test_clock::"),
+        (STORES, "redis_server_clock::"),
+        (STORES, "redis_cluster::"),
+        (STORES, "redis_sentinel::"),
+        (STORES, "postgres_test_clock::"),
+        (STORES, "postgres_server_clock::"),
+    ];
+    let suite = filtered(context, &Choice::Containers, &runs);
+    suite.and(run(context, themselves, &[], &Vec::new()))
 }
 
 /// The suite on Valkey, on an older and a newer Redis than Debian's, and on MySQL.
 pub(crate) fn other_servers(context: &Context) -> Report {
     const REDIS: &str = "SESSION_TEST_REDIS_SERVER";
     const MYSQL: &str = "SESSION_TEST_MYSQL_SERVER";
-    // Each run is a test program and a filter.
     let on = |server: &Tool, variable, runs: &[(&str, &str)]| {
         let program = match server.ensure(&context.workspace) {
             Ok(program) => program,
             Err(why) => return Report::ignored(why),
         };
         println!("{}:", server.name);
-        let choice = Choice::Other(variable, program.into());
-        with_servers(context, &choice, |variables| {
-            let reports = runs.iter().map(|(name, filter)| {
-                let is_named = |it: &Program| it.kind == Kind::Integration && it.name == *name;
-                let arguments = [&[*filter][..], &MANY_AT_ONCE].concat();
-                run(context, is_named, &arguments, variables)
-            });
-            reports.fold(Report::default(), Report::and)
-        })
+        filtered(context, &Choice::Other(variable, program.into()), runs)
     };
     let on_redis = [
         (STORES, "redis_test_clock::"),
@@ -271,23 +253,21 @@ fn is_suite(program: &Program) -> bool {
         && SUITES.contains(&(program.package.as_str(), program.name.as_str()))
 }
 
-/// The cases of the suite whose names begin like this.
-fn stores(context: &Context, name: &str, variables: &Variables) -> Report {
-    let is_stores = |program: &Program| is_suite(program) && program.name == STORES;
-    run(
-        context,
-        is_stores,
-        &[&[name][..], &MANY_AT_ONCE].concat(),
-        variables,
-    )
+/// Runs some tests on a choice of servers. Each run is a test program and a filter.
+fn filtered(context: &Context, choice: &Choice, runs: &[(&str, &str)]) -> Report {
+    with_servers(context, choice, |variables| {
+        let reports = runs.iter().map(|(name, filter)| {
+            let is_named = |it: &Program| it.kind == Kind::Integration && it.name == *name;
+            let arguments = [&[*filter][..], &MANY_AT_ONCE].concat();
+            run(context, is_named, &arguments, variables)
+        });
+        reports.fold(Report::default(), Report::and)
+    })
 }
 
 fn with_servers(context: &Context, choice: &Choice, run: impl Fn(&Variables) -> Report) -> Report {
-    let servers = context
-        .programs()
-        .and_then(|programs| Servers::start(programs, choice));
-    match servers {
-        Ok(servers) => run(&servers.variables),
+    match servers::start(context, choice) {
+        Ok((_service, variables)) => run(&variables),
         Err(why) => Report::check(Err(why)),
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::env;
-use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -107,18 +106,13 @@ impl Workspace {
             .into_iter()
             .chain(subcommands.map(|package| package.path().join("bin")))
             .chain(env::split_paths(&path));
-        let mut command = Command::new(cargo());
+        let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         command.args(args).current_dir(&self.root);
         if let Ok(path) = env::join_paths(folders) {
             command.env("PATH", path);
         }
         command
     }
-}
-
-/// The cargo that runs us.
-fn cargo() -> OsString {
-    env::var_os("CARGO").unwrap_or_else(|| "cargo".into())
 }
 
 #[cfg(test)]

@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use sha2::{Digest as _, Sha256};
 
-use crate::programs::Kind;
 use crate::steps::{Context, Report};
 use crate::tier::Tier;
 use crate::tools::{MARIADB, POSTGRES, REDIS};
@@ -81,10 +80,7 @@ pub(crate) fn freeze(options: &Options) -> Result<(), String> {
     for tool in [REDIS, POSTGRES, MARIADB] {
         tool.ensure(&context.workspace)?;
     }
-    let mut programs = context.programs()?.iter();
-    let recorder =
-        programs.find(|program| program.name == "record-data" && program.kind == Kind::Binary);
-    let recorder = recorder.ok_or("the program record-data was not built")?;
+    let recorder = context.binary("record-data")?;
     freeze_programs(&context.workspace, &options.release.replace('.', "_"))?;
     process::show(recorder.command(&Vec::new()).arg(&options.release))
 }

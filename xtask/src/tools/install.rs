@@ -56,20 +56,16 @@ pub(super) fn install_package(
     {
         return Err(format!("{} is not there to install it", prefix.join(" ")));
     }
-    Ok([
-        &["update"][..],
-        &["install", "-y", "--no-install-recommends", name],
-    ]
-    .into_iter()
-    .map(|args| {
+    let apt_get = |args: &[&str]| {
         let mut command = Command::new("env");
         command
             .arg("DEBIAN_FRONTEND=noninteractive")
             .args(prefix)
             .args(args);
         command
-    })
-    .collect())
+    };
+    let install = apt_get(&["install", "-y", "--no-install-recommends", name]);
+    Ok(vec![apt_get(&["update"]), install])
 }
 
 /// Returns true if this process runs as root.
