@@ -30,12 +30,7 @@ pub(crate) fn build(context: &Context) -> Report {
 
 pub(crate) fn lints(context: &Context) -> Report {
     match context.build() {
-        Ok(build) if build.warnings.is_empty() => Report::check(Ok(())),
-        Ok(build) => Report {
-            failed: 1,
-            failures: build.warnings.clone(),
-            ..Report::default()
-        },
+        Ok(build) => Report::findings(build.warnings.clone()),
         Err(why) => Report::check(Err(why)),
     }
 }

@@ -28,14 +28,7 @@ pub(crate) fn check(root: &Path) -> Report {
             Err(error) => failures.push(format!("{file}: {error}")),
         }
     }
-    if failures.is_empty() {
-        return Report::check(Ok(()));
-    }
-    Report {
-        failed: 1,
-        failures,
-        ..Report::default()
-    }
+    Report::findings(failures)
 }
 
 /// The numbers, from 1, of the comment lines that are too wide and could be wrapped.

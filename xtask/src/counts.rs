@@ -116,17 +116,9 @@ impl Counts {
 
     /// One line for each reason for which tests were ignored.
     pub(crate) fn reasons(&self) -> Vec<String> {
-        let line = |ignored: &Ignored| match ignored {
-            Ignored {
-                reason,
-                first,
-                others: 0,
-            } => format!("{first}: {reason}"),
-            Ignored {
-                reason,
-                first,
-                others,
-            } => format!("{first} and {others} more: {reason}"),
+        let line = |it: &Ignored| match it.others {
+            0 => format!("{}: {}", it.first, it.reason),
+            others => format!("{} and {others} more: {}", it.first, it.reason),
         };
         self.reasons.iter().map(line).collect()
     }
@@ -167,17 +159,9 @@ fn is_start(line: &str) -> bool {
 
 /// The number in front of a word: 3 in `ok. 3 passed; 0 failed` before `passed`.
 fn number_before(text: &str, word: &str) -> u64 {
-    let mut words = text.split([' ', ';']).filter(|word| !word.is_empty());
-    let mut last = None;
-    words
-        .find_map(|next| {
-            let number = (next == word).then_some(last);
-            last = Some(next);
-            number
-        })
-        .flatten()
-        .and_then(|number| number.parse().ok())
-        .unwrap_or(0)
+    let before = text.split(';').find_map(|part| part.strip_suffix(word));
+    let number = before.and_then(|before| before.split_whitespace().next_back()?.parse().ok());
+    number.unwrap_or(0)
 }
 
 #[cfg(test)]

@@ -58,21 +58,17 @@ fn fuzz(context: &Context, only: Option<&str>, time: Duration) -> Result<Report,
     }
     let mut total = Report::default();
     for some in names.chunks(context.jobs.max(1)) {
-        let outcomes: Vec<_> = thread::scope(|scope| {
+        total = thread::scope(|scope| {
             let running: Vec<_> = some
                 .iter()
                 .map(|name| scope.spawn(|| one(context, name, time)))
                 .collect();
             let panicked = |_| Err("its run panicked".to_owned());
-            running
+            let outcomes = running
                 .into_iter()
-                .map(|one| one.join().unwrap_or_else(panicked))
-                .collect()
+                .map(|it| it.join().unwrap_or_else(panicked));
+            outcomes.map(Report::check).fold(total, Report::and)
         });
-        total = outcomes
-            .into_iter()
-            .map(Report::check)
-            .fold(total, Report::and);
     }
     Ok(total)
 }

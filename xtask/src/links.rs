@@ -112,9 +112,8 @@ fn judge(pages: &BTreeMap<PathBuf, Page>) -> Report {
             if is_there {
                 report.passed += 1;
             } else {
-                report.failed += 1;
                 let why = format!("{} links to {link}, which is not there", path.display());
-                report.failures.push(why);
+                report.fail(why);
             }
         }
     }

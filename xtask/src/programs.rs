@@ -215,7 +215,6 @@ fn run_one(program: &Program, command: &mut Command, verbose: bool) -> (Report, 
             text.push('\n');
         }
     });
-    counts.end_program();
     let report = report(counts, outcome);
     if report.failed == 0 && !verbose {
         text.clear();
@@ -232,7 +231,8 @@ fn run_one(program: &Program, command: &mut Command, verbose: bool) -> (Report, 
 }
 
 /// The counts, compared with how the program itself ended.
-pub(crate) fn report(counts: Counts, outcome: Result<(), String>) -> Report {
+pub(crate) fn report(mut counts: Counts, outcome: Result<(), String>) -> Report {
+    counts.end_program();
     let mut report = Report {
         passed: counts.passed,
         failed: counts.failed,
@@ -243,14 +243,10 @@ pub(crate) fn report(counts: Counts, outcome: Result<(), String>) -> Report {
     if let Err(why) = outcome {
         // A program that crashed has named no test, nor has one that did not compile.
         for program in counts.unfinished {
-            report.failed += 1;
-            report
-                .failures
-                .push(format!("{program}: ended before all its tests had run"));
+            report.fail(format!("{program}: ended before all its tests had run"));
         }
         if report.failed == 0 {
-            report.failed = 1;
-            report.failures.push(format!("{why}, but no test failed"));
+            report.fail(format!("{why}, but no test failed"));
         }
     }
     report
@@ -335,7 +331,6 @@ mod tests {
     fn a_program_that_crashed_is_a_failure_beside_the_tests_that_failed() {
         let mut counts = counted(7, 2);
         counts.add("running 3 tests");
-        counts.end_program();
         let report = report(counts, Err("exit status: 101".to_owned()));
         assert_eq!((report.passed, report.failed), (7, 3));
     }

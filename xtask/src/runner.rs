@@ -185,19 +185,13 @@ fn summary(results: &[Outcome<'_>], time: Duration, with_reasons: bool) -> Vec<S
     for (name, report, _) in results {
         // A step in which nothing ran must not look like one that passed.
         if with_reasons || report.passed + report.failed == 0 {
-            lines.extend(
-                report
-                    .reasons
-                    .iter()
-                    .map(|reason| format!("ignored: {name}: {reason}")),
-            );
+            for reason in &report.reasons {
+                lines.push(format!("ignored: {name}: {reason}"));
+            }
         }
-        failures.extend(
-            report
-                .failures
-                .iter()
-                .map(|failure| format!("FAILED: {name}: {failure}")),
-        );
+        for failure in &report.failures {
+            failures.push(format!("FAILED: {name}: {failure}"));
+        }
     }
     let more = failures.len().saturating_sub(FAILURES_SHOWN);
     lines.extend(failures.into_iter().take(FAILURES_SHOWN));

@@ -30,8 +30,7 @@ fn judge(page: &str, tested: &BTreeSet<u32>) -> Report {
     let mut known = BTreeMap::new();
     for (number, statement) in stated(page) {
         if let Some(other) = known.insert(number, statement) {
-            report.failed += 1;
-            report.failures.push(format!(
+            report.fail(format!(
                 "SECURITY {number} names two statements: {other} {statement}"
             ));
         }
@@ -41,15 +40,11 @@ fn judge(page: &str, tested: &BTreeSet<u32>) -> Report {
         if tested.contains(number) || is_argued {
             report.passed += 1;
         } else {
-            report.failed += 1;
-            report
-                .failures
-                .push(format!("SECURITY {number} has no test: {statement}"));
+            report.fail(format!("SECURITY {number} has no test: {statement}"));
         }
     }
     for number in tested.iter().filter(|number| !known.contains_key(number)) {
-        report.failed += 1;
-        report.failures.push(format!(
+        report.fail(format!(
             "SECURITY {number} is in a test but not in {STATEMENTS}"
         ));
     }

@@ -112,17 +112,27 @@ pub(crate) struct Report {
 impl Report {
     /// The report of a step that is one check, which failed with this message or did not.
     pub(crate) fn check(outcome: Result<(), String>) -> Self {
+        let mut report = Self::default();
         match outcome {
-            Ok(()) => Self {
-                passed: 1,
-                ..Self::default()
-            },
-            Err(why) => Self {
-                failed: 1,
-                failures: vec![why],
-                ..Self::default()
-            },
+            Ok(()) => report.passed += 1,
+            Err(why) => report.fail(why),
         }
+        report
+    }
+
+    /// The report of one check that lists its findings, and passes if there are none.
+    pub(crate) fn findings(failures: Vec<String>) -> Self {
+        Self {
+            passed: failures.is_empty().into(),
+            failed: (!failures.is_empty()).into(),
+            failures,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn fail(&mut self, why: String) {
+        self.failed += 1;
+        self.failures.push(why);
     }
 
     /// The sum of this and another.

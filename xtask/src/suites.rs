@@ -225,7 +225,6 @@ pub(crate) fn doctests(context: &Context) -> Report {
             println!("{line}");
         }
     });
-    counts.end_program();
     programs::report(counts, outcome)
 }
 

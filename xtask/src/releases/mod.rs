@@ -159,13 +159,9 @@ fn judge(release: &Path, present: &BTreeSet<&str>) -> Report {
     let failures: Vec<_> = missing
         .map(|line| format!("{name} had this, and programs may use it: {line}"))
         .collect();
-    if failures.is_empty() {
-        return Report::check(Ok(()));
-    }
     Report {
         failed: failures.len() as u64,
-        failures,
-        ..Report::default()
+        ..Report::findings(failures)
     }
 }
 
