@@ -270,23 +270,13 @@ mod tests {
     }
 
     #[test]
-    fn lines_arrive_in_order_and_without_their_ends() {
+    fn lines_arrive_in_order_without_their_ends_also_after_bytes_that_are_no_text() {
         let mut lines = Vec::new();
-        read(&mut sh("printf 'one\\ntwo\\r\\n\\nlast'"), |line| {
+        read(&mut sh("printf 'one\\n\\377\\ntwo\\r\\n\\nlast'"), |line| {
             lines.push(line.to_owned());
         })
         .expect("it succeeds");
-        assert_eq!(lines, ["one", "two", "", "last"]);
-    }
-
-    #[test]
-    fn bytes_that_are_no_text_do_not_end_the_reading() {
-        let mut lines = Vec::new();
-        read(&mut sh("printf '\\377\\nnext\\n'"), |line| {
-            lines.push(line.to_owned());
-        })
-        .expect("it succeeds");
-        assert_eq!(lines, ["\u{fffd}", "next"]);
+        assert_eq!(lines, ["one", "\u{fffd}", "two", "", "last"]);
     }
 
     #[test]

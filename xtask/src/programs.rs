@@ -257,14 +257,6 @@ mod tests {
     use super::*;
     use crate::workspace::tests::example;
 
-    fn counted(passed: u64, failed: u64) -> Counts {
-        let mut counts = Counts::default();
-        counts.add(&format!(
-            "test result: ok. {passed} passed; {failed} failed; 0 ignored;"
-        ));
-        counts
-    }
-
     fn artifact(package: &str, name: &str, kind: &str, test: bool) -> String {
         format!(
             r#"{{"reason":"compiler-artifact","package_id":"{package}","features":[],"filenames":[],
@@ -322,30 +314,22 @@ mod tests {
     }
 
     #[test]
-    fn what_passed_is_reported_as_counted() {
-        let report = report(counted(7, 0), Ok(()));
-        assert_eq!((report.passed, report.failed), (7, 0));
-    }
-
-    #[test]
-    fn a_program_that_crashed_is_a_failure_beside_the_tests_that_failed() {
-        let mut counts = counted(7, 2);
-        counts.add("running 3 tests");
-        let report = report(counts, Err("exit status: 101".to_owned()));
-        assert_eq!((report.passed, report.failed), (7, 3));
-    }
-
-    #[test]
-    fn a_run_that_failed_without_naming_a_test_is_a_failure() {
-        let report = report(counted(7, 0), Err("exit status: 101".to_owned()));
-        assert_eq!((report.passed, report.failed), (7, 1));
-        assert!(report.failures.concat().contains("101"));
-    }
-
-    #[test]
-    fn a_failed_test_is_not_counted_twice() {
-        let failed = report(counted(7, 2), Err("exit status: 101".to_owned())).failed;
-        assert_eq!(failed, 2);
+    fn a_failed_test_a_crash_and_an_unexplained_status_each_count_once() {
+        let error = || Err("exit status: 101".to_owned());
+        for (case, failed, last_line, outcome, expected) in [
+            ("all passed", 0, "", Ok(()), 0),
+            ("tests failed", 2, "", error(), 2),
+            ("a crash after them", 2, "running 3 tests", error(), 3),
+            ("unexplained", 0, "", error(), 1),
+        ] {
+            let mut counts = Counts::default();
+            counts.add(&format!("test result: ok. 7 passed; {failed} failed;"));
+            counts.add(last_line);
+            let report = report(counts, outcome);
+            assert_eq!((report.passed, report.failed), (7, expected), "{case}");
+            let names_status = report.failures.concat().contains("101");
+            assert_eq!(names_status, case == "unexplained", "{case}");
+        }
     }
 
     /// Programs of a shell, as if cargo had built them.
@@ -391,13 +375,7 @@ mod tests {
 
     #[test]
     fn no_test_at_all_is_a_failure() {
-        let report = run(
-            &Context::new(example(), Tier::Quick, 2),
-            2,
-            &[],
-            &[],
-            &Vec::new(),
-        );
-        assert_eq!(report.failed, 1);
+        let context = Context::new(example(), Tier::Quick, 2);
+        assert_eq!(run(&context, 2, &[], &[], &Vec::new()).failed, 1);
     }
 }

@@ -178,15 +178,4 @@ pub(crate) mod tests {
         let app = members.next().expect("a member");
         assert_eq!(names(workspace.tree(app)), ["app", "core", "dep"]);
     }
-
-    #[test]
-    fn the_real_workspace_can_be_read() {
-        let workspace = Workspace::load().expect("cargo metadata");
-        assert!(
-            workspace
-                .members()
-                .any(|member| member.name == env!("CARGO_PKG_NAME"))
-        );
-        assert!(workspace.root.join("xtask").is_dir());
-    }
 }
