@@ -25,6 +25,16 @@ pub(crate) struct Step {
     pub(crate) trouble: Option<Trouble>,
 }
 
+impl Step {
+    pub(crate) const fn new(action: Move, server: usize, trouble: Option<Trouble>) -> Self {
+        Self {
+            action,
+            server,
+            trouble,
+        }
+    }
+}
+
 /// A fault that is injected into a step.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Trouble {

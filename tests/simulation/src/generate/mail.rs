@@ -29,14 +29,7 @@ impl Generator {
             }
             at = at.min(story.steps.len());
             let server = self.below(story.setup.more_servers + 1);
-            story.steps.insert(
-                at,
-                Step {
-                    action,
-                    server,
-                    trouble,
-                },
-            );
+            story.steps.insert(at, Step::new(action, server, trouble));
         }
     }
 

@@ -29,11 +29,7 @@ pub(crate) fn generate(seed: u64) -> Story {
     let mut steps = Vec::new();
     let mut add = |generator: &mut Generator, action, trouble| {
         let server = generator.below(setup.more_servers + 1);
-        steps.push(Step {
-            action,
-            server,
-            trouble,
-        });
+        steps.push(Step::new(action, server, trouble));
     };
     for action in generator.prologue(&setup) {
         add(&mut generator, action, None);
@@ -76,14 +72,7 @@ pub(crate) fn generate(seed: u64) -> Story {
         if steps[at].trouble == Some(Trouble::ResponseLate) {
             let action = Move::LateResponse(generator.any());
             let arrival = steps.len().min(at + 2 + generator.below(5));
-            steps.insert(
-                arrival,
-                Step {
-                    action,
-                    server: 0,
-                    trouble: None,
-                },
-            );
+            steps.insert(arrival, Step::new(action, 0, None));
         }
     }
 
@@ -97,11 +86,7 @@ pub(crate) fn generate(seed: u64) -> Story {
         Move::RevokeToken(phone, generator.token()),
     ];
     for action in any.into_iter().chain([generator.pick(&rare)]) {
-        steps.push(Step {
-            action,
-            server: 0,
-            trouble: None,
-        });
+        steps.push(Step::new(action, 0, None));
     }
     let mut story = Story { setup, steps };
     if story.setup.has(Feature::Users) {
@@ -191,34 +176,27 @@ impl Generator {
     fn arrival(&mut self, setup: &Setup) -> Vec<Move> {
         use Move::{Impersonate, OpenWebView, PhoneSignIn, SignIn, WebViewLink};
         let (browser, phone, login) = (self.browser(), self.phone(), self.login());
-        let (device, mut moves) = match self.below(9) {
-            0 => (
-                browser,
-                vec![SignIn(browser, login), Impersonate(browser, self.user())],
-            ),
-            1 => (phone, vec![PhoneSignIn(phone, login), WebViewLink(phone)]),
-            2 => (
-                browser,
-                vec![
-                    PhoneSignIn(phone, login),
-                    WebViewLink(phone),
-                    OpenWebView(browser),
-                ],
-            ),
-            3 => (browser, vec![Move::Write(browser), SignIn(browser, login)]),
-            4 if setup.has(Feature::Users) => (browser, vec![Move::SignInAs(browser, login, None)]),
-            5 if setup.has(Feature::Users) => {
-                let first = Move::FirstFactor(browser, login, None);
-                (browser, vec![first, Move::EnterCode(0, self.code())])
+        let mut device = browser;
+        let mut moves = match self.below(9) {
+            0 => vec![SignIn(browser, login), Impersonate(browser, self.user())],
+            1 => {
+                device = phone;
+                vec![PhoneSignIn(phone, login), WebViewLink(phone)]
             }
-            6 if setup.has(Feature::Adoption) => {
-                (browser, vec![Move::Return(browser, self.former())])
-            }
-            7 => (
-                browser,
-                vec![Move::Bridged(browser, PeerCall::SignIn(login.user()))],
-            ),
-            _ => (browser, vec![SignIn(browser, login)]),
+            2 => vec![
+                PhoneSignIn(phone, login),
+                WebViewLink(phone),
+                OpenWebView(browser),
+            ],
+            3 => vec![Move::Write(browser), SignIn(browser, login)],
+            4 if setup.has(Feature::Users) => vec![Move::SignInAs(browser, login, None)],
+            5 if setup.has(Feature::Users) => vec![
+                Move::FirstFactor(browser, login, None),
+                Move::EnterCode(0, self.code()),
+            ],
+            6 if setup.has(Feature::Adoption) => vec![Move::Return(browser, self.former())],
+            7 => vec![Move::Bridged(browser, PeerCall::SignIn(login.user()))],
+            _ => vec![SignIn(browser, login)],
         };
         self.last_device = device;
         if setup.has(Feature::Binding) && device == browser {
@@ -401,13 +379,8 @@ impl Generator {
     }
 
     fn edit(&mut self) -> Edit {
-        self.pick(&[
-            Edit::Ban,
-            Edit::Unban,
-            Edit::Unban,
-            Edit::Password,
-            Edit::Role,
-        ])
+        use Edit::{Ban, Password, Role, Unban};
+        self.pick(&[Ban, Unban, Unban, Password, Role])
     }
 
     fn meanwhile(&mut self) -> Option<Edit> {
