@@ -76,16 +76,14 @@ impl Model<'_> {
     pub(crate) fn sign_out_all(&mut self, whom: Revoked, happens: Truth, cause: &'static str) {
         match whom {
             Revoked::User { user, except } => {
-                for s in self.sessions_of(user) {
-                    if Some(s) != except {
-                        self.end(s, happens, cause);
-                    }
+                let mut sessions = self.sessions_of(user);
+                sessions.retain(|s| Some(*s) != except);
+                for &s in &sessions {
+                    self.end(s, happens, cause);
                 }
                 // A visitor's session that one of them replaced is not the user's.
-                for s in self.sessions_of(user) {
-                    if Some(s) != except {
-                        self.sign_out(s, happens.perhaps(), cause);
-                    }
+                for s in sessions {
+                    self.sign_out(s, happens.perhaps(), cause);
                 }
             }
             Revoked::Provider(logout) => {
@@ -110,12 +108,10 @@ impl Model<'_> {
     }
 
     /// Whether the user of a sign-in is banned, or has another password than the verified one.
-    pub(crate) fn is_outdated(&self, attempt: Attempt) -> bool {
-        let user = attempt.login.user();
-        self.is_banned(user)
-            || attempt
-                .password
-                .is_some_and(|it| it != self.row(user).password)
+    pub(crate) fn is_outdated(&self, attempt: Attempt) -> Truth {
+        let row = self.row(attempt.login.user());
+        let has_other_password = attempt.password.is_some_and(|it| it != row.password);
+        self.unless_overlapping(self.is_banned(row.user) || has_other_password)
     }
 
     /// Whether a sign-in must be refused as revoked.
@@ -123,10 +119,8 @@ impl Model<'_> {
         // E6.
         let spans_a_step = Truth::from(attempt.storage != self.server.storage).perhaps();
         let is_late = !End::after(attempt.began, TICKET_LIFE, "").is_ahead(self.now);
-        let is_revoked = self
-            .is_signed_out(attempt)
-            .max(self.is_outdated(attempt).into());
-        self.unless_overlapping(is_revoked)
+        self.unless_overlapping(self.is_signed_out(attempt))
+            .max(self.is_outdated(attempt))
             .max(spans_a_step)
             .max(is_late)
             .max(Truth::from(attempt.was_retried).perhaps())

@@ -3,7 +3,6 @@
 use session_core::TokenFormat;
 
 use super::Player;
-use super::client::Client;
 use crate::model::{Checked, CredentialNo, Truth};
 use crate::moves::{Device, Former};
 use crate::setup::Feature;
@@ -18,8 +17,7 @@ impl Player<'_> {
         let text = former::exchanged(&former.to_string()).await;
         let id = TokenFormat::default().decode(text.as_bytes()).unwrap().id;
         let credential = self.model.former_cookie(former, id, &text);
-        self.clients.insert(browser, Client::default());
-        self.client(browser).credential = Some(credential);
+        self.reset_client(browser, Some(credential));
         Ok(())
     }
 

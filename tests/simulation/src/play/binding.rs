@@ -2,10 +2,9 @@
 
 use std::rc::Rc;
 
-use futures_util::future::LocalBoxFuture;
 use test_servers::DeviceKey;
 
-use super::request::Outcome;
+use super::request::{InFlight, Outcome};
 use super::{Player, pick};
 use crate::model::{BoundCookie, Checked, End, Form, SessionNo, Truth, ensure};
 use crate::moves::Device;
@@ -161,24 +160,16 @@ impl Player<'_> {
         let client = &self.clients[&device];
         let c = client.credential?;
         let holder = self.model.key_holder(self.model.credentials[c].session);
+        let copied = self.model.sessions[holder].copied.clone();
         match device {
             _ if self.model.credentials[c].form != Form::Cookie => None,
-            Device::Thief => self.model.sessions[holder]
-                .copied
-                .clone()
-                .filter(|_| c % 2 == 0),
-            Device::Intruder if !client.bound.contains_key(&holder) => {
-                self.model.sessions[holder].copied.clone()
-            }
+            Device::Thief => copied.filter(|_| c % 2 == 0),
+            Device::Intruder if !client.bound.contains_key(&holder) => copied,
             _ => Some(client.bound.get(&holder)?.cookie.clone()),
         }
     }
 
-    fn post_proof(
-        &self,
-        s: Option<SessionNo>,
-        proof: Option<String>,
-    ) -> LocalBoxFuture<'static, Response> {
+    fn post_proof(&self, s: Option<SessionNo>, proof: Option<String>) -> InFlight<Response> {
         let id = s.and_then(|s| self.model.sessions[s].id);
         let id = id.map(|id| ("sec-secure-session-id", id.to_string()));
         let proof = proof.map(|proof| ("secure-session-response", proof));

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use session_core::EventKind;
-
 use super::Player;
 use super::pages::no_op;
 use super::request::{Outcome, Reply, Route};
@@ -65,12 +63,7 @@ impl Player<'_> {
             return self.finish_in_browser(attempt, reply);
         }
         // The other user is signed out first, so a sign-in that fails leaves a visitor's session.
-        let is_signed_in = |s: &SessionNo| {
-            let (id, events) = (model.sessions[*s].id, self.world.events.lock());
-            reply.outcome == Outcome::Done
-                || (events.iter())
-                    .any(|event| event.kind == EventKind::SignedIn && event.session == id)
-        };
+        let is_signed_in = |s: &SessionNo| reply.outcome == Outcome::Done || self.has_signed_in(*s);
         let (created, known) = (reply.created.filter(is_signed_in), model.sessions.len());
         self.signed_out(reply, Truth::from(created.is_some()).max(Truth::Maybe));
         self.finish(attempt, &reply.outcome, None, created)?;

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::deploy::probe;
 use super::pages::no_op;
-use super::request::Reply;
+use super::request::{InFlight, Reply};
 use super::{PAUSE, Player};
 use crate::model::{Checked, End, Moment, Truth, ensure};
 use crate::moves::{Move, User};
@@ -44,10 +44,7 @@ impl Player<'_> {
     }
 
     /// Runs an operation, and holds it if the step says so.
-    pub(super) async fn run<T: 'static>(
-        &mut self,
-        operation: LocalBoxFuture<'static, T>,
-    ) -> Checked<T> {
+    pub(super) async fn run<T: 'static>(&mut self, operation: InFlight<T>) -> Checked<T> {
         let is_first = !self.is_dry_run && self.resumed.is_none();
         let Some(Trouble::Held(point, steps)) = self.trouble.filter(|_| is_first) else {
             return Ok(operation.await);
@@ -146,13 +143,10 @@ impl Player<'_> {
     /// Whether something had yet to `end` when the handler made its last call (E22).
     pub(super) fn is_in_time(&self, end: End) -> Truth {
         let mut call = self.model.now;
-        if let Some(Resumed {
-            point: Point::Handler(_),
-            at,
-            ..
-        }) = self.resumed
+        if let Some(resumed) = self.resumed
+            && let Point::Handler(_) = resumed.point
         {
-            call.earliest = at.earliest;
+            call.earliest = resumed.at.earliest;
         }
         end.is_ahead(call)
     }

@@ -19,14 +19,11 @@ impl Player<'_> {
         let [_, in_person] = self.in_person(reply.opened);
         // E22. An impersonation of somebody who was banned meanwhile ends with its first request.
         let is_fresh = Truth::from(self.resumed.is_none()).max(Truth::Maybe);
-        let unknown = (
-            "unknown-user",
-            is_fresh.min(self.model.is_banned(user).into()),
-        );
+        let is_unknown = is_fresh.min(self.model.is_banned(user).into());
         let refusals = [
             ("not-signed-in", staff.is_none().into()),
             in_person,
-            unknown,
+            ("unknown-user", is_unknown),
         ];
         let happens = reply.expect("an impersonation", &refusals)?;
         let Some(staff) = staff.filter(|_| happens != Truth::No) else {

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
 use session_core::{LinkPurpose, SessionHandle};
 
-use super::request::{Exchange, Outcome, Reply, Route};
+use super::request::{Exchange, InFlight, Outcome, Reply, Route};
 use super::tokens::BLANK;
 use super::{Player, pick};
 use crate::model::{Checked, End, Link, Truth, ensure};
@@ -69,7 +68,7 @@ impl Player<'_> {
             .try_for_each(|reply| self.link_followed(number, click, before, reply))
     }
 
-    fn send_click(&mut self, link: &Link, click: Click) -> LocalBoxFuture<'static, Exchange<Row>> {
+    fn send_click(&mut self, link: &Link, click: Click) -> InFlight<Exchange<Row>> {
         let (route, purpose) = match click {
             Click::Scan => (Route::Get, link.purpose),
             Click::Spend(purpose) => (Route::Post, purpose),

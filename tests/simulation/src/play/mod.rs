@@ -375,6 +375,18 @@ impl<'a> Player<'a> {
     fn client(&mut self, device: Device) -> &mut Client {
         self.clients.entry(device).or_default()
     }
+
+    /// Makes a device forget everything, and gives it this credential.
+    fn reset_client(&mut self, device: Device, credential: Option<CredentialNo>) {
+        self.clients.remove(&device);
+        self.client(device).credential = credential;
+    }
+
+    /// As [`pick`], among the devices whose clients wait for something.
+    fn pick_device(&self, nth: usize, is_waiting: impl Fn(&Client) -> bool) -> Option<Device> {
+        let waiting = self.clients.iter().filter(|(_, client)| is_waiting(client));
+        pick(&Vec::from_iter(waiting.map(|(device, _)| *device)), nth)
+    }
 }
 
 /// Picks one of several things, counting from the last.

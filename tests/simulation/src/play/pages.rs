@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
 use session_core::store::{Freshness, LoadOutcome};
 use session_core::{Clock as _, SessionError, SessionHandle};
 use session_token::Tokens;
 use tokio::task::JoinHandle;
 
-use super::request::{Exchange, NOTE, Reply, Route};
-use super::{Player, pick};
+use super::Player;
+use super::request::{Exchange, InFlight, NOTE, Reply, Route};
 use crate::model::{Checked, CredentialNo, End, Form, Kind, Truth, ensure};
 use crate::moves::Device;
 use crate::setup::{Feature, MINUTE, SECOND};
@@ -129,10 +128,8 @@ impl Player<'_> {
         let due = format!("token {}", self.report.lines.len());
         narrate!(self, "{browser} refreshes {due:?}, in two tabs at once");
         // An entry for each move, because a lease may outlast a failure.
-        let stored = {
-            let name = due.clone();
-            async move |session: SessionHandle, _| session.insert(&*name, &0).await
-        };
+        let name = due.clone();
+        let stored = async move |session: SessionHandle, _| session.insert(&*name, &0).await;
         let reply = self.request(browser, Route::Post, stored).await?;
         let is_stored = self.expect_page("a write", &reply)? == Truth::Yes && self.is_delivered();
 
@@ -144,15 +141,10 @@ impl Player<'_> {
                 tokio::time::sleep(Duration::from_millis(seed.into())).await;
                 Ok::<_, SessionError>(call)
             };
-            it.send(
-                browser,
-                Route::Post,
-                async move |session: SessionHandle, _| {
-                    session
-                        .refresh_once(&*name, |token: &u32| *token == 0, provider)
-                        .await
-                },
-            )
+            let handler = async move |session: SessionHandle, _| {
+                session.refresh_once(&*name, is_due, provider).await
+            };
+            it.send(browser, Route::Post, handler)
         };
         for exchange in self.at_once(seed, send).await {
             let tab = self.receive(exchange)?;
@@ -190,9 +182,7 @@ impl Player<'_> {
                 hold.pass(Point::Handler).await;
                 Ok::<_, SessionError>(1)
             };
-            session
-                .refresh_once(&*key, |token: &u32| *token == 0, provider)
-                .await
+            session.refresh_once(&*key, is_due, provider).await
         };
         let reply = self.request(device, Route::Post, handler).await?;
         self.expect_page("a refresh", &reply)?;
@@ -200,13 +190,9 @@ impl Player<'_> {
         let is_spent = self
             .resumed
             .is_some_and(|resumed| resumed.point == Point::Handler(0));
+        let store = self.server.sessions.store();
         if let Some(seen) = reply.seen.filter(|_| is_spent && is_in_time)
-            && let Ok(LoadOutcome::Live(record)) = self
-                .server
-                .sessions
-                .store()
-                .load(seen.id, Freshness::Source)
-                .await
+            && let Ok(LoadOutcome::Live(record)) = store.load(seen.id, Freshness::Source).await
         {
             ensure!(
                 record.get(&name) == Some("1"),
@@ -238,7 +224,7 @@ impl Player<'_> {
         device: Device,
         name: &'static str,
         value: &str,
-    ) -> LocalBoxFuture<'static, Exchange<()>> {
+    ) -> InFlight<Exchange<()>> {
         let value = value.to_owned();
         let handler = async move |session: SessionHandle, _| session.insert(name, &value).await;
         self.send(device, Route::Post, handler)
@@ -340,9 +326,7 @@ impl Player<'_> {
     }
 
     pub(super) fn late_response(&mut self, nth: usize) -> Checked {
-        let waiting = self.clients.iter().filter(|(_, it)| !it.late.is_empty());
-        let waiting: Vec<_> = waiting.map(|(device, _)| *device).collect();
-        if let Some(device) = pick(&waiting, nth) {
+        if let Some(device) = self.pick_device(nth, |it| !it.late.is_empty()) {
             narrate!(self, "{device} gets a late response");
             let delivery = self.client(device).late.remove(0);
             self.deliver(device, delivery);
@@ -396,6 +380,11 @@ impl Player<'_> {
         }
         Ok(())
     }
+}
+
+/// Whether a provider's token has yet to be refreshed.
+const fn is_due(token: &u32) -> bool {
+    *token == 0
 }
 
 /// The handler of a page that does nothing but read its session.

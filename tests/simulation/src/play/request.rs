@@ -40,6 +40,9 @@ pub(super) struct Sent {
     seen: Arc<OnceLock<Option<Seen>>>,
 }
 
+/// A future that borrows nothing, so that it can be held or run beside another.
+pub(super) type InFlight<T> = LocalBoxFuture<'static, T>;
+
 /// A request that has been answered, before the model has checked it.
 pub(super) struct Exchange<T> {
     device: Device,
@@ -135,7 +138,7 @@ impl Player<'_> {
         device: Device,
         route: Route,
         handler: impl FnOnce(SessionHandle, Tokens) -> F + Send + 'static,
-    ) -> LocalBoxFuture<'static, Exchange<T>>
+    ) -> InFlight<Exchange<T>>
     where
         T: Send + 'static,
         E: Into<Rejection>,
@@ -200,7 +203,7 @@ impl Player<'_> {
     }
 
     /// Hands a request to the step's server, except in a dry run.
-    pub(super) fn transmit(&self, request: Request) -> LocalBoxFuture<'static, Response> {
+    pub(super) fn transmit(&self, request: Request) -> InFlight<Response> {
         match self.is_dry_run {
             true => Box::pin(async {
                 Response {
@@ -263,13 +266,9 @@ impl Player<'_> {
         // Promises 1, 2 and 4. `Bearer` refuses a request before its handler runs.
         let is_unread = exchange.route == Route::Unread;
         let has_lost_customer = |c: &CredentialNo| {
-            let end = self.model.customer_end(self.model.credentials[*c].session);
-            let may_have = was_held
-                && seen.is_none()
-                && self
-                    .model
-                    .actor_of(self.model.credentials[*c].session)
-                    .is_some();
+            let s = self.model.credentials[*c].session;
+            let end = self.model.customer_end(s);
+            let may_have = was_held && seen.is_none() && self.model.actor_of(s).is_some();
             !is_unread && (may_have || end.is_ahead(self.model.now) != Truth::Yes)
         };
         let without_customer = presented.filter(has_lost_customer);
@@ -362,11 +361,7 @@ impl Player<'_> {
     }
 
     /// Posts a form to one of the product's own endpoints.
-    pub(super) fn post(
-        &self,
-        path: &'static str,
-        body: String,
-    ) -> LocalBoxFuture<'static, Response> {
+    pub(super) fn post(&self, path: &'static str, body: String) -> InFlight<Response> {
         self.transmit(Request {
             path,
             body,
@@ -432,8 +427,7 @@ impl Player<'_> {
 
     /// The refusal of a call that needs a user.
     pub(super) fn signed_in(&self, opened: Option<SessionNo>) -> (&'static str, Truth) {
-        let user = opened.and_then(|s| self.model.sessions[s].user);
-        ("not-signed-in", user.is_none().into())
+        ("not-signed-in", self.user_of(opened).is_none().into())
     }
 }
 

@@ -3,8 +3,8 @@
 use futures_util::future::join;
 use session_core::{Clock as _, EndCause, EventKind, SessionError, SessionHandle, SignIn, Ticket};
 
+use super::Player;
 use super::request::{Outcome, Reply, Route};
-use super::{Player, pick};
 use crate::model::{Attempt, Checked, End, Revoked, SessionNo, Truth, ensure};
 use crate::moves::{Device, Login};
 use crate::setup::HOUR;
@@ -75,12 +75,7 @@ impl Player<'_> {
     }
 
     pub(super) async fn second_factor(&mut self, nth: usize) -> Checked {
-        let waiting = self
-            .clients
-            .iter()
-            .filter(|(_, it)| it.kept_ticket.is_some());
-        let waiting: Vec<_> = waiting.map(|(browser, _)| *browser).collect();
-        let Some(browser) = pick(&waiting, nth) else {
+        let Some(browser) = self.pick_device(nth, |it| it.kept_ticket.is_some()) else {
             return Ok(());
         };
         narrate!(self, "{browser} enters the second factor");
@@ -103,10 +98,10 @@ impl Player<'_> {
         if reply.value == Some(true) {
             self.check_second_step(&reply, kept_ticket.session, attempt)?;
         }
+        let cancelled = self.model.cancellation(kept_ticket.session, attempt);
         if reply.value == Some(false) {
             let is_valid = self.model.is_revoked(attempt) == Truth::No;
-            let is_kept = self.is_in_time(self.model.cancellation(kept_ticket.session, attempt));
-            let is_lost = is_kept == Truth::Yes
+            let is_lost = self.is_in_time(cancelled) == Truth::Yes
                 && is_valid
                 && self.resumed.is_none()
                 && reply.opened == Some(kept_ticket.session);
@@ -116,15 +111,9 @@ impl Player<'_> {
         if let Outcome::Refused(refusal) = &reply.outcome
             && !matches!(refusal.as_str(), "revoked" | "limit-reached")
         {
-            let end = reply
-                .revoked
-                .or(self.model.cancellation(kept_ticket.session, attempt));
-            return reply
-                .expect(
-                    "a second step",
-                    &[("sign-in-expired", !self.is_in_time(end))],
-                )
-                .map(drop);
+            let is_late = !self.is_in_time(reply.revoked.or(cancelled));
+            let refusals = [("sign-in-expired", is_late)];
+            return reply.expect("a second step", &refusals).map(drop);
         }
         self.finish_in_browser(attempt, &reply)
     }
@@ -280,27 +269,27 @@ impl Player<'_> {
         outcome.expect("a sign-in", &refusals)?;
 
         if let Some(s) = created.filter(|_| !self.model.is_troubled) {
-            let (id, events) = (self.model.sessions[s].id, self.world.events.lock());
-            let mut sign_ins = events.iter().filter(|it| it.kind == EventKind::SignedIn);
-            ensure!(
-                sign_ins.any(|it| it.session == id),
-                "no event reports a sign-in"
-            );
+            ensure!(self.has_signed_in(s), "no event reports a sign-in");
         }
 
         let evicted = self.evicted();
         let is_pointless = is_revoked == Truth::Yes && !evicted.is_empty();
         ensure!(!is_pointless, "a sign-in that was revoked evicts a session");
         self.model.evict(&evicted, user, previous)?;
-        match created {
-            Some(s) => self.model.admit(s, attempt, previous),
+        let s = match created {
+            Some(s) => s,
             // It may have been admitted before it failed, or before a sign-out overtook it.
-            None if self.model.is_troubled || is_revoked == Truth::Maybe => {
-                let s = self.model.create(None);
-                self.model.admit(s, attempt, previous)
-            }
-            None => Ok(()),
-        }
+            None if self.model.is_troubled || is_revoked == Truth::Maybe => self.model.create(None),
+            None => return Ok(()),
+        };
+        self.model.admit(s, attempt, previous)
+    }
+
+    /// Whether a session comes of a sign-in in this step, according to its events.
+    pub(super) fn has_signed_in(&self, s: SessionNo) -> bool {
+        let (id, events) = (self.model.sessions[s].id, self.world.events.lock());
+        let mut sign_ins = events.iter().filter(|it| it.kind == EventKind::SignedIn);
+        sign_ins.any(|it| it.session == id)
     }
 
     /// The sessions that the limit has evicted in this step, according to its events.

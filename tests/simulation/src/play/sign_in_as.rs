@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use session_core::{SessionError, SessionHandle, SignIn, Verified};
 
+use super::Player;
 use super::request::{Outcome, Route};
-use super::{Player, pick};
 use crate::model::{Attempt, Checked, End, SessionNo, Truth, ensure};
 use crate::moves::{Code, Device, Edit, Factor, Login, Submitted};
 use crate::setup::MINUTE;
@@ -55,9 +55,7 @@ impl Player<'_> {
         let handler =
             async |session: SessionHandle, _| sign_in(&session).require_second_factor("/").await;
         let reply = self.request(browser, Route::Post, handler).await?;
-        let is_revoked = self
-            .model
-            .unless_overlapping(self.model.is_outdated(attempt));
+        let is_revoked = self.model.is_outdated(attempt);
         let happens = reply.expect("a first factor", &[("revoked", is_revoked)])?;
         (attempt.began, attempt.has_code) = (self.model.now, true);
         let form = Submitted::FirstFactor(login.user());
@@ -108,9 +106,7 @@ impl Player<'_> {
     }
 
     pub(super) async fn enter_code(&mut self, nth: usize, code: Code) -> Checked {
-        let waiting = self.clients.iter().filter(|(_, it)| it.pending.is_some());
-        let waiting: Vec<_> = waiting.map(|(browser, _)| *browser).collect();
-        let Some(browser) = pick(&waiting, nth) else {
+        let Some(browser) = self.pick_device(nth, |it| it.pending.is_some()) else {
             return Ok(());
         };
         narrate!(self, "{browser} is asked for its code: {code:?}");
@@ -176,24 +172,16 @@ impl Player<'_> {
         let (by_now, most) = pending.spent.get();
         let least = if self.model.overlaps() { least } else { by_now };
         let is_spent = Truth::from(least >= ATTEMPTS).max(Truth::from(most >= ATTEMPTS).perhaps());
-        let is_outdated = self
-            .model
-            .unless_overlapping(self.model.is_outdated(attempt));
+        let is_outdated = self.model.is_outdated(attempt);
         // `finish_in_browser` checks the refusals of the sign-in itself.
         let by_sign_in = Truth::from(is_right).perhaps();
+        let may_be_revoked = (!reply.revoked.is_ahead(self.model.now)).perhaps();
+        let is_expired = (!is_open).max(may_be_revoked).min((!is_finished).into());
+        let has_user = Truth::from(self.user_of(reply.opened).is_some());
+        let is_signed_in = has_user.min(is_elsewhere).max(is_finished.into());
         let refusals = [
-            (
-                "sign-in-expired",
-                (!is_open)
-                    .max((!reply.revoked.is_ahead(self.model.now)).perhaps())
-                    .min((!is_finished).into()),
-            ),
-            (
-                "already-signed-in",
-                Truth::from(self.user_of(reply.opened).is_some())
-                    .min(is_elsewhere)
-                    .max(is_finished.into()),
-            ),
+            ("sign-in-expired", is_expired),
+            ("already-signed-in", is_signed_in),
             ("too-many-attempts", is_spent.max(is_elsewhere)),
             ("revoked", is_outdated.max(by_sign_in)),
             ("limit-reached", by_sign_in),

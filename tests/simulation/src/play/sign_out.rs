@@ -1,9 +1,8 @@
 //! Moves by which users and the provider end sessions.
 
-use futures_util::future::LocalBoxFuture;
 use session_core::{Clock as _, SessionHandle};
 
-use super::request::{Reply, Route};
+use super::request::{InFlight, Reply, Route};
 use super::{Player, pick};
 use crate::model::{Checked, Kind, Revoked, SessionNo, Truth, ensure};
 use crate::moves::{Claims, Device, User};
@@ -122,7 +121,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    pub(super) fn post_logout(&self, claims: Claims) -> LocalBoxFuture<'static, Response> {
+    pub(super) fn post_logout(&self, claims: Claims) -> InFlight<Response> {
         let form = provider::logout_form(claims, self.world.clock.now());
         self.post("/logout", form)
     }

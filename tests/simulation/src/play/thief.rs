@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use session_core::{SessionError, SessionHandle};
 
-use super::client::Client;
 use super::pages::no_op;
 use super::request::Route;
 use super::{Player, pick};
@@ -39,8 +38,7 @@ impl Player<'_> {
         let Some(c) = pick(&working, nth) else {
             return Ok(());
         };
-        self.clients.insert(Device::Thief, Client::default());
-        self.client(Device::Thief).credential = Some(c);
+        self.reset_client(Device::Thief, Some(c));
         self.prove(Device::Thief, Route::StepUp).await
     }
 
@@ -65,16 +63,12 @@ impl Player<'_> {
             if session != s || !is_old && form != Form::AccessToken {
                 continue;
             }
-            self.clients.insert(Device::Thief, Client::default());
-            self.client(Device::Thief).credential = Some(c);
+            self.reset_client(Device::Thief, Some(c));
             let handler = async |session: SessionHandle, _| {
                 if let Some(pending) = session.pending_sign_in().await? {
                     let finish = async {
-                        session
-                            .try_second_factor::<Row>()
-                            .await?
-                            .finish("otp")
-                            .await
+                        let tried = session.try_second_factor::<Row>().await?;
+                        tried.finish("otp").await
                     };
                     let verb = finish.await.map_or("sees", |_| "finishes");
                     return Ok(Some((verb, pending.subject)));
@@ -105,13 +99,12 @@ impl Player<'_> {
             return Ok(());
         };
         let Credential { form, session, .. } = model.credentials[c];
-        let mut client = Client::default();
-        client.credential = Some(c);
+        self.reset_client(Device::Intruder, Some(c));
         if form == Form::RefreshToken {
+            let client = self.client(Device::Intruder);
             // With the access token of the same response.
             (client.credential, client.refresh_token) = (Some(c - 1), Some(c));
         }
-        self.clients.insert(Device::Intruder, client);
         let (form, session) = (form.name(), session + 1);
         narrate!(
             self,
@@ -138,20 +131,12 @@ impl Player<'_> {
         for machine in 0..self.servers.len() {
             for c in self.stolen() {
                 self.begin_step(machine);
-                let Credential {
-                    form,
-                    session,
-                    revoked,
-                    ..
-                } = self.model.credentials[c];
+                let (model, stolen) = (&self.model, &self.model.credentials[c]);
                 // A used refresh token would end its session.
-                let is_harmless = form != Form::RefreshToken
-                    || self
-                        .model
-                        .is_live(session)
-                        .min(revoked.is_ahead(self.model.now))
-                        == Truth::No;
-                let has_ended = self.model.works(c) == Truth::No;
+                let is_harmless = stolen.form != Form::RefreshToken
+                    || model.is_live(stolen.session) == Truth::No
+                    || stolen.revoked.is_ahead(model.now) == Truth::No;
+                let has_ended = model.works(c) == Truth::No;
                 if has_ended && is_harmless && self.tried.insert((c, machine)) {
                     self.check_quietly(machine, async |it| it.try_stolen(c).await)
                         .await?;
@@ -174,12 +159,11 @@ impl Player<'_> {
         let stolen = self.stolen().into_iter();
         let (spent, reusable): (Vec<_>, Vec<_>) =
             stolen.partition(|c| is_spent(self.model.credentials[*c].form));
-        let servers = 0..self.servers.len();
-        let everywhere = |c| servers.clone().map(move |server| (c, server));
-        let tries = reusable.into_iter().flat_map(everywhere);
-        for (c, server) in tries {
-            self.check_quietly(server, async |it| it.try_stolen(c).await)
-                .await?;
+        for c in reusable {
+            for server in 0..self.servers.len() {
+                self.check_quietly(server, async |it| it.try_stolen(c).await)
+                    .await?;
+            }
         }
         for (server, c) in spent.into_iter().rev().enumerate() {
             self.begin_step(server);
@@ -218,7 +202,7 @@ impl Player<'_> {
         let (form, session) = (credential.form, credential.session + 1);
         let name = form.name();
         narrate!(self, "a thief tries {name} (no. {c}) of session {session}");
-        self.clients.insert(Device::Thief, Client::default());
+        self.reset_client(Device::Thief, None);
         match form {
             Form::Link => self.open_link(Device::Thief, c).await,
             Form::RefreshToken => {

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
 use serde::Serialize;
 use serde_json::Value;
 use session_core::{SessionError, SessionHandle, SignIn};
@@ -11,7 +10,7 @@ use session_token::{TokenResponse, Tokens};
 
 use super::Player;
 use super::client::Delivery;
-use super::request::{Outcome, Reply, Route};
+use super::request::{InFlight, Outcome, Reply, Route};
 use crate::model::{Attempt, Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
 use crate::moves::{Device, Factor, Login, Token};
 use crate::setup::{Feature, Lifetime, SECOND};
@@ -94,7 +93,7 @@ impl Player<'_> {
         Ok(())
     }
 
-    pub(super) fn post_refresh(&self, token: CredentialNo) -> LocalBoxFuture<'static, Response> {
+    pub(super) fn post_refresh(&self, token: CredentialNo) -> InFlight<Response> {
         let token = &self.model.credentials[token].text;
         let form = format!("grant_type=refresh_token&refresh_token={token}");
         self.post("/token", form)

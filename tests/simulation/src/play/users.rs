@@ -37,7 +37,7 @@ impl Player<'_> {
         let is_conditional = !matches!(self.trouble, Some(Trouble::Held(Point::Body, _)));
         let text = token.map(|c| self.model.credentials[c].text.clone());
         let handler = async move |session: SessionHandle, tokens: Tokens| {
-            let before = current(&session).await?;
+            let before: Row = session.user().await?.ok_or(SessionError::NotSignedIn)?;
             let save = async {
                 hold.pass(Point::Handler).await;
                 if is_conditional && database.row(before.user).password != before.password {
@@ -120,8 +120,4 @@ impl Player<'_> {
         let refusals = [signed_in, in_person, ("sign-in-again", is_too_old)];
         reply.expect(what, &refusals).map(drop)
     }
-}
-
-async fn current(session: &SessionHandle) -> Result<Row, SessionError> {
-    session.user().await?.ok_or(SessionError::NotSignedIn)
 }

@@ -1,12 +1,10 @@
 //! Moves with links to web views.
 
-use futures_util::future::LocalBoxFuture;
 use session_core::SessionHandle;
 use session_token::Tokens;
 
 use super::Player;
-use super::client::Client;
-use super::request::{Exchange, Outcome, Reply, Route};
+use super::request::{Exchange, InFlight, Outcome, Reply, Route};
 use super::tokens::BLANK;
 use crate::model::{Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
 use crate::moves::Device;
@@ -68,7 +66,7 @@ impl Player<'_> {
             return Ok(());
         };
         narrate!(self, "{browser} and a thief open the link at once");
-        self.clients.insert(Device::Thief, Client::default());
+        self.reset_client(Device::Thief, None);
         let send = |it: &mut Self, n: usize| it.send_link([browser, Device::Thief][n], link);
         let [first, second] = self.at_once(seed, send).await;
         let mut replies = [self.receive(first)?, self.receive(second)?];
@@ -91,11 +89,7 @@ impl Player<'_> {
         all.rposition(|it| it.form == Form::Link)
     }
 
-    fn send_link(
-        &mut self,
-        device: Device,
-        link: CredentialNo,
-    ) -> LocalBoxFuture<'static, Exchange<()>> {
+    fn send_link(&mut self, device: Device, link: CredentialNo) -> InFlight<Exchange<()>> {
         let code = self.model.credentials[link].text.clone();
         let handler = async move |session: SessionHandle, _| session.open_web_view(&code).await;
         self.send(device, Route::Post, handler)
