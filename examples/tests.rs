@@ -78,6 +78,14 @@ async fn database() -> (tempfile::TempDir, String, SqliteStore) {
     (folder, file, store)
 }
 
+/// Serves a stand-in for another site on loopback, and returns its address.
+async fn serve(stand_in: Router) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(axum::serve(listener, stand_in).into_future());
+    address
+}
+
 #[tokio::test]
 async fn counter_counts_the_visits_of_each_browser() {
     let app = TestApp::new(MemoryStore::new(), counter::app);
@@ -215,12 +223,7 @@ async fn stream_ends_with_the_session() {
 
 #[tokio::test]
 async fn oauth_signs_in_whom_the_provider_names_and_only_the_browser_that_began() {
-    let provider = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = format!("http://{}", provider.local_addr().unwrap());
-    tokio::spawn(async {
-        let stand_in = Router::new().route("/user", post("583231"));
-        axum::serve(provider, stand_in).await.unwrap();
-    });
+    let address = serve(Router::new().route("/user", post("583231"))).await;
     let app = TestApp::new(MemoryStore::new(), |sessions| {
         oauth::app(sessions, oauth::Provider(address))
     });
@@ -242,13 +245,7 @@ async fn oauth_signs_in_whom_the_provider_names_and_only_the_browser_that_began(
 
 #[tokio::test]
 async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses_it() {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let provider = bff::Provider {
-        address: format!("http://{}", listener.local_addr().unwrap()),
-        client: ("shop".to_owned(), "secret".to_owned()),
-        http: reqwest::Client::new(),
-    };
-    // It answers the sign-in and one refresh.
+    // The provider answers the sign-in and one refresh.
     let calls = Arc::new(AtomicU32::new(0));
     let token = move || {
         ready(Json(match calls.fetch_add(1, Ordering::Relaxed) {
@@ -260,7 +257,11 @@ async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses
     let stand_in = Router::new()
         .route("/token/", post(token))
         .route("/userinfo/", user);
-    tokio::spawn(axum::serve(listener, stand_in).into_future());
+    let provider = bff::Provider {
+        address: serve(stand_in).await,
+        client: ("shop".to_owned(), "secret".to_owned()),
+        http: reqwest::Client::new(),
+    };
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
     let app = TestApp::new(store, |sessions| bff::app(sessions, provider).unwrap());
@@ -285,8 +286,6 @@ async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses
 
 #[tokio::test]
 async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage() {
-    let old = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = format!("http://{}", old.local_addr().unwrap());
     let view = async |headers: HeaderMap| match headers["cookie"] == "sessionid=live" {
         true => Ok(Json(json!({
             "key": KEY, "user": "17", "remember": true, "seconds_left": 60,
@@ -294,8 +293,7 @@ async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage()
         }))),
         false => Err(StatusCode::NO_CONTENT),
     };
-    let stand_in = Router::new().route("/internal/session", get(view));
-    tokio::spawn(axum::serve(old, stand_in).into_future());
+    let address = serve(Router::new().route("/internal/session", get(view))).await;
     let home = async |old: &str, cookie: &str| {
         let app = TestApp::new(MemoryStore::new(), |it| moving_in::app(it, old));
         let request = Request::get("/").header("cookie", format!("sessionid={cookie}"));

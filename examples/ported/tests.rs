@@ -7,10 +7,10 @@ use axum::{Json, Router};
 use session_tower::testing::TestApp;
 use test_intercept::{Intercept, Script, Verb};
 
-use super::{database, ported_oauth2, ported_sqlite, refuses_alike, with_users};
+use super::{database, ported_oauth2, ported_sqlite, refuses_alike, serve, with_users};
 
 #[tokio::test]
-async fn ported_sqlite_signs_in_the_users_of_its_table() {
+async fn ported_sqlite_signs_in_the_users_of_its_table_and_does_not_tell_which_names_exist() {
     let (_folder, file, store) = database().await;
     let users = ported_sqlite::users(&file).await.unwrap();
     let app = with_users(store, users.clone(), |sessions| {
@@ -28,15 +28,6 @@ async fn ported_sqlite_signs_in_the_users_of_its_table() {
     assert!(browser.get("/").await.text().contains("You are user 1."));
     browser.post("/logout", &()).await;
     assert_eq!(browser.get("/").await.status(), 401);
-}
-
-#[tokio::test]
-async fn ported_sqlite_does_not_tell_which_names_exist() {
-    let (_folder, file, store) = database().await;
-    let users = ported_sqlite::users(&file).await.unwrap();
-    let app = with_users(store, users.clone(), |sessions| {
-        ported_sqlite::app(sessions, users)
-    });
     refuses_alike(app, "/login", "username", "ferris").await;
 }
 
@@ -79,18 +70,13 @@ async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
 
 #[tokio::test]
 async fn ported_oauth2_keeps_who_comes_from_the_provider_in_its_table() {
-    let provider = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = format!("http://{}", provider.local_addr().unwrap());
-    tokio::spawn(async {
-        let token = async || Json(serde_json::json!({"access_token": "secret"}));
-        let user = async |headers: http::HeaderMap| {
-            assert_eq!(headers["authorization"], "Bearer secret");
-            Json(serde_json::json!({"id": 583231, "login": "octocat"}))
-        };
-        let stand_in = Router::new().route("/access_token", post(token));
-        let stand_in = stand_in.route("/user", get(user));
-        axum::serve(provider, stand_in).await.unwrap();
-    });
+    let token = async || Json(serde_json::json!({"access_token": "secret"}));
+    let user = async |headers: http::HeaderMap| {
+        assert_eq!(headers["authorization"], "Bearer secret");
+        Json(serde_json::json!({"id": 583231, "login": "octocat"}))
+    };
+    let stand_in = Router::new().route("/access_token", post(token));
+    let address = serve(stand_in.route("/user", get(user))).await;
     let (_folder, file, store) = database().await;
     let provider = ported_oauth2::App {
         users: ported_oauth2::users(&file).await.unwrap(),
