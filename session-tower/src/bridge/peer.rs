@@ -73,7 +73,7 @@ macro_rules! version {
             use http::Extensions;
             use parking_lot::Mutex;
             use session_core::adapter::bridge::{Ending, Entries, Expiry, Mirror, OldSession};
-            use session_core::{BoxError, SessionError, Timestamp};
+            use session_core::{BoxError, SessionError, SessionId, Timestamp};
             use $peer::session::{Id, Record};
             use $peer::session_store::{Error, Result as StoreResult};
             use $peer::{Session, SessionStore};
@@ -120,6 +120,8 @@ macro_rules! version {
             #[derive(Debug)]
             struct Store {
                 mirror: Mirror,
+                /// The session that the request began with.
+                first_id: Option<SessionId>,
                 /// The expiry that the `Session` began with.
                 expiry: Option<$peer::Expiry>,
                 state: Mutex<State>,
@@ -158,6 +160,7 @@ macro_rules! version {
                     Expiry::At(time) => $peer::Expiry::AtDateTime(date_of(time)),
                 });
                 let store = Arc::new(Store {
+                    first_id: mirror.id(),
                     mirror,
                     expiry,
                     state: Mutex::default(),
@@ -199,6 +202,12 @@ macro_rules! version {
                         true => Ok(()),
                         false => self.mirror.save().await,
                     }
+                }
+
+                /// Returns `true` if the `Session` has saved a user, and so begun a new session.
+                fn has_signed_in(&self) -> bool {
+                    let has_user = self.mirror.has_lost_user(&Entries::new());
+                    has_user && self.mirror.id().is_some_and(|id| Some(id) != self.first_id)
                 }
 
                 /// Returns `true` after a `flush` that followed `cycle_id`. The `Session` had no id
@@ -310,7 +319,7 @@ macro_rules! version {
                     // The peer sends no cookie after a failure, so its user is not signed in.
                     let has_failed = self.is_tentative.load(Relaxed)
                         && session.as_ref().is_some_and(Session::is_modified)
-                        && self.mirror.has_signed_in();
+                        && self.has_signed_in();
                     if has_failed
                         || session.is_some_and(|session| self.was_flushed_unseen(&session))
                     {

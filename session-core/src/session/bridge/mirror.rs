@@ -144,14 +144,6 @@ impl Mirror {
         !has_user(entries) && has_user(&self.snapshot())
     }
 
-    /// Returns `true` if this request has signed somebody in.
-    #[must_use]
-    pub fn has_signed_in(&self) -> bool {
-        (self.session).state(|state| {
-            state.is_new && state.live().is_some_and(|live| live.subject().is_some())
-        })
-    }
-
     /// Notes a request of the peer, for the next [`write`](Self::write) or for
     /// [`settle`](Self::settle).
     pub fn note(&self, ending: Ending) {
