@@ -50,6 +50,7 @@ pub struct Bridge {
     layer: SessionLayer,
     settings: Arc<Settings>,
     old: Option<(PreviousCookie, OldStore)>,
+    keeps_old_cookie: bool,
 }
 
 impl Bridge {
@@ -62,6 +63,7 @@ impl Bridge {
             layer: layer.with_default_same_site(SameSite::Strict),
             settings: Arc::new(Settings::new(Expiry::OnSessionEnd(peer::DEFAULT_LIFE))),
             old: None,
+            keeps_old_cookie: false,
         }
     }
 
@@ -184,8 +186,9 @@ impl Bridge {
     ///
     /// Adopted sessions then get no automatic renewal, which would revoke the old cookie.
     #[must_use]
-    pub fn with_old_cookie_kept(self, is_kept: bool) -> Self {
-        self.with(|settings| settings.keeps_old_cookie = is_kept)
+    pub fn with_old_cookie_kept(mut self, is_kept: bool) -> Self {
+        self.keeps_old_cookie = is_kept;
+        self.with(|_| {})
     }
 
     /// Changes the settings. The adoption depends on them, in whichever order they are given.
@@ -193,6 +196,7 @@ impl Bridge {
         change(Arc::make_mut(&mut self.settings));
         if let Some((cookie, store)) = &self.old {
             let adoption = store.adoption(self.layer.sessions(), &self.settings);
+            let adoption = adoption.with_old_cookie_kept(self.keeps_old_cookie);
             self.layer = self.layer.with_adoption(cookie.clone(), adoption);
         }
         self

@@ -49,7 +49,7 @@ pub struct Adoption {
     find: Arc<Find>,
     lifetime: Duration,
     /// `true` if browsers keep the former cookie for as long as it opens the session.
-    pub(crate) keeps_cookie: bool,
+    keeps_cookie: bool,
 }
 
 impl Adoption {
@@ -68,6 +68,23 @@ impl Adoption {
             lifetime: lifetime.min(Timeouts::MAX_ABSOLUTE),
             keeps_cookie: false,
         }
+    }
+
+    /// Lets browsers keep the former cookie, so that a session outlives the browser exactly as long
+    /// as it would have. Set this if the former system does not record "remember me".
+    ///
+    /// Adopted sessions then ignore [`Adopted::remember`], and get no automatic renewal, which
+    /// would revoke that cookie.
+    ///
+    /// ```
+    /// # use session_core::Adoption;
+    /// # let adoption = Adoption::new(std::time::Duration::MAX, async |_| Ok(None));
+    /// let adoption = adoption.with_old_cookie_kept(true);
+    /// ```
+    #[must_use]
+    pub const fn with_old_cookie_kept(mut self, is_kept: bool) -> Self {
+        self.keeps_cookie = is_kept;
+        self
     }
 }
 

@@ -69,16 +69,14 @@ impl OldStore {
     #[must_use]
     pub fn adoption(&self, sessions: &Sessions, settings: &Arc<Settings>) -> Adoption {
         let shared = Arc::new((self.clone(), sessions.clone(), Arc::clone(settings)));
-        let mut adoption = Adoption::new(self.lifetime, move |cookie| {
+        Adoption::new(self.lifetime, move |cookie| {
             let shared = Arc::clone(&shared);
             async move {
                 let (store, sessions, settings) = &*shared;
                 let old = (store.find)(cookie).await?;
                 Ok(old.and_then(|old| store.adopted(&old, sessions, settings)))
             }
-        });
-        adoption.keeps_cookie = settings.keeps_old_cookie;
-        adoption
+        })
     }
 
     fn adopted(

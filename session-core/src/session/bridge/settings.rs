@@ -57,8 +57,6 @@ pub struct Settings {
     user: Option<(&'static str, String)>,
     /// `true` if a sign-in has to pass the CSRF check.
     pub checks_origin: bool,
-    /// `true` if browsers keep the peer's cookie after its session was adopted.
-    pub keeps_old_cookie: bool,
     /// The life of sessions, if the application has given it to the bridge.
     pub expiry: Option<Expiry>,
     /// The life of a sign-in if neither the bridge nor the [`Sessions`] were given one.
@@ -72,7 +70,6 @@ impl Settings {
         Self {
             user: None,
             checks_origin: false,
-            keeps_old_cookie: false,
             expiry: None,
             default_expiry,
         }
