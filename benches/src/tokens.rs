@@ -29,7 +29,6 @@ const BURST: u32 = 64;
 
 /// The metrics of an access token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub enum TokenMetric {
     /// A check of a token that a secret signed.
     Hs256,

@@ -308,7 +308,7 @@ impl RedisStoreBuilder {
         let database = self.database.or(location.database).unwrap_or(0);
         let is_cluster = matches!(location.topology, Topology::Cluster(_));
         if self.password.is_some() && self.logins.is_some() {
-            tracing::warn!("`password_from` overrides `password`");
+            tracing::warn!("`password_from` or `login_from` overrides `password`");
         }
         // The options come before the URL, which is often shared with other programs.
         let username = self.username.as_deref().or(location.username.as_deref());

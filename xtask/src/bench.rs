@@ -14,7 +14,7 @@ const LIMIT: Duration = Duration::from_secs(60 * 60);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// The measurements to make: memory, redis/load, postgres/write/2KB/64, sqlite, http,
-    /// http/process, http/network/redis, http/distance, cluster, cluster/heal, tokens, bytes,
+    /// http/process, http/network/redis, http/distance, cluster, cluster/writes, tokens, bytes,
     /// growth; without it everything but growth
     filter: Option<String>,
     /// A short form, for a look

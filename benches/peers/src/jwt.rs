@@ -42,7 +42,6 @@ fn open(metric: TokenMetric, issued: &IssuedToken) -> Option<Checks> {
         TokenMetric::EdDsa => Algorithm::EdDSA,
         TokenMetric::Es256 => Algorithm::ES256,
         TokenMetric::Rs256 => Algorithm::RS256,
-        _ => return None,
     };
     let key = if algorithm == Algorithm::HS256 {
         DecodingKey::from_secret(&issued.secret)

@@ -143,8 +143,6 @@ impl Replicated for Node {
         self.insert(number, text);
     }
 
-    async fn touch(&self, _: usize) {}
-
     async fn end(&self, number: usize) {
         self.map.remove(&id(self.number, number));
     }

@@ -175,7 +175,5 @@ impl Replicated for Raw {
         }
     }
 
-    async fn touch(&self, _: usize) {}
-
     async fn end(&self, _: usize) {}
 }

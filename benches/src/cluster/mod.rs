@@ -43,8 +43,6 @@ pub trait Replicated: Send + Sync {
     async fn make(&self, number: usize);
     /// Sets an entry of a session to this JSON text. Every other node records it in [`Seen`].
     async fn write(&self, number: usize, value: &str);
-    /// Records a use of a session.
-    async fn touch(&self, number: usize);
     /// Ends a session.
     async fn end(&self, number: usize);
 }

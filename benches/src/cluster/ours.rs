@@ -153,10 +153,6 @@ impl Replicated for Ours {
         self.apply(number, &change).await;
     }
 
-    async fn touch(&self, number: usize) {
-        self.apply(number, &Change::new().touch()).await;
-    }
-
     async fn end(&self, number: usize) {
         assert!(
             self.store

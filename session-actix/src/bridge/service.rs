@@ -145,12 +145,12 @@ impl Peers {
 
 /// actix-session stores nothing after the error of a middleware, but a removal may be a sign-out.
 fn only_removals(after: Entries, mirror: &Mirror) -> Entries {
-    let mut entries = Entries::clone(&mirror.snapshot());
-    if has_inserts(&entries, &after) {
+    let before = mirror.snapshot();
+    if has_inserts(&before, &after) {
         tracing::warn!("a request's inserts were not stored, because a middleware returned `Err`");
     }
-    entries.retain(|name, _| after.contains_key(name));
-    entries
+    let unchanged = |name: String| before.get(&name).cloned().map(|text| (name, text));
+    after.into_keys().filter_map(unchanged).collect()
 }
 
 /// Returns `true` if an entry is new, or has another value. Its text alone does not tell, because

@@ -5,8 +5,8 @@
 //! right. It decides first and writes last, so a step that is refused has changed nothing.
 //!
 //! Two steps decide nothing but "it ends", so servers take them without these rules: `delete` and
-//! [`revoke`] have a script on Redis, and statements of their own in PostgreSQL and MySQL. Whoever
-//! changes [`revoke`] changes those, too.
+//! [`revoke`] have a script on Redis, and statements of their own in PostgreSQL. Whoever changes
+//! [`revoke`] changes those, too.
 //!
 //! The module is for the stores of this project; others build on
 //! [`database`](crate::store::database) or [`StateMachine`](crate::store::StateMachine). This

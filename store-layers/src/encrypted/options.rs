@@ -84,7 +84,7 @@ impl<S: SessionStore> EncryptedBuilder<S> {
         Encrypted(Arc::new(Shared {
             source: self.source,
             cipher: self.cipher,
-            registry: Registry::default(),
+            registry: Registry::new(),
             facts,
         }))
     }

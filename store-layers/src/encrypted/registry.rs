@@ -15,6 +15,7 @@ use session_core::store::encryption::{KEYS, RegisteredKey, key_of};
 use session_core::store::metadata::{self, Stored};
 use session_core::store::wait::Deadline;
 use session_core::store::{ErrorKind, Remember, SessionStore, StoreError};
+use tokio::sync::Semaphore;
 
 use super::cipher::Cipher;
 use super::store::Encrypted;
@@ -41,7 +42,7 @@ const LACKS_OLDER: &str = "other servers still accept an earlier encryption key 
                            cannot be signed out";
 
 /// The result of the last check.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Registry {
     has_key: AtomicBool,
     all_hide_users: AtomicBool,
@@ -51,10 +52,21 @@ pub(super) struct Registry {
     lacks_older: AtomicBool,
     refusal: Mutex<Option<(Deadline, StoreError)>>,
     /// Lets one call at a time register.
-    registering: tokio::sync::Mutex<()>,
+    registering: Semaphore,
 }
 
 impl Registry {
+    pub(super) const fn new() -> Self {
+        Self {
+            has_key: AtomicBool::new(false),
+            all_hide_users: AtomicBool::new(false),
+            generation: AtomicU32::new(0),
+            lacks_older: AtomicBool::new(false),
+            refusal: Mutex::new(None),
+            registering: Semaphore::const_new(1),
+        }
+    }
+
     /// Returns `false` if a server may be signing users in under their own names.
     pub(super) fn do_all_hide_users(&self) -> bool {
         self.all_hide_users.load(Ordering::Relaxed)
@@ -118,7 +130,7 @@ impl<S: SessionStore> Encrypted<S> {
         if let Some(generation) = own.iter().find_map(|key| key.generation) {
             registry.generation.store(generation, Ordering::Relaxed);
         }
-        if let Ok(_turn) = registry.registering.try_lock()
+        if let Ok(_turn) = registry.registering.try_acquire()
             && let Err(error) = self.register(&own, &stored).await
         {
             // A store that is full or read-only still serves sessions.

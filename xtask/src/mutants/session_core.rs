@@ -18,8 +18,8 @@ pub(super) const MUTATIONS: [Mutation; 10] = [
     Mutation {
         wrong: "a deadline moves back out",
         file: "store/record/apply.rs",
-        line: "&& now + life < fixed.deadline",
-        instead: "&& (BROKEN || now + life < fixed.deadline)",
+        line: "&& now + life < self.deadline()",
+        instead: "&& (BROKEN || now + life < self.deadline())",
     },
     Mutation {
         wrong: "edits that come with a touch keep the revision",

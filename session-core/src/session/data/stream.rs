@@ -97,7 +97,7 @@ impl SessionHandle {
                         _ => {}
                     }
                 }
-                std::future::pending().await
+                std::future::pending::<()>().await;
             };
             let wait = wait.clamp(Duration::from_millis(1), POLL_INTERVAL);
             // Neither the notification nor the time decides anything: in every case, the store
