@@ -305,13 +305,8 @@ impl SessionHandle {
         let max = sessions.store().facts().bounds.value_bytes;
         check_limit(Size::Value, value.as_str().len(), max)?;
         let max = sessions.shared.visitor_bytes;
-        self.state(|state| {
-            if state.at_most(name, value) <= max {
-                return Ok(());
-            }
-            let len = state.grows_to(name, value);
-            len.map_or(Ok(()), |len| check_limit(Size::Session, len, max))
-        })
+        let len = self.state(|state| state.grows_to(name, value));
+        len.map_or(Ok(()), |len| check_limit(Size::Session, len, max))
     }
 
     /// Runs `work` after this session's earlier immediate operations. It continues if the caller is

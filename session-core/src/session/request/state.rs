@@ -174,18 +174,6 @@ impl State {
         visible_entries(self.live().map(|live| &live.record), &self.pending)
     }
 
-    /// Returns an upper bound of the size of all entries, including this one. It is quick, and
-    /// usually enough.
-    pub(crate) fn at_most(&self, name: &EntryName, value: &JsonText) -> usize {
-        let stored = self
-            .live()
-            .map_or(0, |live| live.record.entries_block().len());
-        let len = |value: Option<&JsonText>| value.map_or(0, |value| value.as_str().len());
-        let edits = self.pending.edits().iter();
-        let edits = edits.map(|(name, value)| name.as_str().len() + len(value.as_ref()));
-        stored + edits.sum::<usize>() + name.as_str().len() + len(Some(value))
-    }
-
     /// Returns the size of all entries with this one, if nobody is signed in and the entry makes
     /// the session grow.
     pub(crate) fn grows_to(&self, name: &EntryName, value: &JsonText) -> Option<usize> {
