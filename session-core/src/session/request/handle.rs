@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use futures_util::FutureExt as _;
+use futures_util::FutureExt;
 use tokio::sync::SemaphorePermit;
 
 use super::lazy::{Lazy, Opened};
@@ -320,7 +320,8 @@ impl SessionHandle {
         F: Future<Output = Result<T, SessionError>> + Send,
     {
         let session = self.clone();
-        let mut work = Box::pin(async move {
+        // Without its own type, so that tokio's task is not compiled again for each caller.
+        let mut work = FutureExt::boxed(async move {
             let _guard = session.lock_operations().await;
             work(session.clone()).await
         });
