@@ -92,9 +92,9 @@ async fn a_request_with_an_outdated_copy_tests_again_and_a_fresh_value_costs_no_
     slow.id().await.unwrap();
     provider.refresh(&world.request(&jar)).await.unwrap();
     assert_eq!(provider.refresh(&slow).await.unwrap(), Some(2));
-    let calls = world.store.calls().len();
+    drop(world.store.calls());
     assert_eq!(provider.refresh(&slow).await.unwrap(), Some(2));
-    assert!(world.store.calls().len() <= calls);
+    assert_eq!(world.store.calls(), []);
     assert_eq!(provider.calls(), 1);
 }
 

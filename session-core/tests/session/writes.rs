@@ -157,7 +157,7 @@ async fn touches_are_throttled_and_the_session_stays_alive() {
 #[tokio::test]
 async fn the_touch_interval_is_at_most_a_tenth_of_the_idle_timeout() {
     let idle = Duration::from_secs(10);
-    let world = World::with(|it| it.timeouts(Timeouts::default().with_idle(idle)));
+    let world = World::with(|it| it.visitor_timeouts(Timeouts::default().with_idle(idle)));
     let mut jar = world.visitor_with("n", 1).await;
     for _ in 0..100 {
         world.clock.advance(Duration::from_millis(9_000));

@@ -2,10 +2,12 @@
 
 use std::collections::HashSet;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use session_core::adapter::{HandlerOutcome, SessionToken};
-use session_core::store::record::{SecretHash, SessionSecret};
+use session_core::store::record::SessionSecret;
 use session_core::store::{NewRecord, Scan, SessionId, SessionStore, Shard, Sharding, Subject};
-use session_core::{Sessions, Timeouts, TokenFormat};
+use session_core::{Sessions, Timeouts, TokenFormat, Verdict};
 use store_memory::MemoryStore;
 
 pub(crate) fn token() -> SessionToken {
@@ -18,11 +20,7 @@ pub(crate) fn token() -> SessionToken {
 
 /// The secret's bytes, as they stand in a cookie.
 fn secret_in(text: &str) -> Vec<u8> {
-    use base64::Engine;
-    let bytes = base64::engine::general_purpose::URL_SAFE_NO_PAD
-        .decode(text)
-        .unwrap();
-    bytes[16..].to_vec()
+    URL_SAFE_NO_PAD.decode(text).unwrap()[16..].to_vec()
 }
 
 /// SECURITY 1: 128 bits and the 64 that a session keeps, none of them fixed as in a UUID, whose
@@ -109,16 +107,15 @@ async fn stored_data_contains_no_usable_token() {
     assert_eq!(kept.len(), 1);
     for (id, record) in &kept {
         let bytes = record.as_bytes();
-        assert!(
-            !bytes.windows(16).any(|window| window == secret),
-            "the secret is kept"
-        );
+        for part in secret.chunks(8) {
+            let is_kept = bytes.windows(8).any(|window| window == part);
+            assert!(!is_kept, "a part of the secret is kept");
+        }
         for slot in record.slots() {
-            let forged = [id.as_bytes(), slot.hash.as_bytes().as_slice()].concat();
-            assert!(TokenFormat::default().decode(&forged).is_none());
-            assert!(
-                !SecretHash::from_bytes(*slot.hash.as_bytes()).eq(&SecretHash::from_bytes([0; 32]))
-            );
+            let forged = [id.as_bytes(), &slot.hash.as_bytes()[..secret.len()]].concat();
+            let forged = URL_SAFE_NO_PAD.encode(forged);
+            let thief = sessions.open(sessions.read([forged.as_bytes()]));
+            assert_eq!(thief.verdict().await.unwrap(), Verdict::Unknown);
         }
     }
     let printed = format!("{store:?} {sessions:?} {session:?} {token:?} {kept:?}");
