@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use percent_encoding::percent_decode_str;
 use rusqlite::{Connection, OpenFlags};
 use session_core::store::server_url::FRAGMENT;
 
@@ -52,16 +53,30 @@ pub(crate) fn check_options(path: &Path) -> Result<(), String> {
 /// Creates a file that only its owner may read, because it has the names and data of users. An
 /// existing one is left as it is. If this fails, SQLite says what is wrong.
 pub(crate) fn create_private(path: &Path) {
-    let is_special = path.to_str().is_some_and(|path| {
-        path.is_empty() || path.starts_with(IN_MEMORY) || path.starts_with("file:")
-    });
-    if !is_special {
+    if let Some(path) = to_create(path) {
         let mut options = std::fs::OpenOptions::new();
         options.write(true).create_new(true);
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let _ = options.open(path);
     }
+}
+
+/// The file that SQLite would create for a [resolved](resolve) path, with its default mode.
+fn to_create(path: &Path) -> Option<PathBuf> {
+    const OPT_OUTS: [&str; 4] = ["mode=ro", "mode=rw", "mode=memory", "vfs=memdb"];
+
+    let mut file = path.to_owned();
+    if let Some(url) = path.to_str().and_then(|path| path.strip_prefix("file:")) {
+        let (name, query) = url.split_once('?').unwrap_or((url, ""));
+        let opts_out = |option: &str| OPT_OUTS.contains(&option) || option.starts_with("modeof=");
+        if query.split('&').any(opts_out) {
+            return None;
+        }
+        let name = name.trim_start_matches("//localhost").split('#').next()?;
+        file = PathBuf::from(&*percent_decode_str(name).decode_utf8().ok()?);
+    }
+    (!file.to_string_lossy().starts_with(IN_MEMORY)).then_some(file)
 }
 
 /// Returns whether a file holds the tables of a store, without changing it. One that cannot be read

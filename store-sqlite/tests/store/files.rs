@@ -141,16 +141,34 @@ async fn the_url_of_the_applications_database_leads_to_it() {
 async fn only_its_owner_may_read_a_new_file_and_an_old_one_keeps_its_mode() {
     use std::os::unix::fs::PermissionsExt;
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
-    let new = File::new();
-    let store = new.builder().open().await.unwrap();
-    visitor(&store).await;
-    assert_eq!(mode(&new.path()), 0o600);
-    assert_eq!(mode(&new.path().with_extension("db-wal")), 0o600);
+    for form in [
+        "{}",
+        "sqlite://{}",
+        "sqlite://{}?mode=rwc",
+        "file://localhost{}",
+    ] {
+        let new = File::new();
+        let url = form.replace("{}", new.path().to_str().unwrap());
+        let builder = SqliteStore::builder(url).time_limit(TIME_LIMIT);
+        let store = builder.open().await.unwrap();
+        visitor(&store).await;
+        assert_eq!(mode(&new.path()), 0o600, "{form}");
+        assert_eq!(mode(&new.path().with_extension("db-wal")), 0o600, "{form}");
+    }
     let old = File::new();
     std::fs::write(old.path(), "").unwrap();
     std::fs::set_permissions(old.path(), PermissionsExt::from_mode(0o640)).unwrap();
     visitor(&old.builder().open().await.unwrap()).await;
     assert_eq!(mode(&old.path()), 0o640);
+}
+
+#[tokio::test]
+async fn a_url_that_allows_no_new_file_gets_none() {
+    for option in ["mode=ro", "mode=rw", "mode=memory", "vfs=memdb"] {
+        let file = File::new();
+        let _ = SqliteStore::open(format!("sqlite:{}?{option}", file.path().display())).await;
+        assert!(!file.path().exists(), "{option}");
+    }
 }
 
 /// SQLite would go on with the file that nobody can open any more.
