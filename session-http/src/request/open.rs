@@ -35,7 +35,7 @@ pub(crate) struct Request {
 }
 
 impl Transport {
-    /// Takes note of a request, and returns its exchange and its session. Its cookies are not
+    /// As [`Transport::read`], for a transport that the session can share: the cookies are not
     /// parsed before the session is first used. `sessions` know the address of the connection.
     ///
     /// A framework with another version of `http` leaves the headers of `head` empty, and passes
@@ -54,8 +54,7 @@ impl Transport {
         (exchange, session)
     }
 
-    /// As [`Transport::open`], for a transport that the session cannot share: the cookies are
-    /// parsed at once. The store is not queried yet.
+    /// Returns the exchange and the session of a request. The store is not queried yet.
     #[must_use]
     pub fn read(
         &self,
