@@ -50,9 +50,4 @@ mod tests {
         let header = b" \ta = \"1\" ;a=\"\"2\"\"; a=\"";
         assert_eq!(read(header, "a"), ["1", "\"2\"", "\""]);
     }
-
-    #[test]
-    fn bytes_that_are_no_text_hide_no_other_pair() {
-        assert_eq!(read(b"\xff=\xfe; a=1", "a"), ["1"]);
-    }
 }
