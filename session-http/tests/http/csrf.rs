@@ -87,6 +87,10 @@ fn without_it_origin_must_be_the_requested_host() {
     }
     let none = Request::post("/").header("origin", "https://example.com");
     assert_eq!(judge(&guard, none), BY_ORIGIN);
+    // Under HTTP/2 the host is the authority.
+    let http_2 = |origin| Request::post("https://example.com/").header("origin", origin);
+    assert_eq!(judge(&guard, http_2("https://example.com")), ALLOWED);
+    assert_eq!(judge(&guard, http_2("https://evil.example")), BY_ORIGIN);
     let two_hosts = post()
         .header("host", "evil.example")
         .header("origin", "https://evil.example");

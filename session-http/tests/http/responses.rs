@@ -27,6 +27,15 @@ async fn a_response_whose_handler_did_not_use_the_session_is_left_alone() {
     }
 }
 
+/// SECURITY 20
+#[tokio::test]
+async fn a_read_without_a_session_makes_none() {
+    let world = World::new();
+    let done = world.play(get(), read).await;
+    assert_eq!(done.set_cookies(), [""; 0]);
+    assert_eq!(done.session.id().await.unwrap(), None);
+}
+
 /// SECURITY 17
 #[tokio::test]
 async fn whatever_sets_or_removes_a_cookie_is_stored_by_no_cache() {

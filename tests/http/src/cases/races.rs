@@ -77,7 +77,12 @@ async fn two_requests_keep_each_others_entries(given: Given) {
 
 async fn a_hundred_increments_beside_other_writes_make_a_hundred(given: Given) {
     let world = given.world().await;
-    let visitor = world.visitor().await;
+    // `n` is absent at first.
+    let first = world.play(post("/"), async |session| {
+        session.insert("other-5", &0).await?;
+        Ok(StatusCode::OK)
+    });
+    let visitor = cookie(&first.await).unwrap();
     let requests = (0..120).map(|number| {
         world.play(with(post("/"), &visitor), async move |session| {
             if number % 6 == 5 {
@@ -85,7 +90,7 @@ async fn a_hundred_increments_beside_other_writes_make_a_hundred(given: Given) {
             } else {
                 let add = |n: Option<u32>| async move {
                     tokio::time::sleep(Duration::from_millis(1)).await;
-                    n.unwrap() + 1
+                    n.unwrap_or(0) + 1
                 };
                 session.update_async("n", add).await?;
             }
@@ -95,7 +100,7 @@ async fn a_hundred_increments_beside_other_writes_make_a_hundred(given: Given) {
     for response in join_all(requests).await {
         assert_eq!(response.status(), 200);
     }
-    assert_eq!(world.n(&visitor).await, Some(101));
+    assert_eq!(world.n(&visitor).await, Some(100));
     let names = world.play(with(get("/"), &visitor), names).await;
     assert_eq!(text(names).await.split(' ').count(), 21);
 }
