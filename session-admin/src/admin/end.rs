@@ -5,7 +5,7 @@ use std::future::ready;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use session_core::adapter::children_of;
 use session_core::store::encryption::{Hidden, KEYS};
-use session_core::store::{Remember, SessionId, Subject, metadata};
+use session_core::store::{Remember, SessionId, Subject};
 use session_core::{Client, ErrorKind, Identity, Record, SessionError};
 use tokio::sync::mpsc::Sender;
 
@@ -137,7 +137,7 @@ impl Admin {
             let after = page.get(PAGE - 1).map(|(id, _)| *id);
             // A restored backup also brings back links that were spent.
             for (id, record) in &page {
-                if is_link(record) {
+                if record.is_one_time_link() {
                     self.sessions.store().delete(*id, Remember::Id).await?;
                 }
             }
@@ -235,10 +235,6 @@ impl Admin {
 /// Never waits or fails: sessions end even if the command is slow to read, or has gone.
 fn send_progress(to: &Sender<Reply>, text: &str) {
     let _ = to.try_send(Reply::Progress(text.to_owned()));
-}
-
-fn is_link(record: &Record) -> bool {
-    (record.subject()).is_some_and(|subject| subject.starts_with(metadata::LINKS))
 }
 
 /// Returns the user of a session, unless the name is hidden.

@@ -25,8 +25,8 @@ use crate::value::JsonText;
 /// The subject of the notices that the command `sessions` leaves. It has no encryption key.
 pub const NOTICES: &str = "session:staff";
 
-/// The beginning of the subjects of one-time links: the only metadata that is a credential.
-pub const LINKS: &str = "session:link:";
+/// The beginning of the subjects of one-time links.
+pub(crate) const LINKS: &str = "session:link:";
 
 /// A kind of metadata.
 pub trait Metadata: Serialize + DeserializeOwned + Sync {

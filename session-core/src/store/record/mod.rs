@@ -33,6 +33,7 @@ use self::entries::{Entries, Run};
 use self::layout::at;
 use crate::id::SessionId;
 use crate::name::is_reserved;
+use crate::store::metadata::LINKS;
 use crate::ticket::{PENDING_ENTRY, TICKET_ENTRY};
 use crate::time::Timestamp;
 
@@ -223,6 +224,12 @@ impl Record {
     #[must_use]
     pub fn is_reserved(&self) -> bool {
         self.subject().is_some_and(is_reserved)
+    }
+
+    /// Returns whether the record is a one-time link: the only reserved kind that is a credential.
+    #[must_use]
+    pub fn is_one_time_link(&self) -> bool {
+        self.subject().is_some_and(|name| name.starts_with(LINKS))
     }
 
     /// The session that this one replaces; `None` once the end of that one is confirmed.
