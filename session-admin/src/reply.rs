@@ -137,13 +137,11 @@ impl From<SessionError> for Failure {
 /// Returns an error with its causes, each once.
 fn error_chain(error: &dyn Error) -> String {
     let mut message = error.to_string();
-    let mut cause = error.source();
-    while let Some(because) = cause {
-        let text = because.to_string();
+    for cause in std::iter::successors(error.source(), |&cause| cause.source()) {
+        let text = cause.to_string();
         if !message.contains(&text) {
             message = format!("{message}: {text}");
         }
-        cause = because.source();
     }
     message
 }

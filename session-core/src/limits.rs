@@ -51,36 +51,31 @@ impl Timeouts {
         alias = "inactivity",
         alias = "sliding expiration"
     )]
-    pub const fn with_idle(self, idle: Duration) -> Self {
-        Self {
-            idle: Some(idle),
-            ..self
-        }
+    pub const fn with_idle(mut self, idle: Duration) -> Self {
+        self.idle = Some(idle);
+        self
     }
 
     /// Keeps an unused session until its deadline.
     #[must_use]
-    pub const fn without_idle(self) -> Self {
-        Self { idle: None, ..self }
+    pub const fn without_idle(mut self) -> Self {
+        self.idle = None;
+        self
     }
 
     /// Renews the secret of a signed-in session once it is `renewal` old.
     #[must_use]
     #[doc(alias = "rotation")]
-    pub const fn with_renewal(self, renewal: Duration) -> Self {
-        Self {
-            renewal: Some(renewal),
-            ..self
-        }
+    pub const fn with_renewal(mut self, renewal: Duration) -> Self {
+        self.renewal = Some(renewal);
+        self
     }
 
     /// Renews secrets only when the application asks for it.
     #[must_use]
-    pub const fn without_renewal(self) -> Self {
-        Self {
-            renewal: None,
-            ..self
-        }
+    pub const fn without_renewal(mut self) -> Self {
+        self.renewal = None;
+        self
     }
 
     /// The absolute timeout: the maximum lifetime of the session.

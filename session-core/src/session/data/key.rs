@@ -46,11 +46,9 @@ impl<T> Key<T> {
     /// # Ok(()) });
     /// ```
     #[must_use]
-    pub const fn strict(self) -> Self {
-        Self {
-            is_strict: true,
-            ..self
-        }
+    pub const fn strict(mut self) -> Self {
+        self.is_strict = true;
+        self
     }
 
     /// Returns the entry's name.

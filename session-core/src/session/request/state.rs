@@ -21,9 +21,10 @@ use crate::token::SessionToken;
 use crate::value::JsonText;
 
 /// The change to the client's cookie.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub enum CookieAction {
     /// Leaves the cookie as it is.
+    #[default]
     Keep,
     /// Sets a token that was created in this request.
     Set {
@@ -53,7 +54,7 @@ impl CookieAction {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct State {
     pub(crate) status: Status,
     pub(crate) verdict: Verdict,
@@ -102,29 +103,9 @@ pub(crate) struct State {
 impl State {
     pub(crate) fn new(gets_no_cookie: bool, committed: bool) -> Self {
         Self {
-            status: Status::NotLoaded,
-            verdict: Verdict::None,
-            orphaned: None,
-            pending: Change::new(),
-            cookie: CookieAction::Keep,
-            removes_legacy_cookie: false,
-            proven: None,
-            lacks_bound_cookie: false,
-            is_new: false,
             committed,
-            has_changed: false,
-            was_written: false,
-            saw_subject: false,
-            showed_csrf_token: false,
-            has_token: false,
-            has_refusing_limit: false,
-            kept_ticket: None,
-            users: BTreeMap::new(),
-            users_loaded_at: None,
-            checked: None,
-            visitor_timeouts: None,
-            is_browser_session: false,
             gets_no_cookie,
+            ..Self::default()
         }
     }
 

@@ -9,10 +9,11 @@ use crate::token::SessionToken;
 
 /// The verdict on the presented tokens. If the store is unreachable, there is an error and no
 /// verdict.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verdict {
     /// Nothing was presented.
+    #[default]
     None,
     /// A live session accepts the token.
     Accepted,
@@ -73,9 +74,10 @@ impl Resolution {
 }
 
 /// The status of a request's session: whether there is one, and what a write does.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) enum Status {
     /// Not loaded yet.
+    #[default]
     NotLoaded,
     /// A bound session whose device has yet to prove its key. Each use loads it again, and fails.
     AwaitingProof,

@@ -62,11 +62,9 @@ impl Command {
 
     /// Marks the command as one that can be sent again: it changes no session, though it may tidy
     /// an index.
-    pub(crate) fn idempotent(self) -> Self {
-        Self {
-            writes: false,
-            ..self
-        }
+    pub(crate) fn idempotent(mut self) -> Self {
+        self.writes = false;
+        self
     }
 
     /// Returns whether the command changes sessions. It must not be executed twice then.
