@@ -35,7 +35,7 @@ const MEMORY_SEEDS: Range<u64> = 0..1_200;
 const RARE_SEEDS: [u64; 2] = [1_355, 1_952];
 const SQLITE_SEEDS: Range<u64> = 1_200..1_225;
 /// The part of the seeds in memory that the quick tier plays: too few for every pair of moves.
-const QUICK_SEEDS: Range<u64> = 0..300;
+const QUICK_SEEDS: Range<u64> = 0..100;
 
 #[test]
 fn random_stories_keep_the_promises() {

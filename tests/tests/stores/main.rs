@@ -125,8 +125,12 @@ fn main() -> ExitCode {
     Suite::main_of(suites.into_iter().map(|(tier, name, suite)| {
         let suite = suite.time_limit(CASE_TIMEOUT).across_workers();
         // Random histories take as long as all other cases together.
-        let has_histories = tier == Quick || Release.runs(name);
-        let suite = if has_histories {
+        let histories = match tier {
+            Quick if name == "memory" => Quick,
+            Quick => Ci,
+            Ci | Release => Release,
+        };
+        let suite = if histories.runs(name) {
             with_histories(suite)
         } else {
             suite
