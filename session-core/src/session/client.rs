@@ -57,7 +57,11 @@ impl Client {
     /// ```
     #[must_use]
     pub fn new(address: Option<IpAddr>, user_agent: Option<&[u8]>) -> Self {
-        let browser = user_agent.map(String::from_utf8_lossy);
+        // `from_utf8` checks a word at a time, `from_utf8_lossy` a byte at a time.
+        let text = |bytes| {
+            str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::from)
+        };
+        let browser = user_agent.map(text);
         Self {
             // A dual-stack socket reports an IPv4 address as an IPv6 one.
             address: address.map(|address| address.to_canonical()),
