@@ -68,6 +68,13 @@ impl PostgresStore {
         let expired = rows.iter().map(begun).collect::<Result<Vec<_>, _>>()?;
         Ok((checked, expired.into_iter().flatten().collect()))
     }
+
+    /// Asks for one number.
+    async fn number(&self, query: Statement) -> Result<i64, StoreError> {
+        let pool = &self.0.pool;
+        let rows = pool.rows(query, Purpose::Read, pool.deadline()).await?;
+        rows.first().map_or(Ok(0), |row| row::get(row, 0))
+    }
 }
 
 /// The session in a row. Returns `None` if it has ended or cannot be read.
@@ -124,15 +131,6 @@ impl Scan for PostgresStore {
             first = next;
         }
         Ok(u64::try_from(count).unwrap_or_default())
-    }
-}
-
-impl PostgresStore {
-    /// Asks for one number.
-    async fn number(&self, query: Statement) -> Result<i64, StoreError> {
-        let pool = &self.0.pool;
-        let rows = pool.rows(query, Purpose::Read, pool.deadline()).await?;
-        rows.first().map_or(Ok(0), |row| row::get(row, 0))
     }
 }
 

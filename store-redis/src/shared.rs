@@ -86,11 +86,8 @@ impl Shared {
     /// Checks that all users of these sessions have the same sharding, and that the login has all
     /// permissions.
     pub(crate) async fn agree(&self, deadline: Deadline) -> Result<(), StoreError> {
-        let fingerprint = self.facts.sharding.fingerprint();
-        let fingerprint: String = fingerprint
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
+        let fingerprint = u64::from_be_bytes(self.facts.sharding.fingerprint());
+        let fingerprint = format!("{fingerprint:016x}");
         let keys = [self.keys.sharding(), self.keys.permission_probe()];
         let command = self
             .script_at(&AGREE, slot_of(META), &keys, true)

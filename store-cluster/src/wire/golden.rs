@@ -168,10 +168,7 @@ fn messages() -> Vec<(&'static str, Message)> {
 const FIRST: u64 = 120;
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[test]

@@ -56,14 +56,10 @@ pub(crate) fn script(
              UPDATE {{meta}} SET additions = {number};\n\nEND IF;\n"
         )
     });
-    let fingerprint = sharding.fingerprint();
-    let fingerprint = fingerprint.iter().map(|byte| format!("{byte:02x}"));
+    let fingerprint = u64::from_be_bytes(sharding.fingerprint());
     let script = include_str!("migrate.sql")
         .replace("{schema_name}", names.schema())
-        .replace(
-            "{sharding}",
-            &format!("\\x{}", fingerprint.collect::<String>()),
-        )
+        .replace("{sharding}", &format!("\\x{fingerprint:016x}"))
         .replace("{other_sharding}", OTHER_SHARDING)
         .replace("{create_meta}", META)
         .replace("{version_1}\n", &version_1(is_unlogged))

@@ -115,8 +115,4 @@ impl Previous {
             .keep
             .of(visible_entries(record, &self.pending))
     }
-
-    pub(super) fn has_entries(&self) -> bool {
-        self.source.is_some() || self.pending.has_edits()
-    }
 }

@@ -232,7 +232,7 @@ impl SessionHandle {
         }
         if let Err(SessionError::Store(error)) = &admitted
             && error.is_capacity_error()
-            && before.has_entries()
+            && (before.source.is_some() || before.pending.has_edits())
         {
             // Entries of the previous session, perhaps planted, must not prevent a sign-in.
             before.source = None;
