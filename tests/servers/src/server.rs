@@ -91,7 +91,7 @@ impl Containers {
         let describe = |error: Error| format!("test-containers: {error}");
         let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
         let mut child = Command::new(cargo)
-            .args(["run", "--quiet", "--package", "test-containers", "--", kind])
+            .args(["run", "--package", "test-containers", "--", kind])
             .current_dir(env!("CARGO_MANIFEST_DIR"))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
