@@ -108,30 +108,30 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
 
 /// The table as the manual has it, in which neighbours with the same decisions are joined.
 pub(crate) fn markdown() -> String {
-    fn names<T>(group: &[(T, &str)]) -> String {
-        Vec::from_iter(group.iter().map(|(_, name)| *name)).join(", ")
-    }
-    let columns = Vec::from_iter(Credential::ALL.chunk_by(|one, next| {
-        Ending::ALL
-            .iter()
-            .all(|(ending, _)| works(one.0, *ending) == works(next.0, *ending))
-    }));
-    let cells = |ending| -> String {
-        let decisions = columns
-            .iter()
-            .filter_map(|column| column.first())
-            .map(|(credential, _)| works(*credential, ending));
-        decisions
-            .map(|works| if works { " works |" } else { " – |" })
-            .collect()
-    };
-    let head = Vec::from_iter(columns.iter().map(|column| names(column))).join(" | ");
-    let mut table = format!(
-        "| after | {head} |\n|---|{}\n",
-        "---|".repeat(columns.len())
-    );
-    for row in Ending::ALL.chunk_by(|one, next| cells(one.0) == cells(next.0)) {
-        table += &format!("| {} |{}\n", names(row), cells(row.first().unwrap().0));
+    let mut table = String::from("| after | refused | still works |\n|---|---|---|\n");
+
+    for row in Ending::ALL.chunk_by(|one, next| cell(one.0, true) == cell(next.0, true)) {
+        let names = Vec::from_iter(row.iter().map(|(_, name)| *name)).join("<br>");
+        let (ending, _) = *row.first().unwrap();
+        let refused = cell(ending, false);
+        let working = cell(ending, true);
+        table += &format!("| {names} | {refused} | {working} |\n");
     }
     table
+}
+
+/// Names the credentials that work after an ending, or those that do not.
+fn cell(ending: Ending, is_working: bool) -> String {
+    let names: Vec<_> = Credential::ALL
+        .iter()
+        .filter(|(credential, _)| works(*credential, ending) == is_working)
+        .map(|(_, name)| *name)
+        .collect();
+
+    match Credential::ALL.len() - names.len() {
+        0 => "all".to_owned(),
+        1 | 2 => "all others".to_owned(),
+        _ if names.is_empty() => "none".to_owned(),
+        _ => names.join(", "),
+    }
 }
