@@ -4,8 +4,7 @@
 //! An adapter
 //!
 //! 1. reads the request's cookies into a [`Presented`],
-//! 2. opens the session with [`Sessions::open`](crate::Sessions::open), or leaves both steps
-//!    until the first use with [`Sessions::open_lazily`](crate::Sessions::open_lazily),
+//! 2. opens the session with [`Sessions::open`](crate::Sessions::open),
 //! 3. runs the handler within
 //!    [`SessionHandle::keep_alive_during`](crate::SessionHandle::keep_alive_during),
 //! 4. calls [`SessionHandle::commit`](crate::SessionHandle::commit) once,

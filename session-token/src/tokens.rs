@@ -118,8 +118,8 @@ impl Tokens {
         &self.shared.key_set
     }
 
-    /// Issues an access token and a refresh token for a signed-in session, and [keeps it
-    /// listed](SessionHandle::keep_listed). A second call returns the same refresh token.
+    /// Issues an access token and a refresh token for a signed-in session, and keeps it
+    /// in the list of devices. A second call returns the same refresh token.
     ///
     /// Give the tokens to the client that signed in, in the body of the response. A page in a
     /// browser keeps its cookie instead, which a script cannot read, and gets [`Tokens::access`].

@@ -46,17 +46,7 @@ impl Sessions {
         Self::shared_builder(Arc::new(store))
     }
 
-    /// Creates a builder for sessions in a store that other code holds as well.
-    ///
-    /// Prefer `Sessions::builder`, which also takes an `Arc` of a store.
-    ///
-    /// ```
-    /// # use session_core::{Sessions, store::SharedStore};
-    /// # use std::sync::Arc;
-    /// let store: SharedStore = Arc::new(store_memory::MemoryStore::new());
-    /// let for_users = Sessions::shared_builder(store.clone()).build();
-    /// let for_reports = Sessions::shared_builder(store).without_log().build();
-    /// ```
+    /// Use [`builder`](Self::builder), which also takes an `Arc` of a store.
     #[must_use]
     pub fn shared_builder(store: SharedStore) -> SessionsBuilder {
         SessionsBuilder {

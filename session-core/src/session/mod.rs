@@ -14,15 +14,18 @@
 //! | `binding/` | sessions that are bound to a key on their device |
 //! | `observe/` | events, the log, metrics, health |
 
+// The reference lists methods in this order. Blank lines keep rustfmt from sorting it.
+mod builder;
+
+mod data;
+
 mod adoption;
 mod auth;
 mod binding;
 pub(crate) mod bridge;
-mod builder;
 mod cleanup;
 mod client;
 mod clock;
-mod data;
 mod error;
 mod linked;
 mod observe;

@@ -110,7 +110,7 @@ impl Presented {
         self
     }
 
-    /// Sets the [generation](crate::SessionHandle::generation) that the signed token was issued in.
+    /// Sets the generation that the signed token was issued in.
     /// Without one, the token is accepted for as long as its session lives.
     #[must_use]
     pub fn with_generation(self, generation: Option<u32>) -> Self {

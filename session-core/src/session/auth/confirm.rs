@@ -13,6 +13,7 @@ use crate::session::stored::submission::Form;
 use crate::session::users::User;
 use crate::store::Change;
 
+/// # Reauthentication
 impl SessionHandle {
     /// Records that the signed-in user has just given a [factor](crate::SignIn::factor), which you
     /// have verified against `user`. This counts as a recent sign-in.

@@ -13,6 +13,7 @@ use crate::session::stored::entry::decode;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, CSRF};
 
+/// # CSRF tokens
 impl SessionHandle {
     /// Returns the session's CSRF token, and creates it at the first call. The token is random,
     /// kept in the record, and new with each sign-in and each [`SessionHandle::renew`] (OWASP
@@ -81,6 +82,7 @@ impl SessionHandle {
     /// # Ok(()) });
     /// ```
     #[must_use]
+    #[doc(hidden)]
     pub fn request_origin(&self) -> RequestOrigin {
         match self.opened().presented.origin {
             RequestOrigin::Unproven if self.state(|state| state.showed_csrf_token) => {

@@ -55,6 +55,7 @@ impl Stamp {
     }
 }
 
+/// # The current user
 impl SessionHandle {
     /// Returns the signed-in user, as [`Users::load`](crate::Users::load) returned them for this
     /// request. During an [impersonation](Self::act_as), it is the impersonated user.

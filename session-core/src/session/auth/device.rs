@@ -127,6 +127,7 @@ impl Sessions {
     }
 }
 
+/// # Devices
 impl SessionHandle {
     /// Returns the live sessions of the signed-in subject, the newest first. A session that another
     /// one has replaced is not listed beside its successor. A session whose cookie did not come
@@ -175,6 +176,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; [`SessionError::Ended`]; the
     /// store's failure.
+    #[doc(hidden)]
     pub async fn keep_listed(&self) -> Result<(), SessionError> {
         self.authenticate().await?;
         self.run_uncancellable(|session| async move {

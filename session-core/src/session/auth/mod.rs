@@ -1,18 +1,26 @@
 //! Authentication: signing in and out, the current user, factors, CSRF protection, and devices.
 
+// The reference lists methods in this order. Blank lines keep rustfmt from sorting it.
+pub(super) mod sign_in;
+
+pub(super) mod current_user;
+
+pub(super) mod identity;
+
+pub(super) mod sign_out;
+
+pub(super) mod device;
+
+pub(super) mod one_time_link;
+
+pub(super) mod second_factor;
+
 pub(super) mod admin;
 pub(super) mod confirm;
 pub(super) mod csrf;
-pub(super) mod current_user;
-pub(super) mod device;
 pub(super) mod hook;
-pub(super) mod identity;
 pub(super) mod keep;
 pub(super) mod notices;
-pub(super) mod one_time_link;
 pub(super) mod previous;
 pub(super) mod resubmit;
-pub(super) mod second_factor;
-pub(super) mod sign_in;
 pub(super) mod sign_in_options;
-pub(super) mod sign_out;

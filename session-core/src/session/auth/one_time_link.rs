@@ -113,6 +113,7 @@ impl Sessions {
     }
 }
 
+/// # One-time links
 impl SessionHandle {
     /// Returns the user of a [one-time link](Sessions::issue_link), for the page that it opens. It
     /// spends nothing, so grant nothing by it: a mail scanner opens that page, too.

@@ -66,7 +66,7 @@ impl<U> SecondFactor<U> {
     /// # Errors
     ///
     /// [`SessionError::SignInExpired`] if the sign-in was cancelled meanwhile, or the browser has
-    /// signed out; otherwise as [`SessionHandle::sign_in`].
+    /// signed out; otherwise as [`SessionHandle::sign_in_as`].
     pub async fn finish(self, factor: &'static str) -> Result<String, SessionError> {
         let sign_in = self.pending.sign_in().factor(factor);
         self.session.sign_in(sign_in).await?;
@@ -105,6 +105,7 @@ impl SignIn<Verified> {
     }
 }
 
+/// # Second factor (MFA)
 impl SessionHandle {
     /// Returns the sign-in that waits for a [second factor](SignIn::require_second_factor); `None`
     /// if there is none, or it has expired or has no attempt left.
@@ -208,19 +209,8 @@ impl SessionHandle {
         self.save().await
     }
 
-    /// Keeps a ticket between the steps of one sign-in, immediately and under a new secret: no
-    /// earlier cookie, planted or stolen, opens the session that holds the ticket. An application
-    /// with [`Users`](crate::Users) calls [`SignIn::require_second_factor`] instead.
-    ///
-    /// ```
-    /// # test_example::visitor(async |session| {
-    /// # let user_id = 17;
-    /// let ticket = session.sessions().begin_sign_in(user_id).await?;
-    /// // The password is right. Keep the ticket, and ask for the code from the user's phone:
-    /// session.keep_ticket(&ticket).await?;
-    /// assert_eq!(session.subject().await?, None); // not signed in yet
-    /// # Ok(()) });
-    /// ```
+    /// Use [`SignIn::require_second_factor`]. This is its form for applications without
+    /// [`Users`](crate::Users): it stores the ticket immediately, under a new secret.
     ///
     /// # Errors
     ///
@@ -273,18 +263,8 @@ impl SessionHandle {
         .await
     }
 
-    /// Returns the ticket that an earlier step kept, unless it has expired.
-    ///
-    /// ```
-    /// # use session_core::SignIn;
-    /// # test_example::visitor(async |session| {
-    /// # session.keep_ticket(&session.sessions().begin_sign_in("alice").await?).await?;
-    /// // The code is right:
-    /// let ticket = session.kept_ticket().await?.ok_or("start again with the password")?;
-    /// session.sign_in(SignIn::new(ticket)).await?;
-    /// assert_eq!(session.subject().await?.as_deref(), Some("alice"));
-    /// # Ok(()) });
-    /// ```
+    /// Use [`try_second_factor`](Self::try_second_factor). This returns the ticket of
+    /// [`keep_ticket`](Self::keep_ticket), unless it has expired.
     ///
     /// # Errors
     ///

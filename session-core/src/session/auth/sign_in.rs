@@ -57,6 +57,7 @@ impl IntoFuture for SignIn<Verified> {
     }
 }
 
+/// # Sign in
 impl SessionHandle {
     /// Signs in the [user](crate::Users) against whose row you have verified the credentials.
     /// Choose the [settings](SignIn), and await the result. The device list names the browser in
@@ -71,9 +72,25 @@ impl SessionHandle {
     /// # Ok(()) });
     /// ```
     ///
-    /// It fails as [`SessionHandle::sign_in`] does, which says what becomes of the previous
-    /// session. The user is loaded once more, so a new user must be committed first: the error is
-    /// [`SessionError::Revoked`] if they are gone, or their stamp is no longer that of `user`.
+    /// It creates a new session, with the entries to [keep](SignIn::keep), and sends its cookie
+    /// with the response. The user is loaded once more, so a new user must be committed first.
+    ///
+    /// The sign-in does not depend on the previous session: if that cannot be loaded, it is left
+    /// alone. Otherwise the previous session stays live, with its old rights, until the new cookie
+    /// is first presented, so that a lost response loses nothing. A previous session of another
+    /// subject is destroyed immediately. Entries are only copied from a session that still exists,
+    /// or that another sign-in of this client has replaced: after a sign-out they are gone.
+    /// A user who signs in again keeps their labels and "remember me".
+    ///
+    /// # Errors
+    ///
+    /// - [`SessionError::CrossOrigin`] if nothing shows that the request comes from the
+    ///   application's own pages, or if it is a prefetch.
+    /// - [`SessionError::Revoked`] if the user is gone, has another stamp than `user`, or was
+    ///   signed out meanwhile, everywhere or by the provider.
+    /// - [`SessionError::Usage`] if `U` is not the type of the application's users.
+    /// - [`SessionError::LimitReached`]; [`SessionError::Committed`].
+    /// - The store's failure, after which nobody is signed in.
     #[doc(alias = "login", alias = "log_in")]
     pub fn sign_in_as<U: 'static>(&self, user: &U) -> SignIn<Verified> {
         let sessions = self.sessions();
@@ -101,36 +118,12 @@ impl SessionHandle {
         Ok(record.is_some_and(|record| reserved::is_remembered(&record)))
     }
 
-    /// Signs the ticket's subject in: creates a new session, with the entries to keep as this
-    /// handle shows them, and sends its cookie with the response.
-    ///
-    /// The sign-in does not depend on the previous session: if that cannot be loaded, it is left
-    /// alone. Otherwise the previous session stays live, with its old rights, until the new cookie
-    /// is first presented, so that a lost response loses nothing. A previous session of another
-    /// subject is destroyed immediately. Entries are only copied from a session that still exists,
-    /// or that another sign-in of this client has replaced: after a sign-out they are gone.
-    /// A user who signs in again keeps their labels and "remember me".
-    ///
-    /// An application with [`Users`](crate::Users) calls [`sign_in_as`](Self::sign_in_as) instead.
-    ///
-    /// ```
-    /// # use session_core::SignIn;
-    /// # test_example::visitor(async |session| {
-    /// let user_id = 17; // from your database
-    /// let ticket = session.sessions().begin_sign_in(user_id).await?;
-    /// // … only now read the password hash, and verify the password …
-    /// session.sign_in(SignIn::new(ticket)).await?;
-    /// assert_eq!(session.subject().await?.as_deref(), Some("17"));
-    /// # Ok(()) });
-    /// ```
+    /// Use [`sign_in_as`](Self::sign_in_as). This is its form for applications without
+    /// [`Users`](crate::Users): see [`SignIn::new`].
     ///
     /// # Errors
     ///
-    /// [`SessionError::CrossOrigin`] if nothing shows that the request comes from the application's
-    /// own pages, or if it is a prefetch; [`SessionError::Revoked`] if the ticket is too old or its
-    /// subject has been signed out since, everywhere or by the provider;
-    /// [`SessionError::LimitReached`]; [`SessionError::Committed`]; the store's failure, after
-    /// which nobody is signed in.
+    /// As [`SessionHandle::sign_in_as`]; also [`SessionError::Revoked`] if the ticket is too old.
     pub async fn sign_in(&self, sign_in: SignIn) -> Result<(), SessionError> {
         self.check_request(&sign_in.options).await?;
         let _ = self.load().await;

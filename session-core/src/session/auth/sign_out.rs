@@ -15,6 +15,7 @@ use crate::session::stored::reserved::{self, PARENT};
 use crate::store::Change;
 use crate::store::record::{SecretState, SecretVerdict};
 
+/// # Sign out
 impl SessionHandle {
     /// Signs out: ends the session immediately. Pending edits are dropped, and a later write in the
     /// same request begins a new session. Does nothing if there is no session.
@@ -44,8 +45,7 @@ impl SessionHandle {
         self.destroy_keeping(Keep::None).await
     }
 
-    /// Ends the session, whether or not somebody is signed in: the same as
-    /// [`sign_out`](Self::sign_out).
+    /// Use [`sign_out`](Self::sign_out), which does the same.
     ///
     /// # Errors
     ///

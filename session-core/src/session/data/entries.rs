@@ -10,6 +10,7 @@ use crate::session::request::handle::SessionHandle;
 use crate::session::stored::entry::{decode, encode, writable};
 use crate::value::JsonText;
 
+/// # Read and write data
 impl SessionHandle {
     /// Returns the value of an entry. Returns `None` if there is no such entry or no session, or if
     /// the entry holds something other than a `T` and the key is not [strict](crate::Key::strict).

@@ -65,8 +65,9 @@ pub(crate) fn is_flash(name: &str) -> bool {
     name.starts_with(PREFIX)
 }
 
+/// # Flash messages
 impl SessionHandle {
-    /// Stores a message for the next page that shows [`flashes`](Self::flashes), such as "Saved."
+    /// Stores a message for the next page that [shows them](Self::flash_messages), such as "Saved."
     /// before a redirect. At most 16 messages wait at a time; the oldest are dropped first.
     ///
     /// ```
@@ -119,18 +120,7 @@ impl SessionHandle {
         Ok(())
     }
 
-    /// Takes the waiting messages, the oldest first. A prefetch gets none, because nobody may ever
-    /// see the page: they wait for the next one.
-    ///
-    /// ```
-    /// # test_example::visitor(async |session| {
-    /// session.flash("Saved.").await?;
-    /// for message in session.flashes().await? {
-    ///     println!("<p>{message}</p>");
-    /// }
-    /// assert!(session.flashes().await?.is_empty()); // each message is shown once
-    /// # Ok(()) });
-    /// ```
+    /// Use [`flash_messages`](Self::flash_messages). This returns only their texts.
     ///
     /// # Errors
     ///
@@ -140,7 +130,8 @@ impl SessionHandle {
         Ok(messages.into_iter().map(|message| message.text).collect())
     }
 
-    /// As [`flashes`](Self::flashes), with the level of each message.
+    /// Takes the waiting messages, the oldest first, so each is shown once. A prefetch gets none,
+    /// because nobody may ever see the page: they wait for the next one.
     ///
     /// ```
     /// # test_example::visitor(async |session| {

@@ -1,8 +1,11 @@
 //! The application's data in a session: entries, updates, flash messages, and streams.
 
+// The reference lists methods in this order. Blank lines keep rustfmt from sorting it.
 pub(super) mod entries;
+
+pub(super) mod update;
+
 pub(super) mod flash;
 pub(super) mod key;
 pub(super) mod refresh;
 pub(super) mod stream;
-pub(super) mod update;

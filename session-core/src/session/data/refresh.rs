@@ -62,6 +62,7 @@ enum Turn<T> {
     Ours(T, String),
 }
 
+/// # A provider's tokens
 impl SessionHandle {
     /// Returns an entry, after replacing it with the result of `refresh` if it `is_due`. However
     /// many requests on however many servers call this at once, **one of them runs `refresh`,** and

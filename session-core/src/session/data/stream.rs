@@ -13,6 +13,7 @@ use crate::store::record::Record;
 /// The longest time between two checks that a session is still live.
 const POLL_INTERVAL: Duration = Duration::from_secs(30);
 
+/// # WebSockets and streams
 impl SessionHandle {
     /// Records immediately that the session is in use. Call this for a socket or a stream, whose
     /// response began long ago, so that its user is not signed out as idle.

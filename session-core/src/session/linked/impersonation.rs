@@ -17,6 +17,7 @@ use crate::store::record::SecretState;
 use crate::store::{ApplyOutcome, Change, Freshness};
 use crate::token::{SessionSecret, SessionToken};
 
+/// # Impersonation
 impl SessionHandle {
     /// Starts an impersonation: the signed-in user, such as a support agent, uses the application
     /// as `user`. The application decides who may do this, and for which users.

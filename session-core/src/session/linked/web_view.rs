@@ -123,6 +123,7 @@ impl Sessions {
     }
 }
 
+/// # Web views
 impl SessionHandle {
     /// Returns a code that signs a web view in as this session's user: once, and within a minute. A
     /// phone with tokens gets it from `Tokens::web_view_code` of `session-token` instead.

@@ -28,6 +28,7 @@ enum KeepAlive {
     Stop,
 }
 
+/// # Timeouts
 impl SessionHandle {
     /// Keeps this request from counting as use of the session, whatever it reads and writes: it
     /// neither extends the idle timeout nor renews the cookie. Call this for a page that polls, so
@@ -97,7 +98,10 @@ impl SessionHandle {
         })
         .await
     }
+}
 
+/// # For framework adapters
+impl SessionHandle {
     /// Runs a request's handler, and keeps its session alive while it runs: whoever was signed in
     /// when the request arrived stays signed in until it ends, unless they are signed out. Adapters
     /// call this once.

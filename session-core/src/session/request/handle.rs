@@ -54,6 +54,7 @@ pub struct SessionHandle {
     pub(crate) inner: Arc<Lazy>,
 }
 
+/// # About the session
 impl SessionHandle {
     /// Returns the session's public id, or `None` if there is no session.
     ///

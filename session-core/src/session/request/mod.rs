@@ -1,13 +1,16 @@
 //! The session of one request: how it is opened, kept alive, renewed and committed.
 
+// The reference lists methods in this order. Blank lines keep rustfmt from sorting it.
+pub(super) mod renew;
+
+pub(super) mod handle;
+
 pub(super) mod activity;
 pub(super) mod commit;
 pub(super) mod current;
-pub(super) mod handle;
 pub(super) mod lazy;
 pub(super) mod open;
 pub(super) mod reload;
-pub(super) mod renew;
 pub(super) mod resolve;
 pub(super) mod state;
 pub(super) mod verdict;

@@ -33,6 +33,7 @@ impl Sessions {
     ///     .open_lazily(move |sessions| (Client::default(), sessions.read([cookie.as_slice()])));
     /// ```
     #[must_use]
+    #[doc(hidden)]
     pub fn open_lazily(
         self,
         read: impl Fn(&Self) -> (Client, Presented) + Send + Sync + 'static,

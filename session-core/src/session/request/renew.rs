@@ -14,6 +14,7 @@ use crate::store::record::Record;
 use crate::store::{Change, ErrorKind};
 use crate::token::{SecretHash, SessionSecret, SessionToken};
 
+/// # Renew the cookie
 impl SessionHandle {
     /// Gives the session a new secret immediately; its id stays the same. Every earlier cookie,
     /// token and web view code of the session is refused from now on, including copies. Call this
@@ -104,6 +105,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::NotSignedIn`]; [`SessionError::Ended`]; otherwise as
     /// [`SessionHandle::identity`].
+    #[doc(hidden)]
     pub async fn generation(&self) -> Result<u32, SessionError> {
         match self.opened().presented.bearer {
             // Its exchange is a conditional write.
@@ -121,6 +123,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; otherwise as
     /// [`SessionHandle::renew`].
+    #[doc(hidden)]
     pub async fn revoke_credentials(&self) -> Result<(), SessionError> {
         self.authenticate().await?;
         self.run_uncancellable(|session| async move {
