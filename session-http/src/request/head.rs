@@ -288,12 +288,19 @@ impl Head {
         let agent = self.text(Name::UserAgent).unwrap_or_default();
         let host = self.host().unwrap_or_default();
         let is_local = is_loopback(host);
+
+        // Browsers send fetch metadata only to trustworthy hosts: over HTTPS, or to this machine.
+        let is_https = (self.has(Name::SecFetchSite) && !is_local)
+            || self.first(Name::XForwardedProto) == Some("https");
+        if is_https {
+            return None;
+        }
+
+        // The page's scheme is only a guess at the request's.
         let is_plain = match self.text(Name::Origin) {
             Some(origin) if origin != "null" => origin.starts_with("http://"),
             // A proxy may have used HTTPS with the browser.
-            _ if PROXIED.iter().any(|name| self.has(*name)) => false,
-            // Browsers send this header only to trustworthy hosts: over HTTPS, or to this machine.
-            _ => is_local || !self.has(Name::SecFetchSite),
+            _ => !PROXIED.iter().any(|name| self.has(*name)),
         };
         let is_safari = agent.contains("Safari/") && !agent.contains("Chrom");
         match (is_plain, is_local) {
@@ -362,6 +369,29 @@ mod tests {
             let request = request.header(header.0, header.1).body(()).unwrap();
             let dropped = Head::from(RequestHead::from(&request)).drops_secure_cookies();
             assert_eq!(dropped, expected, "{agent} {host} {header:?}");
+        }
+    }
+
+    #[test]
+    fn a_page_on_plain_http_keeps_the_cookie_of_an_api_on_https() {
+        for page in ["http://localhost:5173", "http://tauri.localhost"] {
+            for (name, value, expected) in [
+                ("sec-fetch-site", "cross-site", None),
+                ("x-forwarded-proto", "https", None),
+                ("x-forwarded-proto", "http", Some(DropReason::PlainHttp)),
+                ("accept", "*/*", Some(DropReason::PlainHttp)),
+            ] {
+                let request = Request::post("/")
+                    .header("host", "api.example.com")
+                    .header("user-agent", CHROME)
+                    .header("origin", page)
+                    .header(name, value)
+                    .body(())
+                    .unwrap();
+
+                let dropped = Head::from(RequestHead::from(&request)).drops_secure_cookies();
+                assert_eq!(dropped, expected, "{page} {name}: {value}");
+            }
         }
     }
 
