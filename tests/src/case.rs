@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 
 use crate::context::Context;
+use crate::gaps::Gap;
 use crate::suite::Outcome;
 
 /// The code of a case. It fails by panicking, or says so.
@@ -42,6 +43,10 @@ pub(crate) enum Need {
     OneNode,
     /// Another handle to the same sessions.
     SecondHandle,
+    /// Another process on the same data, and no other case that runs while it opens the store.
+    SecondProcess,
+    /// The server's address, and no other case that would meet the locks of an interrupted call.
+    Proxy,
     /// Calls that concern all sessions of a subject, and take effect at one instant.
     OneInstant,
     /// A limit on all sessions of a subject, wherever they are kept.
@@ -64,6 +69,26 @@ pub(crate) enum Need {
     Purge,
 }
 
+/// What the function of a case returns: nothing, or the gap if it finds that it cannot check.
+pub(crate) trait IntoOutcome {
+    fn into_outcome(self) -> Outcome;
+}
+
+impl IntoOutcome for () {
+    fn into_outcome(self) -> Outcome {
+        Outcome::Passed
+    }
+}
+
+impl IntoOutcome for Result<(), Gap> {
+    fn into_outcome(self) -> Outcome {
+        match self {
+            Ok(()) => Outcome::Passed,
+            Err(gap) => Outcome::Ignored(gap.reason.to_owned()),
+        }
+    }
+}
+
 /// Lists async functions as cases: `cases![clause_01_this, clause_08_that: Clock + Scan]`.
 macro_rules! cases {
     ($($name:ident $(: $need:ident $(+ $more:ident)*)?),* $(,)?) => {
@@ -75,8 +100,7 @@ macro_rules! cases {
                 ],
                 run: std::sync::Arc::new(|given: $crate::context::Context| {
                     futures_util::FutureExt::boxed(async {
-                        $name(given).await;
-                        $crate::suite::Outcome::Passed
+                        $crate::case::IntoOutcome::into_outcome($name(given).await)
                     })
                 }),
             }

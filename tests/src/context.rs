@@ -9,6 +9,7 @@ use session_core::ManualClock;
 use session_core::store::record::{SecretHash, SessionSecret};
 use session_core::store::{Clock, Consistency, SessionId, Shard, SharedStore, Subject, Timestamp};
 
+use crate::backend::Backend;
 use crate::opened::Opened;
 use crate::suite::{Open, RunScenario, StoreUnderTest};
 
@@ -19,6 +20,8 @@ pub(crate) type OpenBounded = Arc<dyn Fn(usize) -> BoxFuture<'static, Opened> + 
 pub(crate) struct Context {
     pub(crate) handles: Vec<SharedStore>,
     pub(crate) open: Open,
+    pub(crate) backend: Option<Arc<Backend>>,
+    pub(crate) suite_id: Option<String>,
     pub(crate) neighbour: Option<SharedStore>,
     pub(crate) bounded: Option<OpenBounded>,
     pub(crate) run_scenario: Option<RunScenario>,
@@ -38,6 +41,11 @@ impl Context {
     /// several.
     pub(crate) fn handle(&self, index: usize) -> SharedStore {
         Arc::clone(&self.handles[index % self.handles.len()])
+    }
+
+    /// The store's server or file. For cases that need it.
+    pub(crate) fn backend(&self) -> &Backend {
+        self.backend.as_ref().expect("the case needs an address")
     }
 
     /// Another store on the same server. For cases that need one.

@@ -11,20 +11,25 @@
 //! ```
 //!
 //! ```no_run
-//! # use store_memory::MemoryStore as MyStore;
+//! # use store_redis::RedisStore as MyStore;
 //! use session_conformance::Suite;
-//! use session_core::store::Consistency;
 //!
 //! fn main() -> std::process::ExitCode {
-//!     Suite::new(|| async { MyStore::new() })
-//!         .consistency(Consistency::Linearizable)
-//!         .main()
+//!     let open = |url: String| async move { MyStore::connect(&url).await };
+//!     Suite::on_server("redis://127.0.0.1:6379/", open).main()
 //! }
 //! ```
+//!
+//! | the store is | set-up | the suite adds |
+//! |---|---|---|
+//! | on a server | [`Suite::on_server`], [`Suite::in_container`] | a second handle, a second process, and a proxy that breaks connections |
+//! | in a file | [`Suite::in_file`] | a second handle and a second process |
+//! | in one process | [`Suite::new`] | – |
 //!
 //! The program takes the arguments of `cargo test`: a filter, `--exact`, `--list`,
 //! `--test-threads`. Every case uses ids and subjects of its own, so the suite may run against a
 //! server that others use. A case that does not apply to a store is *ignored*, with the reason.
+//! A run ends with a list of what it has not checked.
 //!
 //! Cases whose names begin with `people_` test linked sessions, which end with other ones:
 //! impersonation, web views, and sign-out by an identity provider. Those that begin with
@@ -35,8 +40,8 @@
 //! | given | by | for |
 //! |---|---|---|
 //! | a test clock that the store goes by | [`Suite::clock`] | expiry, overlaps and tickets to the millisecond, without waiting |
-//! | another handle to the same sessions: a clone, a second client, another node | [`Opened::with_handle`] | clause 16; and all concurrent cases then call through both |
-//! | a store of another prefix on the same server | [`Suite::neighbour`] | clause 15 |
+//! | with [`Suite::new`], another handle to the same sessions: a clone, a second client, another node | [`Opened::with_handle`] | clause 16; and all concurrent cases then call through both |
+//! | a store of another prefix on the same server | [`Suite::neighbour`], [`Suite::neighbour_at`] | clause 15 |
 //! | an opener that may be called again, on a single-threaded runtime | [`Suite::across_workers`] | clause 16 while a worker of actix-web is blocked, or has ended |
 //! | a store that holds a stated number of sessions | [`Suite::bounded`] | refusing as `Full` |
 //! | the store's server or file, and the faults to inject | [`Suite::surroundings`] | outage scenarios: connections that are dropped or refused, restarts, fail-overs, a frozen or a full server, damaged sessions. Mistakes that no other case finds show here. |
@@ -55,15 +60,18 @@
     reason = "a case fails by panicking"
 )]
 
+mod backend;
 mod browser;
 #[macro_use]
 mod case;
 mod cases;
 mod context;
 mod expect;
+mod gaps;
 pub mod guide;
 mod opened;
 mod outages;
+mod process;
 mod sample;
 mod suite;
 

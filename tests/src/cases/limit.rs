@@ -43,7 +43,7 @@ const fn at_most(max: usize, policy: LimitPolicy) -> Option<SignInLimit> {
     }
 }
 
-pub(super) const fn end_oldest(max: usize) -> Option<SignInLimit> {
+pub(crate) const fn end_oldest(max: usize) -> Option<SignInLimit> {
     at_most(max, LimitPolicy::EndOldest)
 }
 

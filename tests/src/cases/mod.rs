@@ -14,7 +14,10 @@ mod linked;
 mod listing;
 mod load;
 mod merge;
+mod network;
 mod outages;
+mod processes;
+mod real_clock;
 mod renewal;
 mod renewal_races;
 mod retries;
@@ -25,6 +28,7 @@ mod values;
 mod watch;
 mod workers;
 
+pub(crate) use self::limit::end_oldest;
 use crate::case::Case;
 
 /// Every case, in the order of the clauses.
@@ -53,6 +57,9 @@ pub(crate) fn all() -> Vec<Case> {
         scan::cases(),
         bounded::cases(),
         linked::cases(),
+        real_clock::cases(),
+        processes::cases(),
+        network::cases(),
         outages::cases(),
     ]
     .concat()

@@ -13,9 +13,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use session_core::store::{SessionId, SharedStore, StoreError};
 
+pub(crate) use proxy::{Chunk, Direction, Interception};
 pub use proxy::{Proxy, Traffic};
 pub use responses::{Answer, Answers, Seen};
 pub use scenarios::Situation;
+pub(crate) use scenarios::expires_unchanged;
 
 /// The test environment of a store: its server or its file, and the faults that can be injected.
 ///

@@ -1,15 +1,17 @@
 //! A TCP proxy that injects network faults between a store and its server.
 
-use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
+
+const LOCALHOST: &str = "127.0.0.1";
 
 /// The treatment of the bytes that pass through a [`Proxy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,6 +66,7 @@ pub struct Proxy {
 
 #[derive(Debug)]
 struct Shared {
+    host: String,
     server: AtomicU16,
     traffic: watch::Sender<Traffic>,
     /// The number of disconnects so far, and the kind of the last one.
@@ -72,6 +75,7 @@ struct Shared {
     passed: [AtomicUsize; 2],
     /// If set, faults only affect connections on which a client has sent this.
     word: Option<&'static str>,
+    interception: Mutex<Option<mpsc::Sender<Chunk>>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -88,7 +92,7 @@ impl Proxy {
     ///
     /// If no port is free.
     pub async fn start(server: u16) -> Self {
-        Self::listening(server, None).await
+        Self::listening(LOCALHOST, server, None).await
     }
 
     /// As [`start`](Self::start), for some connections alone: those on which a client has sent
@@ -98,18 +102,24 @@ impl Proxy {
     ///
     /// If no port is free.
     pub async fn start_for(server: u16, word: &'static str) -> Self {
-        Self::listening(server, Some(word)).await
+        Self::listening(LOCALHOST, server, Some(word)).await
     }
 
-    async fn listening(server: u16, word: Option<&'static str>) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    pub(crate) async fn start_at(host: &str, server: u16) -> Self {
+        Self::listening(host, server, None).await
+    }
+
+    async fn listening(host: &str, server: u16, word: Option<&'static str>) -> Self {
+        let listener = TcpListener::bind((LOCALHOST, 0)).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let shared = Arc::new(Shared {
+            host: host.to_owned(),
             server: AtomicU16::new(server),
             traffic: watch::Sender::new(Traffic::Passes),
             disconnect: watch::Sender::new((0, Disconnect::Closed)),
             passed: Default::default(),
             word,
+            interception: Mutex::new(None),
         });
         let listening = tokio::spawn(listen(listener, Arc::clone(&shared)));
         Self {
@@ -144,6 +154,16 @@ impl Proxy {
     #[must_use]
     pub fn traffic(&self) -> Traffic {
         *self.shared.traffic.borrow()
+    }
+
+    /// Hands every chunk to the caller, until the result is dropped.
+    pub(crate) fn intercept(&self) -> Interception {
+        let (sender, chunks) = mpsc::channel(1);
+        *self.shared.interception.lock() = Some(sender);
+        Interception {
+            shared: Arc::clone(&self.shared),
+            chunks,
+        }
     }
 
     /// Closes all open connections.
@@ -182,6 +202,42 @@ impl Drop for Proxy {
     }
 }
 
+/// The chunks of all connections, which wait until they are taken or this is dropped.
+pub(crate) struct Interception {
+    shared: Arc<Shared>,
+    chunks: mpsc::Receiver<Chunk>,
+}
+
+impl Interception {
+    pub(crate) async fn next(&mut self) -> Chunk {
+        self.chunks
+            .recv()
+            .await
+            .expect("one interception at a time")
+    }
+}
+
+impl Drop for Interception {
+    fn drop(&mut self) {
+        self.shared.interception.lock().take();
+    }
+}
+
+/// Bytes that wait in the proxy. They pass when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Chunk {
+    pub(crate) direction: Direction,
+    pub(crate) length: usize,
+    cut: oneshot::Sender<()>,
+}
+
+impl Chunk {
+    /// Loses the bytes, and closes their connection.
+    pub(crate) fn cut(self) {
+        let _ = self.cut.send(());
+    }
+}
+
 /// Accepts connections, which end with this task.
 async fn listen(listener: TcpListener, shared: Arc<Shared>) {
     let mut connections = JoinSet::new();
@@ -200,7 +256,7 @@ async fn listen(listener: TcpListener, shared: Arc<Shared>) {
 async fn forward(mut client: TcpStream, shared: Arc<Shared>) {
     let mut disconnect = shared.disconnect.subscribe();
     let port = shared.server.load(Ordering::SeqCst);
-    let Ok(mut server) = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await else {
+    let Ok(mut server) = TcpStream::connect((shared.host.as_str(), port)).await else {
         return;
     };
     let _ = (client.set_nodelay(true), server.set_nodelay(true));
@@ -230,8 +286,10 @@ async fn forward(mut client: TcpStream, shared: Arc<Shared>) {
             disconnect.borrow().1
         };
         tokio::select! {
-            () = both => Disconnect::Closed,
+            // Chunks that were held must not pass after a disconnect.
+            biased;
             disconnect = disconnected => disconnect,
+            () = both => Disconnect::Closed,
         }
     };
     match disconnected {
@@ -255,8 +313,8 @@ struct Connection {
     is_affected: AtomicBool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Direction {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Direction {
     Request,
     Reply,
 }
@@ -282,6 +340,9 @@ impl Connection {
         }
         if !self.is_affected.load(Ordering::SeqCst) {
             return Action::Passes;
+        }
+        if self.is_cut_by_interception(chunk.len(), direction).await {
+            return Action::IsCut(0);
         }
         loop {
             let now = *self.shared.traffic.borrow();
@@ -323,6 +384,24 @@ impl Connection {
         }
     }
 
+    async fn is_cut_by_interception(&self, length: usize, direction: Direction) -> bool {
+        let Some(interception) = self.shared.interception.lock().clone() else {
+            return false;
+        };
+
+        let (cut, is_cut) = oneshot::channel();
+        let _ = interception
+            .send(Chunk {
+                direction,
+                length,
+                cut,
+            })
+            .await;
+        // A sender would keep alive a chunk that arrived just as the interception ended.
+        drop(interception);
+        is_cut.await.is_ok()
+    }
+
     /// Treats the traffic otherwise, unless that was changed meanwhile.
     fn replace(&self, now: Traffic, next: Traffic) -> bool {
         self.shared.traffic.send_if_modified(|current| {
@@ -350,11 +429,9 @@ async fn pump(
             Action::IsLost => continue,
             Action::IsCut(after) => (&chunk[..after.min(length)], true),
         };
-        if to.write_all(chunk).await.is_err() {
-            break;
-        }
+        // Counted first, so that whoever has received the bytes finds them counted.
         connection.shared.passed[direction as usize].fetch_add(chunk.len(), Ordering::Relaxed);
-        if is_last {
+        if to.write_all(chunk).await.is_err() || is_last {
             break;
         }
     }

@@ -251,20 +251,21 @@ async fn changes_held_past_the_expiry(fixture: &mut Fixture) -> ScenarioResult {
 /// Waits until a session has expired without the change that is under way. `seen_at` is a time
 /// before that change. `false` if others have to wait for the change, or if it may have been made
 /// in time, with only its answer held.
-async fn expires_unchanged(
+pub(crate) async fn expires_unchanged(
     store: &dyn SessionStore,
     id: SessionId,
     created: &Record,
     mut seen_at: Timestamp,
 ) -> bool {
+    let life = created.expires_at().since(created.created_at());
     loop {
         let begun = SystemClock.now();
         let loading = store.load(id, Freshness::Source);
-        match tokio::time::timeout(Duration::from_millis(600), loading).await {
+        match tokio::time::timeout(life * 3 / 2, loading).await {
             Ok(Ok(LoadOutcome::Live(record))) if record == *created => seen_at = begun,
             Ok(Ok(LoadOutcome::Live(_)) | Err(_)) | Err(_) => return false,
             // In a longer gap between two loads, it could have been changed and have expired again.
-            Ok(Ok(_)) => return SystemClock.now().since(seen_at) < SHORT_LIFE / 2,
+            Ok(Ok(_)) => return SystemClock.now().since(seen_at) < life / 2,
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

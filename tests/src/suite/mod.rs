@@ -1,25 +1,28 @@
 //! The suite: which store is tested, with what, and how its cases are run.
 
+mod program;
+mod set_up;
+
 use std::any::Any;
 use std::fmt;
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
-use std::process::ExitCode;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use session_core::ManualClock;
 use session_core::store::record::Revision;
 use session_core::store::{ClockSource, Consistency, SharedStore};
 use tokio::runtime::Runtime;
 use tokio::sync::{OnceCell, RwLock};
 
+use crate::backend::{Backend, Kind};
 use crate::case::{Case, Need};
 use crate::cases;
 use crate::context::{Context, OpenBounded};
+use crate::gaps;
 use crate::opened::Opened;
 use crate::outages::{Seen, Situation, Surroundings};
 
@@ -32,6 +35,9 @@ pub(crate) type RunScenario = Arc<dyn Fn(&Situation) -> Result<Seen, Outcome> + 
 #[must_use]
 pub struct Suite {
     open: Once,
+    backend: Option<Arc<Backend>>,
+    /// Tells the second process which suite of the program this is. `main` sets it.
+    id: Option<String>,
     neighbour: Option<Once>,
     bounded: Option<OpenBounded>,
     run_scenario: Option<RunScenario>,
@@ -86,6 +92,9 @@ pub struct StoreUnderTest {
 impl Suite {
     /// The suite for the store that `open` gives. It is called once, when the first case runs;
     /// other handles and guards are given with it as [`Opened`].
+    ///
+    /// This suits a store that lives in one process. For any other, [`Suite::on_server`] and
+    /// [`Suite::in_file`] check much more.
     pub fn new<F, T>(open: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,
@@ -93,6 +102,8 @@ impl Suite {
     {
         Self {
             open: Once::new(open),
+            backend: None,
+            id: None,
             neighbour: None,
             bounded: None,
             run_scenario: None,
@@ -205,43 +216,6 @@ impl Suite {
         self
     }
 
-    /// Runs the cases that the program's arguments choose, each as a test of its own.
-    #[must_use]
-    pub fn main(self) -> ExitCode {
-        let trials = self.trials("").collect();
-        libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
-    }
-
-    /// As [`Suite::main`], for several stores in one program. What a store is called begins the
-    /// names of its cases.
-    #[must_use]
-    pub fn main_of(suites: impl IntoIterator<Item = (String, Self)>) -> ExitCode {
-        let suites = suites.into_iter();
-        let trials = suites.flat_map(|(name, suite)| suite.trials(&format!("{name}::")));
-        let trials = trials.collect();
-        libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
-    }
-
-    fn trials(self, of: &str) -> impl Iterator<Item = Trial> + use<> {
-        let mut timing = Vec::new();
-        if let Some(run_scenario) = &self.run_scenario_timed {
-            for scenario in Situation::all() {
-                let run_scenario = Arc::clone(run_scenario);
-                let run =
-                    move || completion(run_scenario(scenario).err().unwrap_or(Outcome::Passed));
-                let name = format!("timing::{of}{}", scenario.name());
-                timing.push(Trial::ignorable_test(name, run).with_ignored_flag(true));
-            }
-        }
-        let (suite, of) = (Arc::new(self), of.to_owned());
-        let cases = suite.cases().into_iter().map(move |case| {
-            let (suite, name) = (Arc::clone(&suite), case.name);
-            let run = move || completion(suite.run(&case));
-            Trial::ignorable_test(format!("{of}{name}"), run)
-        });
-        cases.chain(timing)
-    }
-
     /// Runs one case by its name: for tests of a suite itself.
     ///
     /// # Panics
@@ -263,14 +237,17 @@ impl Suite {
         [cases::all(), self.own.clone()].concat()
     }
 
-    fn run(&self, case: &Case) -> Outcome {
-        let runtime = self.runtime.get_or_init(|| {
+    fn runtime(&self) -> &Runtime {
+        self.runtime.get_or_init(|| {
             tokio::runtime::Builder::new_multi_thread()
                 .enable_all()
                 .build()
                 .expect("the suite needs a runtime")
-        });
-        runtime
+        })
+    }
+
+    fn run(&self, case: &Case) -> Outcome {
+        self.runtime()
             .block_on(self.run_in_turn(case))
             .unwrap_or_else(Outcome::Failed)
     }
@@ -297,6 +274,8 @@ impl Suite {
         let context = Context {
             handles: handles.to_vec(),
             open: Arc::clone(&self.open.open),
+            backend: self.backend.clone(),
+            suite_id: self.id.clone(),
             neighbour,
             bounded: self.bounded.clone(),
             run_scenario: self.run_scenario.clone(),
@@ -307,7 +286,13 @@ impl Suite {
         };
         // Cases share the store and its clock, so one that moves the clock would expire the
         // sessions of the others.
-        let alone = [Need::Clock, Need::InjectedClock, Need::Exclusive];
+        let alone = [
+            Need::Clock,
+            Need::InjectedClock,
+            Need::Exclusive,
+            Need::SecondProcess,
+            Need::Proxy,
+        ];
         let (_alone, _among_others) = if case.needs.iter().any(|need| alone.contains(need)) {
             (Some(self.gate.write().await), None)
         } else if case.needs.contains(&Need::Surroundings) {
@@ -329,36 +314,33 @@ impl Suite {
     /// The reason why a case with this need does not apply, as far as is known without opening the
     /// store.
     fn lacks(&self, need: Need) -> Option<&'static str> {
+        let kind = self.backend.as_ref().map(|backend| backend.kind);
         match need {
             Need::Clock | Need::InjectedClock if self.clock.is_none() => {
-                Some("it needs a test clock: Suite::clock")
+                Some(gaps::TEST_CLOCK.reason)
             }
-            Need::RunningClock if self.clock.is_some() => {
-                Some("it is about a clock that runs, and the store goes by a test clock")
-            }
+            Need::RunningClock if self.clock.is_some() => Some(gaps::RUNNING_CLOCK.reason),
             Need::OneNode if self.is_spread => Some(
                 "it is about calls at the same time, which are in one order through one node alone",
             ),
-            Need::Neighbour if self.neighbour.is_none() => {
-                Some("it needs another store on the same server: Suite::neighbour")
-            }
-            Need::Workers if !self.has_workers => {
-                Some("it opens the store again, on another runtime: Suite::across_workers")
-            }
-            Need::Bounded if self.bounded.is_none() => {
-                Some("it needs a store with a bound: Suite::bounded")
-            }
-            Need::Surroundings if self.run_scenario.is_none() => {
-                Some("it needs the server or the file of the store: Suite::surroundings")
-            }
-            Need::SecondHandle
+            Need::Neighbour if self.neighbour.is_none() => Some(gaps::NEIGHBOUR.reason),
+            Need::Workers if !self.has_workers => Some(gaps::WORKERS.reason),
+            Need::Bounded if self.bounded.is_none() => Some(gaps::BOUNDED.reason),
+            Need::Surroundings if self.run_scenario.is_none() => Some(gaps::OUTAGES.reason),
+            Need::SecondHandle | Need::SecondProcess | Need::Proxy
                 if !matches!(
                     self.consistency,
                     Consistency::Linearizable | Consistency::PerSession
                 ) =>
             {
-                Some("it is about handles that see each other's calls at once")
+                Some(gaps::EVENTUAL.reason)
             }
+            Need::SecondProcess if kind.is_none() || self.id.is_none() => {
+                Some(gaps::SECOND_PROCESS.reason)
+            }
+            Need::Proxy if kind.is_none() => Some(gaps::PROXY.reason),
+            Need::Proxy if kind == Some(Kind::File) => Some("a store in a file has no network"),
+            Need::SecondProcess | Need::Proxy => self.lacks(Need::RunningClock),
             Need::IdsAgain if self.consistency == Consistency::Eventual => {
                 Some("nodes of a cluster keep what they know of an id, which is used once anyway")
             }
@@ -373,28 +355,18 @@ impl Suite {
     }
 }
 
-fn completion(outcome: Outcome) -> Result<Completion, Failed> {
-    match outcome {
-        Outcome::Passed => Ok(Completion::Completed),
-        Outcome::Ignored(reason) => Ok(Completion::ignored_with(reason)),
-        Outcome::Failed(message) => Err(Failed::from(message)),
-    }
-}
-
 /// The reason why a case with this need does not apply to the opened store.
 fn lacks(opened: &Opened, need: Need) -> Option<&'static str> {
     let store = &opened.handles()[0];
     let abilities = store.abilities();
     match need {
-        Need::SecondHandle if opened.handles().len() < 2 => {
-            Some("it needs another handle to the same sessions: Opened::with_handle")
-        }
+        Need::SecondHandle if opened.handles().len() < 2 => Some(gaps::SECOND_HANDLE.reason),
         Need::InjectedClock if !matches!(store.facts().clock, ClockSource::Process(_)) => {
             Some("the store goes by its server's clock, which a test clock only stands in for")
         }
         Need::Watch if abilities.watch.is_none() => Some("the store has no Watch"),
         Need::Scan if abilities.scan.is_none() => Some("the store has no Scan"),
-        Need::Purge if abilities.purge.is_none() => Some("the store has no PurgeExpired"),
+        Need::Purge if abilities.purge.is_none() => Some(gaps::PURGE.reason),
         _ => None,
     }
 }
@@ -435,6 +407,9 @@ impl Drop for Suite {
         self.open.opened.take();
         if let Some(neighbour) = &mut self.neighbour {
             neighbour.opened.take();
+        }
+        if let Some(backend) = &self.backend {
+            backend.stop();
         }
     }
 }

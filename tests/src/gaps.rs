@@ -1,0 +1,190 @@
+//! What a run has not checked, for its closing report.
+
+use std::fmt;
+
+/// A promise that ignored cases leave unchecked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Gap {
+    /// The reason with which its cases are ignored.
+    pub(crate) reason: &'static str,
+    promise: &'static str,
+    /// What a fault there would do to users.
+    risk: &'static str,
+    remedy: &'static str,
+}
+
+/// The gravest first.
+const ALL: &[Gap] = &[
+    SECOND_HANDLE,
+    SECOND_PROCESS,
+    EVENTUAL,
+    PROXY,
+    NO_PORT,
+    BYPASSED,
+    NO_ACKNOWLEDGEMENT,
+    LONG_TIMEOUT,
+    RUNNING_CLOCK,
+    TEST_CLOCK,
+    NEIGHBOUR,
+    OUTAGES,
+    SOME_OUTAGES,
+    WORKERS,
+    PURGE,
+    BOUNDED,
+];
+
+pub(crate) const SECOND_HANDLE: Gap = Gap {
+    reason: "it needs another handle to the same sessions: Opened::with_handle",
+    promise: "Two handles share their sessions and locks (clause 16)",
+    risk: "a signed-out cookie still works",
+    remedy: "use Suite::on_server or Suite::in_file, or add Opened::with_handle",
+};
+
+pub(crate) const SECOND_PROCESS: Gap = Gap {
+    reason: "it needs a second process: Suite::on_server or Suite::in_file, run by Suite::main",
+    promise: "Locks hold between processes, if several can open the store (clauses 4, 5, 11, 12)",
+    risk: "sign-outs are undone, and one-time links work twice",
+    remedy: "use Suite::on_server or Suite::in_file",
+};
+
+pub(crate) const EVENTUAL: Gap = Gap {
+    reason: "it is about handles that see each other's calls at once",
+    promise: "Eventually consistent nodes agree, also after a network failure (clause 17)",
+    risk: "a signed-out cookie works on another node",
+    remedy: "add tests of your own with Suite::case",
+};
+
+pub(crate) const PROXY: Gap = Gap {
+    reason: "it needs the address of the server: Suite::on_server",
+    promise: "Outcomes are true when the connection to a server breaks (clauses 3, 6, 16)",
+    risk: "an outage signs users out, or a write is lost or applied twice",
+    remedy: "use Suite::on_server",
+};
+
+pub(crate) const NO_PORT: Gap = Gap {
+    reason: "the proxy needs an address with one host and a port",
+    remedy: "give an address with one host and an explicit port",
+    ..PROXY
+};
+
+pub(crate) const BYPASSED: Gap = Gap {
+    reason: "the store bypasses the suite's proxy",
+    remedy: "THE STORE BYPASSES THE PROXY. Open the address that the suite passes, \
+             and turn off the driver's server discovery",
+    ..PROXY
+};
+
+pub(crate) const NO_ACKNOWLEDGEMENT: Gap = Gap {
+    reason: "no other handle could read a write while its reply was held",
+    promise: "A write whose reply is lost times out, and is not repeated (clauses 6, 16)",
+    risk: "a sign-out is undone, or an update is applied twice",
+    remedy: "let reads go on while another handle holds a lock",
+};
+
+pub(crate) const LONG_TIMEOUT: Gap = Gap {
+    reason: "it would wait for the store's timeout, which is over 30 s",
+    promise: "Every call ends within its timeout (clause 16)",
+    risk: "requests hang when the server does",
+    remedy: "open the store with a timeout of at most 30 s",
+};
+
+pub(crate) const RUNNING_CLOCK: Gap = Gap {
+    reason: "it is about a clock that runs, and the store goes by a test clock",
+    promise: "What needs the real clock: expiry, a second process, broken connections",
+    risk: "sessions never expire, or sign-outs are undone",
+    remedy: "also run a suite without Suite::clock",
+};
+
+pub(crate) const TEST_CLOCK: Gap = Gap {
+    reason: "it needs a test clock: Suite::clock",
+    promise: "Exact times, and what takes minutes: tombstones, tickets, renewals (clauses 7 to 13)",
+    risk: "an old cookie or a revoked sign-in is accepted later on",
+    remedy: "also run a suite with Suite::clock",
+};
+
+pub(crate) const NEIGHBOUR: Gap = Gap {
+    reason: "it needs another store on the same server: Suite::neighbour",
+    promise: "Stores with different prefixes or schemas are isolated (clause 15)",
+    risk: "one application accepts or ends the sessions of another",
+    remedy: "add Suite::neighbour or Suite::neighbour_at",
+};
+
+pub(crate) const OUTAGES: Gap = Gap {
+    reason: "it needs the server or the file of the store: Suite::surroundings",
+    promise: "Restarts, failovers, full disks, damaged rows, idle connections, crashed clients",
+    risk: "sessions or sign-outs are lost, or errors outlast an outage",
+    remedy: "add Suite::surroundings",
+};
+
+const SOME_OUTAGES: Gap = Gap {
+    reason: "Surroundings::",
+    promise: "The outage scenarios that were ignored above",
+    remedy: "implement the methods of Surroundings that they name",
+    ..OUTAGES
+};
+
+pub(crate) const WORKERS: Gap = Gap {
+    reason: "it opens the store again, on another runtime: Suite::across_workers",
+    promise: "No call depends on another thread's runtime (clause 16)",
+    risk: "under actix-web, one busy worker stalls the others",
+    remedy: "add Suite::across_workers",
+};
+
+pub(crate) const PURGE: Gap = Gap {
+    reason: "the store has no PurgeExpired",
+    promise: "Expired sessions are removed (clause 18)",
+    risk: "the store fills up, unless its server removes them",
+    remedy: "implement PurgeExpired",
+};
+
+pub(crate) const BOUNDED: Gap = Gap {
+    reason: "it needs a store with a bound: Suite::bounded",
+    promise: "A store with a size limit refuses visitors first (clause 14)",
+    risk: "a flood of visitors locks users out",
+    remedy: "add Suite::bounded, if the store has such a limit",
+};
+
+const NEVER_CHECKED: &str = "\
+- No set-up checks power cuts, lagging replicas, locks or clocks that differ between machines,
+  locks that expire under their holder, or rows that the database evicts by itself.
+  Risk: sessions or sign-outs are lost. Review these yourself.";
+
+/// The gaps of a run.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    /// Each with the name of its suite.
+    gaps: Vec<(Gap, String)>,
+    pub(crate) is_filtered: bool,
+}
+
+impl Report {
+    /// Notes an ignored case. It leaves no gap if it tests what the store does not promise.
+    pub(crate) fn note(&mut self, suite: &str, reason: &str) {
+        let gap = ALL.iter().find(|gap| reason.contains(gap.reason));
+        self.gaps.extend(gap.map(|gap| (*gap, suite.to_owned())));
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "Not checked by this run:")?;
+        if self.is_filtered {
+            writeln!(f, "- The tests that were filtered out.")?;
+        }
+
+        for gap in ALL {
+            let noted = self.gaps.iter().filter(|(noted, _)| noted == gap);
+            let mut suites: Vec<_> = noted.map(|(_, suite)| suite.as_str()).collect();
+            suites.sort_unstable();
+            suites.dedup();
+
+            match suites[..] {
+                [] => continue,
+                [""] => writeln!(f, "- {}.", gap.promise)?,
+                _ => writeln!(f, "- {}.\n  In: {}.", gap.promise, suites.join(", "))?,
+            }
+            writeln!(f, "  Risk: {}. To check: {}.", gap.risk, gap.remedy)?;
+        }
+        writeln!(f, "{NEVER_CHECKED}")
+    }
+}

@@ -1,0 +1,110 @@
+//! The suite as a test program: its arguments, its second process, and its closing report.
+
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use libtest_mimic::{Arguments, Completion, Failed, FormatSetting, Trial};
+use parking_lot::Mutex;
+
+use super::{Outcome, Suite};
+use crate::gaps::Report;
+use crate::outages::Situation;
+use crate::process;
+
+impl Suite {
+    /// Runs the cases that the program's arguments choose, each as a test of its own. Then it
+    /// prints what it has not checked.
+    #[must_use]
+    pub fn main(self) -> ExitCode {
+        run(vec![(String::new(), self)])
+    }
+
+    /// As [`Suite::main`], for several stores in one program. What a store is called begins the
+    /// names of its cases. They run at the same time, so give each store data of its own.
+    #[must_use]
+    pub fn main_of(suites: impl IntoIterator<Item = (String, Self)>) -> ExitCode {
+        let suites = suites.into_iter();
+        run(suites
+            .map(|(name, suite)| (format!("{name}::"), suite))
+            .collect())
+    }
+
+    fn trials(self, prefix: &str, report: &Arc<Mutex<Report>>) -> Vec<Trial> {
+        let suite = Arc::new(self);
+        let mut trials = Vec::new();
+
+        for case in suite.cases() {
+            let name = format!("{prefix}{}", case.name);
+            let suite_name = prefix.trim_end_matches("::").to_owned();
+            let suite = Arc::clone(&suite);
+            let report = Arc::clone(report);
+            trials.push(Trial::ignorable_test(name, move || {
+                let outcome = suite.run(&case);
+                if let Outcome::Ignored(reason) = &outcome {
+                    report.lock().note(&suite_name, reason);
+                }
+                completion(outcome)
+            }));
+        }
+
+        if let Some(run_scenario) = &suite.run_scenario_timed {
+            for scenario in Situation::all() {
+                let run_scenario = Arc::clone(run_scenario);
+                let run =
+                    move || completion(run_scenario(scenario).err().unwrap_or(Outcome::Passed));
+                let name = format!("timing::{prefix}{}", scenario.name());
+                trials.push(Trial::ignorable_test(name, run).with_ignored_flag(true));
+            }
+        }
+        trials
+    }
+}
+
+/// Runs suites, each with the prefix of its tests' names.
+fn run(mut suites: Vec<(String, Suite)>) -> ExitCode {
+    // A program may call `main` several times.
+    static RUNS: AtomicUsize = AtomicUsize::new(0);
+    let number = RUNS.fetch_add(1, Ordering::Relaxed);
+    for (prefix, suite) in &mut suites {
+        suite.id = Some(format!("{number} {prefix}"));
+    }
+
+    if let Ok(id) = std::env::var(process::SUITE_VARIABLE) {
+        let wanted = suites
+            .iter()
+            .find(|(_, suite)| suite.id.as_ref() == Some(&id));
+        if let Some((_, suite)) = wanted
+            && let Some(backend) = &suite.backend
+        {
+            process::serve(suite.runtime(), backend);
+        }
+        return ExitCode::SUCCESS;
+    }
+
+    let arguments = Arguments::from_args();
+    let report = Arc::default();
+    let trials = suites
+        .into_iter()
+        .flat_map(|(prefix, suite)| suite.trials(&prefix, &report));
+    let conclusion = libtest_mimic::run(&arguments, trials.collect());
+
+    if conclusion.num_passed + conclusion.num_failed + conclusion.num_ignored > 0 {
+        let mut report = report.lock();
+        report.is_filtered = conclusion.num_filtered_out > 0;
+        if arguments.format == Some(FormatSetting::Json) {
+            eprintln!("{report}");
+        } else {
+            println!("{report}");
+        }
+    }
+    conclusion.exit_code()
+}
+
+fn completion(outcome: Outcome) -> Result<Completion, Failed> {
+    match outcome {
+        Outcome::Passed => Ok(Completion::Completed),
+        Outcome::Ignored(reason) => Ok(Completion::ignored_with(reason)),
+        Outcome::Failed(message) => Err(Failed::from(message)),
+    }
+}

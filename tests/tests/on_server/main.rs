@@ -1,0 +1,148 @@
+//! `Suite::on_server` as an author runs it: what it catches, and what it reports as not checked.
+//!
+//! The second process needs `Suite::main`, so each test runs this program again, as the author's.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a test fails by panicking"
+)]
+
+mod store;
+#[allow(dead_code, reason = "other programs use the rest")]
+#[path = "../support"]
+mod support {
+    pub(crate) mod postgres;
+    pub(crate) mod time;
+}
+#[path = "../stores/tier.rs"]
+mod tier;
+
+use std::env;
+use std::process::{Command, ExitCode};
+
+use libtest_mimic::{Arguments, Trial};
+use session_conformance::Suite;
+
+use self::store::Fault;
+use self::support::postgres::Schema;
+use self::tier::Tier::{self, Ci, Release};
+
+const URL: &str = "SESSION_TEST_PLANTED_URL";
+const FAULT: &str = "SESSION_TEST_PLANTED_FAULT";
+
+/// A fault, a part of the names of the cases that each catch it, and a part of their message.
+/// Cases that need a race or a moment to be hit wait for a release.
+#[rustfmt::skip]
+const PLANTED: &[(Tier, Fault, &str, &str)] = &[
+    (Ci, Fault::StaticMutex, "network_delays_a_change_past_a_sign_out", "must stay ended"),
+    (Release, Fault::StaticMutex, "04_two_processes", "must stay ended"),
+    (Release, Fault::StaticMutex, "05_two_processes", "but the counter is"),
+    (Release, Fault::StaticMutex, "11_two_processes", "under a limit of 1"),
+    (Release, Fault::StaticMutex, "12_two_processes", "No session may survive"),
+    (Ci, Fault::StaticCache, "16_two_processes", "still loads"),
+    (Ci, Fault::ResendsRows, "network_loses_a_reply", "that was undone"),
+    (Ci, Fault::RepeatsTheStep, "network_loses_a_reply", "but it returned Exists"),
+    (Release, Fault::FailedCommitIsOk, "06_network_breaks", "reported success"),
+    (Ci, Fault::FailedReadIsEmpty, "03_network", "but it returned Absent"),
+    (Release, Fault::FailedReadIsEmpty, "network_hangs", "but it returned Absent"),
+    (Release, Fault::ReadsTheTimeBeforeTheLock, "network_delays_a_change_past_the", "was applied"),
+    (Release, Fault::RoundsTheExpiry, "08_real_clock", "after its expiry"),
+    (Ci, Fault::FindsNothingExpired, "real_clock_purges_hand_over", "but was 0 times"),
+    (Release, Fault::KeepsTheFirstExpiry, "real_clock_purges_spare", "a purge"),
+];
+
+fn main() -> ExitCode {
+    if let Ok(name) = env::var(FAULT) {
+        let planted = PLANTED.iter().map(|(_, fault, ..)| *fault);
+        let mut faults = planted.chain([Fault::None, Fault::BypassesTheProxy]);
+        let fault = faults.find(|fault| format!("{fault:?}") == name).unwrap();
+        return Suite::on_server(env::var(URL).unwrap(), move |url| store::open(url, fault)).main();
+    }
+
+    let mut trials = vec![
+        trial("every_case_catches_a_fault", every_case_catches_a_fault),
+        trial("a_bypassed_proxy_is_reported", a_bypassed_proxy_is_reported),
+        trial("a_run_ends_with_its_gaps", a_run_ends_with_its_gaps),
+    ];
+    for &(tier, fault, part, message) in PLANTED {
+        for case in cases().filter(|case| case.contains(part) && tier.runs(case)) {
+            let name = format!("{case}::catches::{fault:?}");
+            trials.push(trial(&name, move || {
+                assert_prints(fault, case, &["1 failed", message]);
+            }));
+        }
+    }
+    for case in cases().filter(|case| Release.runs(case)) {
+        let name = format!("{case}::passes_a_sound_store");
+        trials.push(trial(&name, move || {
+            assert_prints(Fault::None, case, &["ok. 1 passed"]);
+        }));
+    }
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+/// The cases whose faults are planted here, and not in `planted_faults`.
+fn cases() -> impl Iterator<Item = &'static str> {
+    let kinds = ["_two_processes_", "_network_", "_real_clock_"];
+    let names = Suite::case_names().into_iter();
+    names.filter(move |name| kinds.iter().any(|kind| name.contains(kind)))
+}
+
+fn every_case_catches_a_fault() {
+    for case in cases() {
+        let is_planted = PLANTED.iter().any(|(_, _, part, _)| case.contains(part));
+        assert!(is_planted, "no fault is planted for {case}");
+    }
+}
+
+fn a_bypassed_proxy_is_reported() {
+    let expected = ["ok. 0 passed", "THE STORE BYPASSES THE PROXY"];
+    assert_prints(Fault::BypassesTheProxy, "_network_", &expected);
+}
+
+fn a_run_ends_with_its_gaps() {
+    let report = "
+Not checked by this run:
+- The tests that were filtered out.
+- Stores with different prefixes or schemas are isolated (clause 15).
+  Risk: one application accepts or ends the sessions of another. \
+To check: add Suite::neighbour or Suite::neighbour_at.
+- No set-up checks power cuts";
+    assert_prints(Fault::None, "clause_15", &[report]);
+}
+
+/// Runs the cases that match `filter`, in an empty schema.
+fn assert_prints(fault: Fault, filter: &str, expected: &[&str]) {
+    let schema = Schema::new();
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    runtime.block_on(schema.run("CREATE SCHEMA {}"));
+    let separator = if schema.url().contains('?') { '&' } else { '?' };
+    let url = format!(
+        "{}{separator}options[search_path]={}",
+        schema.url(),
+        schema.name()
+    );
+
+    let output = Command::new(env::current_exe().unwrap())
+        .args([filter, "--color=never"])
+        .env(FAULT, format!("{fault:?}"))
+        .env(URL, url)
+        .env("RUST_BACKTRACE", "0")
+        .output()
+        .unwrap();
+
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
+    for text in expected {
+        assert!(printed.contains(text), "no {text:?} in:\n{printed}{errors}");
+    }
+}
+
+fn trial(name: &str, test: impl FnOnce() + Send + 'static) -> Trial {
+    Trial::test(name, move || {
+        test();
+        Ok(())
+    })
+}
