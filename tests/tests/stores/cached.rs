@@ -41,7 +41,7 @@ pub(crate) fn suites(
     });
     let mysql = by_test_clock(|clock| async move {
         let tables = Tables::new();
-        cached(tables.two(Some(clock)).await).holding(tables)
+        cached(tables.two(clock).await).holding(tables)
     });
     let sqlite = by_test_clock(|clock| async move {
         let file = File::new();

@@ -55,7 +55,7 @@ impl Kind {
             }
             Self::MySql => {
                 let tables = Tables::new();
-                (shared(tables.two(Some(clock)).await), Box::new(tables))
+                (shared(tables.two(clock).await), Box::new(tables))
             }
             Self::Sqlite => {
                 let file = File::new();

@@ -15,6 +15,7 @@ mod cached;
 mod cluster;
 mod draining;
 mod encrypted;
+mod real_clock;
 mod sharded;
 #[path = "../support/mod.rs"]
 mod support;
@@ -53,7 +54,7 @@ fn main() -> ExitCode {
             "reference",
             bounded(|clock, max| ready(twice(ReferenceStore::new(clock).bounded(max)))),
         ),
-        // As a third party would first run it: no test clock, one handle.
+        // The least that the suite can be given: no test clock, one handle.
         (
             Release,
             "reference_running_clock",
@@ -68,11 +69,7 @@ fn main() -> ExitCode {
             }),
         ),
         (Quick, "redis_test_clock", redis_by_test_clock(redis)),
-        (
-            Ci,
-            "redis_server_clock",
-            Suite::new(move || open_redis(redis())).neighbour(move || open_redis(redis())),
-        ),
+        (Ci, "redis_server_clock", real_clock::redis()),
         (Ci, "redis_cluster", redis_by_test_clock(redis_cluster)),
         (Ci, "redis_sentinel", redis_by_test_clock(redis_sentinel)),
         (
@@ -100,21 +97,17 @@ fn main() -> ExitCode {
                 opened(file.two(clock).await).holding(file)
             }),
         ),
-        (
-            Ci,
-            "postgres_server_clock",
-            Suite::new(open_postgres).neighbour(open_postgres),
-        ),
+        (Ci, "postgres_server_clock", real_clock::postgres()),
         (
             Quick,
             "mysql_test_clock",
-            by_test_clock(|clock| open_mysql(Some(clock))),
+            by_test_clock(|clock| async {
+                let tables = Tables::new();
+                opened(tables.two(clock).await).holding(tables)
+            }),
         ),
-        (
-            Ci,
-            "mysql_server_clock",
-            Suite::new(|| open_mysql(None)).neighbour(|| open_mysql(None)),
-        ),
+        (Ci, "mysql_server_clock", real_clock::mysql()),
+        (Ci, "sqlite_real_clock", real_clock::sqlite()),
     ];
     suites.extend(cluster::suites());
     suites.extend(cached::suites(redis, redis_cluster));
@@ -178,23 +171,5 @@ fn opened([first, second]: [impl SessionStore; 2]) -> Opened {
 }
 
 fn redis_by_test_clock(server: fn() -> RedisStoreBuilder) -> Suite {
-    by_test_clock(move |clock| open_redis(server().clock(clock)))
-}
-
-async fn open_redis(builder: RedisStoreBuilder) -> Opened {
-    opened(redis::two(builder).await)
-}
-
-async fn open_postgres() -> Opened {
-    let schema = Schema::new();
-    let stores = [
-        schema.store().await,
-        schema.builder().connect().await.unwrap(),
-    ];
-    opened(stores).holding(schema)
-}
-
-async fn open_mysql(clock: Option<ManualClock>) -> Opened {
-    let tables = Tables::new();
-    opened(tables.two(clock).await).holding(tables)
+    by_test_clock(move |clock| async move { opened(redis::two(server().clock(clock)).await) })
 }

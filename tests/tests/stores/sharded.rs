@@ -50,8 +50,8 @@ pub(crate) fn suites() -> [(Tier, &'static str, Suite); 4] {
     });
     let mysql = by_test_clock(|clock| async move {
         let places = [Tables::new(), Tables::new()];
-        let [first, first_too] = places[0].two(Some(clock.clone())).await;
-        let [second, second_too] = places[1].two(Some(clock)).await;
+        let [first, first_too] = places[0].two(clock.clone()).await;
+        let [second, second_too] = places[1].two(clock).await;
         let servers = [[first, second], [first_too, second_too]];
         opened(servers.map(|stores| Sharded::new(stores).unwrap())).holding(places)
     });

@@ -29,11 +29,8 @@ impl Tables {
     }
 
     /// Two stores with connections of their own, as on two servers.
-    pub(crate) async fn two(&self, clock: Option<ManualClock>) -> [MySqlStore; 2] {
-        let mut builder = self.builder();
-        if let Some(clock) = clock {
-            builder = builder.clock(clock);
-        }
+    pub(crate) async fn two(&self, clock: ManualClock) -> [MySqlStore; 2] {
+        let builder = self.builder().clock(clock);
         builder.migrate().await.expect("the tables are made");
         let first = builder.clone().connect().await.expect("a store");
         let second = builder.connect().await.expect("a store");
