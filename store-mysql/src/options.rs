@@ -205,7 +205,10 @@ impl MySqlStoreBuilder {
             false => None,
         };
         Ok(MySqlStore {
-            sessions: Arc::new(DatabaseStore::new(tables.clone(), self.facts)),
+            // The sharding was checked with the version of the tables.
+            sessions: Arc::new(
+                DatabaseStore::new(tables.clone(), self.facts).without_sharding_check(),
+            ),
             tables,
             feed,
         })

@@ -29,7 +29,7 @@ const BEGINNING: usize = 16 << 10;
 
 /// The five methods, and an optional one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Method {
+pub(crate) enum Method {
     Begin,
     Read,
     Write,
@@ -51,10 +51,10 @@ enum Fault {
 
 /// A table in memory, under one lock.
 #[derive(Clone, Debug, Default)]
-struct Table {
+pub(crate) struct Table {
     rows: Arc<AsyncMutex<Rows>>,
     fault: Arc<Mutex<Option<(Method, usize, Fault)>>>,
-    clock: ManualClock,
+    pub(crate) clock: ManualClock,
 }
 
 impl Table {
@@ -79,7 +79,7 @@ impl Table {
     }
 }
 
-struct Work {
+pub(crate) struct Work {
     table: Table,
     held: OwnedMutexGuard<Rows>,
     next: Rows,
@@ -165,14 +165,14 @@ fn new_record() -> NewRecord {
     NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
 }
 
-async fn create(store: &impl SessionStore) -> SessionId {
+pub(crate) async fn create(store: &impl SessionStore) -> SessionId {
     let id = SessionId::generate(Shard::random());
     let created = store.create(id, &new_record()).await.unwrap();
     assert!(matches!(created, CreateOutcome::Created(_)));
     id
 }
 
-async fn sign_in(store: &impl SessionStore, name: &str) -> SessionId {
+pub(crate) async fn sign_in(store: &impl SessionStore, name: &str) -> SessionId {
     let subject = Subject::new(name).unwrap();
     let ticket = store.ticket(&subject).await.unwrap();
     let id = SessionId::generate(store.facts().sharding.shard_of(&subject));
@@ -181,12 +181,12 @@ async fn sign_in(store: &impl SessionStore, name: &str) -> SessionId {
     id
 }
 
-fn set() -> Change {
+pub(crate) fn set() -> Change {
     let value = JsonText::parse("1").unwrap();
     Change::new().set(EntryName::new("a").unwrap(), value)
 }
 
-async fn is_set(store: &impl SessionStore, id: SessionId) -> bool {
+pub(crate) async fn is_set(store: &impl SessionStore, id: SessionId) -> bool {
     match store.load(id, Freshness::Source).await.unwrap() {
         LoadOutcome::Live(record) => record.get("a").is_some(),
         other => panic!("the session is gone: {other:?}"),
@@ -342,7 +342,8 @@ async fn a_row_that_cannot_be_read_hides_no_other_and_can_be_ended_and_purged() 
         purged.iter().map(|(id, _)| *id).collect::<Vec<_>>(),
         [other]
     );
-    assert!(table.rows.lock().await.is_empty());
+    // Only the fingerprint of the sharding is left.
+    assert_eq!(table.rows.lock().await.len(), 1);
 }
 
 #[tokio::test]

@@ -1,4 +1,5 @@
-//! Stores in any database that has transactions and locks.
+//! Stores in any database that can change several rows atomically, under a lock or by
+//! compare-and-swap.
 //!
 //! An author implements five methods, and [`DatabaseStore`] is a complete
 //! [`SessionStore`](crate::store::SessionStore) on them. It decides by the rules that all stores
@@ -27,7 +28,8 @@
 //! what others have committed, as it does in PostgreSQL at the default isolation level,
 //! `READ COMMITTED`.
 //!
-//! Here, the database is a map in memory, and the lock is on all of it:
+//! The lock must be in the database, where every process sees it. A mutex is enough only if no
+//! other process can reach the rows, as here, where the database is a map in memory:
 //!
 //! ```
 //! use std::collections::BTreeMap;
@@ -106,8 +108,22 @@
 //!
 //! Call a blocking driver in `tokio::task::spawn_blocking`. If the lock is a mutex, as above,
 //! `commit` must move its guard into the closure, which keeps running after a call times out.
+//!
+//! # Without locks
+//!
+//! Keep a version for each shard. `begin` reads the versions of its shards, and `write` and
+//! `remove` only collect their rows. `commit` compares the versions, raises them and makes the
+//! changes, all atomically. If a version differs, it returns [`Overtaken`]. It must compare and
+//! raise them even if there are no changes, or a session that was reported as expired could be
+//! revived by a change that is under way.
+//!
+//! If transactions are limited in size, set [`DatabaseStore::max_transaction_rows`] and
+//! [`DatabaseStore::max_transaction_bytes`].
 
+mod purge;
+mod retry;
 mod rows;
+mod sharding;
 mod steps;
 mod store;
 
@@ -131,11 +147,16 @@ use crate::time::{Clock as _, SystemClock, Timestamp};
 pub type Failure = Box<dyn Error + Send + Sync>;
 
 /// The [`Failure`] of a transaction that the database aborted in favour of another one: a deadlock,
-/// a serialization failure, or a lock timeout. The store then retries each of its changes in a
-/// transaction of its own.
+/// a serialization failure, a write conflict, a version that differs, or a lock timeout. Any method
+/// may return it, as `Err(Overtaken.into())`. The store then retries each of its changes in a
+/// transaction of its own, with backoff, until the timeout.
+///
+/// Return it only if the transaction has certainly not been applied, or a change is applied twice.
+/// A conditional write that a driver has sent again after a lost reply conflicts with itself, so
+/// turn such retries off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("another transaction came first")]
-#[doc(alias("deadlock", "SerializationFailure"))]
+#[doc(alias("deadlock", "SerializationFailure", "WriteConflict"))]
 pub struct Overtaken;
 
 /// Returns the output of `work`, or `Unavailable` at the deadline. `store` is the store's name. The
@@ -174,7 +195,11 @@ pub trait Database: fmt::Debug + Send + Sync + 'static {
     type Transaction: Transaction;
 
     /// Begins a transaction. It waits for the locks on these shards, one after the other, and holds
-    /// them until it ends. Without any, it only reads.
+    /// them until it ends. A database [without locks](self#without-locks) reads their versions
+    /// instead. The shards are sorted and distinct.
+    ///
+    /// Without any shards, the transaction only reads, and is dropped without a commit. It must see
+    /// every commit that has returned, so it cannot read from a replica that lags.
     ///
     /// # Errors
     ///
@@ -269,7 +294,8 @@ pub trait Transaction: Send {
     /// # Errors
     ///
     /// Any. Unless it is [`Overtaken`], nobody knows then whether the transaction was applied, and
-    /// the caller's error says so.
+    /// the caller's error says so. If it changed nothing, any other error is ignored: so a database
+    /// without locks returns `Overtaken` if it could not confirm the versions of such a commit.
     fn commit(self) -> impl Future<Output = Result<(), Failure>> + Send;
 
     /// The time by the clock of the database's server: not the time at which the transaction began,

@@ -36,11 +36,7 @@ pub(super) fn snapshot<'a>(
     for row in rows {
         let id = SessionId::from_bytes(row.id);
         if Some(id) == fence {
-            snapshot.fence = Some(match row.data.as_slice() {
-                [FENCE, number @ ..] => Fence::from_bytes(number),
-                // One that cannot be read refuses all earlier tickets.
-                _ => Fence::from_u64(u64::MAX),
-            });
+            snapshot.fence = Some(self::fence(row));
         } else if is_due(row, now) {
             continue;
         } else if Some(id) == scope.session {
@@ -53,6 +49,14 @@ pub(super) fn snapshot<'a>(
         }
     }
     snapshot
+}
+
+/// The fence in a row. One that cannot be read refuses all earlier tickets.
+pub(super) fn fence(row: &Row) -> Fence {
+    match row.data.as_slice() {
+        [FENCE, number @ ..] => Fence::from_bytes(number),
+        _ => Fence::from_u64(u64::MAX),
+    }
 }
 
 /// The rows to write for what was decided.

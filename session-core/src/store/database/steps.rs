@@ -7,9 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::id::{SessionId, Shard};
 use crate::name::Subject;
 use crate::store::batch::{BatchFailure, BatchSender};
+use crate::store::database::retry::{retry, unless_overtaken};
 use crate::store::database::rows;
 use crate::store::database::{
-    Database, Failure, Overtaken, Row, Select, Swap, Transaction, timed_out, unavailable, within,
+    Database, Failure, Row, Select, Swap, Transaction, timed_out, unavailable, within,
 };
 use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::facts::{ClockSource, StoreFacts};
@@ -23,6 +24,20 @@ use crate::time::Timestamp;
 const FIXED_BYTES: usize = 512;
 /// The largest number of bytes of rows that are written at once, unless it is a single one.
 const MAX_WRITE_BYTES: usize = 1 << 20;
+
+/// The most that a transaction writes if several calls share it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) rows: usize,
+    pub(super) bytes: usize,
+}
+
+impl Limits {
+    pub(super) const NONE: Self = Self {
+        rows: usize::MAX,
+        bytes: usize::MAX,
+    };
+}
 
 /// A [`Scope`] that owns its names.
 #[derive(Clone, Debug, Default)]
@@ -68,6 +83,7 @@ pub(super) struct Step {
 pub(super) struct Steps<D> {
     pub(super) database: Arc<D>,
     pub(super) name: &'static str,
+    pub(super) limits: Limits,
 }
 
 impl<D: Database> Steps<D> {
@@ -107,8 +123,16 @@ impl<D: Database> Steps<D> {
             }
         }
         writes.store(!written.is_empty(), Ordering::Relaxed);
+
+        // Only now is it known how much the steps write. The batcher sends their halves.
+        let rows: Vec<_> = written.iter().filter_map(|id| found.remove(id)).collect();
+        let total: usize = rows.iter().map(|row| FIXED_BYTES + row.data.len()).sum();
+        if steps.len() > 1 && (rows.len() > self.limits.rows || total > self.limits.bytes) {
+            return Err("the changes do not fit into one transaction".into());
+        }
+
         let (mut part, mut bytes) = (Vec::new(), 0);
-        for row in written.iter().filter_map(|id| found.remove(id)) {
+        for row in rows {
             let more = FIXED_BYTES + row.data.len();
             if bytes + more > MAX_WRITE_BYTES && !part.is_empty() {
                 transaction.write(&part).await?;
@@ -133,7 +157,7 @@ impl<D: Database> Steps<D> {
         steps: &[Arc<Step>],
         deadline: Deadline,
     ) -> Result<bool, BatchFailure> {
-        if let Some(swaps) = swaps(steps) {
+        if let Some(swaps) = swaps(steps, MAX_WRITE_BYTES.min(self.limits.bytes)) {
             let swapping = unless_overtaken(self.database.swap(&swaps));
             match within(self.name, deadline, swapping).await {
                 Ok(Some(true)) => return Ok(true),
@@ -172,7 +196,8 @@ impl<D: Database> Steps<D> {
             return Ok(false);
         };
         match within(self.name, deadline, unless_overtaken(transaction.commit())).await {
-            Ok(None) if has_changes => Ok(false),
+            // Even without changes: the steps may have decided on rows that were out of date.
+            Ok(None) => Ok(false),
             Err(error) if has_changes => Err(BatchFailure::All(error.unknown())),
             // Without changes, it only released the locks.
             _ => Ok(true),
@@ -182,7 +207,7 @@ impl<D: Database> Steps<D> {
 
 /// The rows that these steps make of their callers' copies; `None` unless one statement can write
 /// them all.
-fn swaps(steps: &[Arc<Step>]) -> Option<Vec<Swap>> {
+fn swaps(steps: &[Arc<Step>], max_bytes: usize) -> Option<Vec<Swap>> {
     let copies = steps.iter().map(|step| step.needs.seen.as_ref());
     let copies: Vec<&Record> = copies.collect::<Option<_>>()?;
     let swaps = steps.iter().zip(copies).map(|(step, seen)| {
@@ -195,7 +220,7 @@ fn swaps(steps: &[Arc<Step>]) -> Option<Vec<Swap>> {
     let swaps: Vec<Swap> = swaps.collect::<Option<_>>()?;
     let ids: BTreeSet<_> = swaps.iter().map(|it| it.id).collect();
     let bytes: usize = swaps.iter().map(|it| FIXED_BYTES + it.data.len()).sum();
-    (ids.len() == swaps.len() && (bytes <= MAX_WRITE_BYTES || swaps.len() == 1)).then_some(swaps)
+    (ids.len() == swaps.len() && (bytes <= max_bytes || swaps.len() == 1)).then_some(swaps)
 }
 
 /// The rows to read for some steps.
@@ -226,16 +251,6 @@ pub(super) async fn read(
     let whole = Select::Ids(truncated.iter().map(|row| row.id).collect());
     rows.extend(transaction.read(&whole).await?);
     Ok(rows)
-}
-
-/// Returns the output of `work`, or `None` if its transaction was [`Overtaken`].
-pub(super) async fn unless_overtaken<T>(
-    work: impl Future<Output = Result<T, Failure>>,
-) -> Result<Option<T>, Failure> {
-    match work.await {
-        Err(failure) if failure.is::<Overtaken>() => Ok(None),
-        done => done.map(Some),
-    }
 }
 
 impl<D: Database> BatchSender for Steps<D> {
@@ -335,7 +350,7 @@ impl<D: Database> BatchSender for Finds<D> {
             None | Some(ClockSource::Server) => None,
             Some(clock) => Some(clock.local().now()),
         };
-        let found = self.0.database.find(ids.into_iter().collect()).await;
+        let found = retry(|| self.0.database.find(ids.iter().copied().collect())).await;
         let (now, rows) =
             found.map_err(|failure| BatchFailure::All(unavailable(self.0.name, failure)))?;
         let now = local.unwrap_or(now);

@@ -1,20 +1,22 @@
 //! The store on a database.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
 
-use crate::id::{SessionId, Shard};
+use crate::id::{SessionId, Shard, Sharding};
 use crate::limits::SignInLimit;
 use crate::name::Subject;
-use crate::store::abilities::{Abilities, PurgeExpired, Scan};
+use crate::store::abilities::{Abilities, Scan};
 use crate::store::batch::{BatchFailure, Batcher, Batching};
 use crate::store::change::Change;
 use crate::store::contract::SessionStore;
-use crate::store::database::rows::{self, millis};
-use crate::store::database::steps::{self, Find, Finds, Needs, Step, Steps};
+use crate::store::database::retry::{Backoff, retry};
+use crate::store::database::rows;
+use crate::store::database::sharding::IfMissing;
+use crate::store::database::steps::{self, Find, Finds, Limits, Needs, Step, Steps};
 use crate::store::database::{Database, Failure, Row, Select, Transaction, timed_out, within};
 use crate::store::error::{Applied, StoreError, skip_corrupt};
 use crate::store::facts::{ClockSource, StoreFacts};
@@ -31,21 +33,28 @@ use crate::time::Timestamp;
 
 /// The largest number of rows that are removed or looked through at once, because they may be
 /// large.
-const PAGE_ROWS: usize = 16;
+pub(super) const PAGE_ROWS: usize = 16;
 
 /// A store on any [`Database`]. It can purge and scan.
 ///
 /// Each change reads a few rows in a transaction, decides by the rules that all stores share,
 /// writes, and commits. Changes that arrive while others are under way share the next transaction,
 /// and loads the next read.
+///
+/// The first change adds one row with a fingerprint of the [`sharding`](Self::sharding). From then
+/// on, a store with another sharding fails with [`Config`](crate::ErrorKind::Config) when it is
+/// used.
 #[derive(Clone, Debug)]
 pub struct DatabaseStore<D: Database> {
-    facts: StoreFacts,
+    pub(super) facts: StoreFacts,
     database: Arc<D>,
     steps: Arc<Batcher<Steps<D>>>,
     finds: Arc<Batcher<Finds<D>>>,
     /// The shards whose steps are taken outside the batches, because somebody may hold their locks.
     contended: Arc<Turns<Shard>>,
+    pub(super) checks_sharding: bool,
+    /// The sharding that has matched the table's fingerprint. A clone may be given another.
+    pub(super) table_sharding: Arc<OnceLock<Sharding>>,
 }
 
 impl<D: Database> DatabaseStore<D> {
@@ -53,24 +62,84 @@ impl<D: Database> DatabaseStore<D> {
     /// `facts`.
     #[must_use]
     pub fn new(database: D, facts: StoreFacts) -> Self {
-        let (database, name) = (Arc::new(database), facts.name);
+        Self::with_limits(Arc::new(database), facts, Limits::NONE)
+    }
+
+    fn with_limits(database: Arc<D>, facts: StoreFacts, limits: Limits) -> Self {
         let steps = || Steps {
             database: Arc::clone(&database),
-            name,
+            name: facts.name,
+            limits,
         };
+
         // Several at a time are faster if the database waits for its disk, as it does when its
         // cache is smaller than the table.
-        let limits = Batching {
+        let default = Batching::default();
+        let batching = Batching {
             in_flight: 4,
-            ..Batching::default()
+            batch_operations: default.batch_operations.min(limits.rows),
+            batch_bytes: default.batch_bytes.min(limits.bytes),
+            ..default
         };
+
         Self {
-            steps: Arc::new(Batcher::new(steps(), limits)),
-            finds: Arc::new(Batcher::new(Finds(steps()), limits)),
+            steps: Arc::new(Batcher::new(steps(), batching)),
+            finds: Arc::new(Batcher::new(Finds(steps()), batching)),
             contended: Arc::default(),
+            checks_sharding: true,
+            table_sharding: Arc::default(),
             facts,
             database,
         }
+    }
+
+    /// Lets calls share a transaction only while it writes or removes at most `rows` rows. It then
+    /// has at most as many shards, and reads at most twice as many rows by their ids. By default,
+    /// up to 64 calls share one, whatever they write.
+    ///
+    /// A single call is atomic, so it is never split and can exceed this: a revoke writes a row for
+    /// each session of the user, and one more. With 0 or 1, no calls share a transaction.
+    #[must_use]
+    #[doc(alias("batch_size", "max_txn_ops"))]
+    pub fn max_transaction_rows(self, rows: usize) -> Self {
+        let limits = Limits {
+            rows,
+            ..self.limits()
+        };
+        self.limited_to(limits)
+    }
+
+    /// Lets calls share a transaction only while it writes at most `bytes` bytes, counting each row
+    /// as its data and 512 bytes. There is no such limit by default.
+    ///
+    /// A single call is never split, and can exceed this. [`bounds`](Self::bounds) limits the size
+    /// of a session.
+    #[must_use]
+    pub fn max_transaction_bytes(self, bytes: usize) -> Self {
+        let limits = Limits {
+            bytes,
+            ..self.limits()
+        };
+        self.limited_to(limits)
+    }
+
+    fn limited_to(self, limits: Limits) -> Self {
+        Self {
+            checks_sharding: self.checks_sharding,
+            ..Self::with_limits(self.database, self.facts, limits)
+        }
+    }
+
+    pub(super) fn limits(&self) -> Limits {
+        self.steps.sender().limits
+    }
+
+    /// Neither stores nor compares the [fingerprint](Sharding::fingerprint) of the sharding. This
+    /// is for a store that does both itself when it opens.
+    #[must_use]
+    pub const fn without_sharding_check(mut self) -> Self {
+        self.checks_sharding = false;
+        self
     }
 
     /// Sets the timeout: every call returns a result or `Unavailable` within it.
@@ -93,13 +162,28 @@ impl<D: Database> DatabaseStore<D> {
         decide: impl Fn(&mut Snapshot) -> Result<T, StoreError> + Send + Sync + 'static,
     ) -> Result<T, StoreError> {
         let deadline = Deadline::after(self.facts.time_limit);
+        self.check_sharding(IfMissing::Adopt, deadline).await?;
+        self.step_with(self.facts.clone(), deadline, shard, needs, bytes, decide)
+            .await
+    }
+
+    /// As [`step`](Self::step), without checking the sharding.
+    pub(super) async fn step_with<T: Send + 'static>(
+        &self,
+        facts: StoreFacts,
+        deadline: Deadline,
+        shard: Shard,
+        needs: Needs,
+        bytes: usize,
+        decide: impl Fn(&mut Snapshot) -> Result<T, StoreError> + Send + Sync + 'static,
+    ) -> Result<T, StoreError> {
         let outcome = Arc::new(Mutex::new(None));
         let decided = Arc::clone(&outcome);
         let step = Arc::new(Step {
             shard,
             needs,
             bytes,
-            facts: self.facts.clone(),
+            facts,
             deadline,
             decide: Box::new(move |at| {
                 let outcome = decide(at);
@@ -128,10 +212,13 @@ impl<D: Database> DatabaseStore<D> {
         let turn = deadline.within(self.contended.turn(shard)).await.flatten();
         let mut error = timed_out(self.facts.name);
         let alone = [step];
+        let mut backoff = Backoff::new();
         while turn.is_some() && !deadline.has_passed() {
             match self.steps.sender().take(&alone, deadline).await {
                 Ok(true) => return Ok(()),
-                Ok(false) => {}
+                Ok(false) => {
+                    deadline.within(backoff.pause()).await;
+                }
                 Err(BatchFailure::All(failure) | BatchFailure::OneOfThem(failure)) => {
                     error = failure;
                     break;
@@ -155,6 +242,8 @@ impl<D: Database> DatabaseStore<D> {
         query: impl Fn(&mut Snapshot) -> Result<T, StoreError> + Send + Sync + 'static,
     ) -> Result<T, StoreError> {
         let deadline = Deadline::after(self.facts.time_limit);
+        self.check_sharding(IfMissing::Proceed, deadline).await?;
+
         let (rows, now) = match &needs.sessions {
             Some(subject) => {
                 self.select(Select::Subject(subject.as_str().to_owned()), deadline)
@@ -163,12 +252,8 @@ impl<D: Database> DatabaseStore<D> {
             None => {
                 let fence = needs.fence.as_ref().map(|it| self.facts.sharding.id_of(it));
                 let id = needs.session.or(fence);
-                let find = Find {
-                    id: id.unwrap_or(SessionId::from_bytes([0; 16])),
-                    clock: self.facts.clock.clone(),
-                };
-                let found = self.finds.call(find, deadline).await;
-                let (row, now) = found.map_err(StoreError::in_use)?;
+                let id = id.unwrap_or(SessionId::from_bytes([0; 16]));
+                let (row, now) = self.find(id, deadline).await?;
                 (row.into_iter().collect(), now)
             }
         };
@@ -176,9 +261,23 @@ impl<D: Database> DatabaseStore<D> {
             .iter()
             .any(|row| rows::is_in_doubt(&self.facts, row, now))
         {
-            return self.step(shard, needs, 0, query).await;
+            let facts = self.facts.clone();
+            return self
+                .step_with(facts, deadline, shard, needs, 0, query)
+                .await;
         }
         query(&mut rows::snapshot(&self.facts, &needs.scope(), &rows, now))
+    }
+
+    /// Reads one row, and the time before that.
+    pub(super) async fn find(
+        &self,
+        id: SessionId,
+        deadline: Deadline,
+    ) -> Result<(Option<Row>, Timestamp), StoreError> {
+        let clock = self.facts.clock.clone();
+        let found = self.finds.call(Find { id, clock }, deadline).await;
+        found.map_err(StoreError::in_use)
     }
 
     /// Reads rows, and the time before that.
@@ -187,82 +286,24 @@ impl<D: Database> DatabaseStore<D> {
         select: Select,
         deadline: Deadline,
     ) -> Result<(Vec<Row>, Timestamp), StoreError> {
-        let read_once = async || {
+        let reading = retry(|| async {
             let (mut transaction, now) = self.begin(&[]).await?;
             Ok((steps::read(&mut transaction, &select).await?, now))
-        };
-        let reading = async {
-            while !deadline.has_passed() {
-                if let Some(read) = steps::unless_overtaken(read_once()).await? {
-                    return Ok(read);
-                }
-            }
-            Err(timed_out(self.facts.name).into())
-        };
+        });
         let read = within(self.facts.name, deadline, reading).await;
         read.map_err(StoreError::in_use)
     }
 
-    async fn begin(&self, shards: &[Shard]) -> Result<(D::Transaction, Timestamp), Failure> {
+    pub(super) async fn begin(
+        &self,
+        shards: &[Shard],
+    ) -> Result<(D::Transaction, Timestamp), Failure> {
         let mut transaction = self.database.begin(shards).await?;
         let now = match &self.facts.clock {
             ClockSource::Server => transaction.now().await?,
             clock => clock.local().now(),
         };
         Ok((transaction, now))
-    }
-
-    /// Removes expired rows, until there were `batch` sessions in them or no more have expired.
-    async fn purge(
-        &self,
-        batch: usize,
-        purged: &mut Vec<(SessionId, Record)>,
-    ) -> Result<(), StoreError> {
-        let deadline = Deadline::after(self.facts.time_limit);
-        while purged.len() < batch {
-            let limit = PAGE_ROWS.min(batch - purged.len());
-            let searching = async {
-                let (mut transaction, now) = self.begin(&[]).await?;
-                let (now, limit) = (millis(now), i64::try_from(limit)?);
-                transaction.read(&Select::Expired { now, limit }).await
-            };
-            let expired = within(self.facts.name, deadline, searching).await?;
-            if expired.is_empty() {
-                break;
-            }
-            for row in self.remove(&expired, deadline).await? {
-                let id = SessionId::from_bytes(row.id);
-                purged.extend(skip_corrupt(id, rows::session(&self.facts, &row))?);
-            }
-        }
-        Ok(())
-    }
-
-    /// Removes those of these rows that have expired, and returns them.
-    async fn remove(&self, expired: &[Row], deadline: Deadline) -> Result<Vec<Row>, StoreError> {
-        let mut ids: Vec<_> = expired.iter().map(|row| row.id).collect();
-        ids.sort_unstable();
-        let mut shards: Vec<_> = ids
-            .iter()
-            .map(|id| SessionId::from_bytes(*id).shard())
-            .collect();
-        shards.dedup();
-        let removing = async {
-            let (mut transaction, now) = self.begin(&shards).await?;
-            // A session may have been used since it was found, or another server may have removed
-            // it.
-            let mut due = transaction.read(&Select::Ids(ids)).await?;
-            due.retain(|row| rows::is_due(row, now));
-            if !due.is_empty() {
-                let ids: Vec<_> = due.iter().map(|row| row.id).collect();
-                transaction.remove(&ids).await?;
-            }
-            Ok((transaction, due))
-        };
-        let (transaction, due) = within(self.facts.name, deadline, removing).await?;
-        let committing = within(self.facts.name, deadline, transaction.commit());
-        committing.await.map_err(StoreError::unknown)?;
-        Ok(due)
     }
 }
 
@@ -374,20 +415,6 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
         let revoke = move |at: &mut Snapshot| rules::revoke(at, &of, except);
         let shard = self.facts.sharding.shard_of(subject);
         self.step(shard, needs, 0, revoke).await
-    }
-}
-
-/// Removes expired sessions, tombstones, and fences that are older than any valid
-/// ticket.
-#[async_trait]
-impl<D: Database> PurgeExpired for DatabaseStore<D> {
-    async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let mut purged = Vec::new();
-        match self.purge(batch, &mut purged).await {
-            // The removed ones must reach the caller: nobody else gets them.
-            Err(error) if purged.is_empty() => Err(error),
-            _ => Ok(purged),
-        }
     }
 }
 
