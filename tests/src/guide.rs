@@ -15,6 +15,7 @@ macro_rules! files {
     "error": "store-mysql/src/error.rs",
     "feed": "store-mysql/src/feed.rs",
     "migrate": "store-mysql/src/sql/migrate.rs",
+    "optimistic": "tests/third-party/src/optimistic.rs",
     "postgres": "tests/third-party/src/postgres.rs",
     "sql-database": "store-mysql/src/sql/database.rs",
     "store": "store-mysql/src/store.rs",
