@@ -89,9 +89,10 @@ impl IntoOutcome for Result<(), Gap> {
     }
 }
 
-/// Lists async functions as cases: `cases![clause_01_this, clause_08_that: Clock + Scan]`.
+/// Lists async functions as cases: `cases![clause_01_this, clause_08_that: Clock + Scan]`. A doc
+/// comment before a name says what the case does, and begins the message of its failure.
 macro_rules! cases {
-    ($($name:ident $(: $need:ident $(+ $more:ident)*)?),* $(,)?) => {
+    ($($(#[doc = $steps:literal])* $name:ident $(: $need:ident $(+ $more:ident)*)?),* $(,)?) => {
         vec![$(
             $crate::case::Case {
                 name: stringify!($name),
@@ -99,9 +100,8 @@ macro_rules! cases {
                     $($crate::case::Need::$need, $($crate::case::Need::$more),*)?
                 ],
                 run: std::sync::Arc::new(|given: $crate::context::Context| {
-                    futures_util::FutureExt::boxed(async {
-                        $crate::case::IntoOutcome::into_outcome($name(given).await)
-                    })
+                    let case = $crate::failure::described(concat!($($steps),*), $name(given));
+                    futures_util::FutureExt::boxed(case)
                 }),
             }
         ),*]

@@ -7,6 +7,8 @@ use session_core::store::{
     SignInOutcome, StoreError,
 };
 
+use crate::failure::unexpected;
+
 /// Expected answers of [`load`](session_core::store::SessionStore::load).
 pub(crate) trait ExpectLoaded {
     fn live(self) -> Record;
@@ -21,7 +23,7 @@ impl ExpectLoaded for Result<LoadOutcome, StoreError> {
     fn live(self) -> Record {
         match self {
             Ok(LoadOutcome::Live(record)) => record,
-            other => panic!("expected a live session, loaded {other:?}"),
+            other => unexpected("`load`", "`Live`", &other),
         }
     }
 
@@ -29,7 +31,7 @@ impl ExpectLoaded for Result<LoadOutcome, StoreError> {
     fn ended(self) -> Ended {
         match self {
             Ok(LoadOutcome::Ended(ended)) => ended,
-            other => panic!("expected what is kept of an ended session, loaded {other:?}"),
+            other => unexpected("`load`", "`Ended`", &other),
         }
     }
 
@@ -37,7 +39,7 @@ impl ExpectLoaded for Result<LoadOutcome, StoreError> {
     fn absent(self) {
         match self {
             Ok(LoadOutcome::Absent) => {}
-            other => panic!("expected nothing, loaded {other:?}"),
+            other => unexpected("`load`", "`Absent`", &other),
         }
     }
 
@@ -45,7 +47,7 @@ impl ExpectLoaded for Result<LoadOutcome, StoreError> {
     fn dead(self) {
         match self {
             Ok(LoadOutcome::Absent | LoadOutcome::Ended(_)) => {}
-            other => panic!("expected no live session, loaded {other:?}"),
+            other => unexpected("`load`", "`Absent` or `Ended`", &other),
         }
     }
 }
@@ -61,7 +63,7 @@ impl ExpectCreation for Result<CreateOutcome, StoreError> {
     fn created(self) -> Record {
         match self {
             Ok(CreateOutcome::Created(record)) => record,
-            other => panic!("expected the session to be created: {other:?}"),
+            other => unexpected("`create`", "`Created`", &other),
         }
     }
 
@@ -69,7 +71,7 @@ impl ExpectCreation for Result<CreateOutcome, StoreError> {
     fn exists(self) {
         match self {
             Ok(CreateOutcome::Exists) => {}
-            other => panic!("expected the id to be taken: {other:?}"),
+            other => unexpected("`create`", "`Exists`", &other),
         }
     }
 }
@@ -104,7 +106,7 @@ impl ExpectApplication for Result<ApplyOutcome, StoreError> {
     fn step(self) -> (Record, Record) {
         match self {
             Ok(ApplyOutcome::Applied { previous, record }) => (previous, record),
-            other => panic!("expected the change to be applied: {other:?}"),
+            other => unexpected("`apply`", "`Applied`", &other),
         }
     }
 
@@ -112,7 +114,7 @@ impl ExpectApplication for Result<ApplyOutcome, StoreError> {
     fn absent(self) {
         match self {
             Ok(ApplyOutcome::Absent) => {}
-            other => panic!("expected the change to find no live session: {other:?}"),
+            other => unexpected("`apply`", "`Absent`", &other),
         }
     }
 
@@ -120,7 +122,7 @@ impl ExpectApplication for Result<ApplyOutcome, StoreError> {
     fn conflict(self) {
         match self {
             Ok(ApplyOutcome::Conflict) => {}
-            other => panic!("expected the change to conflict: {other:?}"),
+            other => unexpected("`apply`", "`Conflict`", &other),
         }
     }
 }
@@ -141,14 +143,14 @@ impl ExpectAdmission for Result<SignInOutcome, StoreError> {
     fn admitted(self) -> (Record, Vec<SessionId>) {
         match self {
             Ok(SignInOutcome::Admitted { record, ended }) => (record, ended),
-            other => panic!("expected the sign-in to be admitted: {other:?}"),
+            other => unexpected("`sign_in`", "`Admitted`", &other),
         }
     }
 
     #[track_caller]
     fn admitted_alone(self) -> Record {
         let (record, ended) = self.admitted();
-        assert_eq!(ended, [], "expected no session to end for the sign-in");
+        expect_eq!(ended, [], "the sessions that `sign_in` ended");
         record
     }
 
@@ -156,7 +158,7 @@ impl ExpectAdmission for Result<SignInOutcome, StoreError> {
     fn revoked(self) {
         match self {
             Ok(SignInOutcome::Revoked) => {}
-            other => panic!("expected the ticket to be refused: {other:?}"),
+            other => unexpected("`sign_in`", "`Revoked`", &other),
         }
     }
 
@@ -164,7 +166,7 @@ impl ExpectAdmission for Result<SignInOutcome, StoreError> {
     fn exists(self) {
         match self {
             Ok(SignInOutcome::Exists) => {}
-            other => panic!("expected the id to be taken: {other:?}"),
+            other => unexpected("`sign_in`", "`Exists`", &other),
         }
     }
 
@@ -172,7 +174,7 @@ impl ExpectAdmission for Result<SignInOutcome, StoreError> {
     fn limit_reached(self) {
         match self {
             Ok(SignInOutcome::LimitReached) => {}
-            other => panic!("expected the limit to be reached: {other:?}"),
+            other => unexpected("`sign_in`", "`LimitReached`", &other),
         }
     }
 }
@@ -187,12 +189,12 @@ impl<T: Debug> ExpectRefusal for Result<T, StoreError> {
     #[track_caller]
     fn refused(self, kind: ErrorKind) {
         match self {
-            Err(error) if error.kind() == kind => assert_eq!(
+            Err(error) if error.kind() == kind => expect_eq!(
                 error.applied(),
                 Applied::No,
                 "nothing happened, and the error must say so"
             ),
-            other => panic!("expected a refusal as {kind:?}: {other:?}"),
+            other => unexpected("the call", &format!("the error `{kind:?}`"), &other),
         }
     }
 }

@@ -61,6 +61,9 @@
 )]
 
 mod backend;
+#[macro_use]
+mod failure;
+
 mod browser;
 #[macro_use]
 mod case;

@@ -1,5 +1,6 @@
 //! Sample sessions and changes for the cases.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -65,6 +66,18 @@ impl Context {
         let subject = fresh_subject();
         let session = self.user(&subject).await;
         (subject, session)
+    }
+
+    /// Two unused subjects in the same shard. It takes about 300 tries to find them.
+    pub(crate) fn subjects_in_one_shard(&self) -> (Subject, Subject) {
+        let mut by_shard = BTreeMap::new();
+        loop {
+            let subject = fresh_subject();
+            let shard = self.store().facts().sharding.shard_of(&subject);
+            if let Some(other) = by_shard.insert(shard, subject.clone()) {
+                return (subject, other);
+            }
+        }
     }
 
     pub(crate) async fn ticket(&self, subject: &Subject) -> Ticket {

@@ -14,12 +14,19 @@ use crate::sample::{Session, millis, mins, promote, renew, set, together, touch}
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Applies changes of every kind to unused ids.
         clause_04_apply_never_inserts,
+        /// Deletes a session, then applies changes of every kind to it.
         clause_04_a_late_change_does_not_revive_a_destroyed_session,
+        /// Revokes a subject, then applies changes of every kind to its session.
         clause_04_a_late_change_does_not_revive_a_revoked_session,
+        /// Lets sessions expire, then applies changes of every kind to them.
         clause_04_a_late_change_does_not_revive_an_expired_session: Clock,
+        /// Deletes a session while six tasks keep changing it.
         clause_04_a_destroyed_session_stays_dead_among_concurrent_changes,
+        /// Revokes a subject while six tasks keep changing its session.
         clause_04_a_revoked_session_stays_dead_among_concurrent_changes,
+        /// Touches a session just as it expires. If a load finds it expired, loads it again.
         clause_04_a_change_that_waited_past_the_expiry_revives_nothing: InjectedClock,
     ]
 }
@@ -64,17 +71,17 @@ async fn stays_dead(given: &Context, session: &Session) {
 async fn clause_04_a_late_change_does_not_revive_a_destroyed_session(given: Context) {
     let (subject, user) = given.some_user().await;
     for session in [user, given.visitor().await] {
-        assert!(given.delete(session.id).await);
+        expect_eq!(given.delete(session.id).await, true);
         stays_dead(&given, &session).await;
     }
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 async fn clause_04_a_late_change_does_not_revive_a_revoked_session(given: Context) {
     let (subject, user) = given.some_user().await;
     given.store().revoke(&subject, None).await.unwrap();
     stays_dead(&given, &user).await;
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 /// SECURITY 24
@@ -141,7 +148,7 @@ async fn clause_04_a_destroyed_session_stays_dead_among_concurrent_changes(given
         let session = given.visitor().await;
         let id = session.id;
         stays_dead_in_a_race(&given, session, |store| async move {
-            assert!(store.delete(id, Remember::Id).await.unwrap());
+            expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
         })
         .await;
     }
@@ -154,11 +161,11 @@ async fn clause_04_a_revoked_session_stays_dead_among_concurrent_changes(given: 
         stays_dead_in_a_race(&given, session, |store| {
             let subject = revoked.clone();
             async move {
-                assert_eq!(store.revoke(&subject, None).await.unwrap(), [id]);
+                expect_eq!(store.revoke(&subject, None).await.unwrap(), [id]);
             }
         })
         .await;
-        assert_eq!(given.listed(&subject).await, []);
+        expect_eq!(given.listed(&subject).await, []);
     }
 }
 

@@ -18,16 +18,27 @@ use crate::sample::{
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Applies one change that edits, touches, shortens and renews, then loads.
         clause_06_a_change_of_many_parts_is_applied_whole,
+        /// Applies changes with a wrong revision and with an unknown secret, then loads.
         clause_06_a_conflict_changes_nothing,
+        /// Renews a session, then touches it with the old secret.
         clause_06_a_touch_with_a_revoked_secret_changes_nothing: Clock,
+        /// Applies a change with one oversized value among other parts, then loads.
         clause_06_a_change_too_large_changes_nothing,
+        /// Five tasks load a session while another sets eight entries in each change.
         clause_06_nobody_reads_half_a_change,
+        /// Cancels changes of eight entries at different points, then loads.
         clause_06_a_dropped_change_is_applied_whole_or_not_at_all,
+        /// Cancels `create` at different points, then loads.
         clause_06_a_dropped_create_is_made_whole_or_not_at_all,
+        /// Cancels `sign_in` at different points, compares loads with the list, then revokes.
         clause_06_a_dropped_sign_in_is_listed_exactly_if_it_lives,
+        /// Cancels a revoke of four sessions at different points, then tries an older ticket.
         clause_06_a_dropped_revoke_ends_all_or_none: OneInstant + OneNode,
+        /// Cancels `delete` at different points, then compares loads with the list.
         clause_06_a_dropped_delete_ends_a_session_wholly_or_not_at_all,
+        /// Makes calls that have two reasons to be refused.
         clause_06_refusals_come_in_their_order,
     ]
 }
@@ -68,33 +79,33 @@ async fn clause_06_a_change_of_many_parts_is_applied_whole(given: Context) {
 
     let record = given.load(session.id).await.live();
     let (before, after) = (session.record.header(), record.header());
-    assert_eq!(record.entries().collect::<Vec<_>>(), [("a", "1")]);
-    assert_eq!(after.revision, change.revision());
+    expect_eq!(record.entries().collect::<Vec<_>>(), [("a", "1")]);
+    expect_eq!(after.revision, change.revision());
     assert!(after.last_seen_at >= before.last_seen_at);
-    assert_eq!(after.deadline, after.slots[1].issued_at + mins(30));
-    assert_eq!(after.predecessor, None);
-    assert!(record.was_presented());
-    assert_eq!(after.slots.len(), 2);
-    assert_eq!(after.slots[1].hash, next);
-    assert_eq!(
+    expect_eq!(after.deadline, after.slots[1].issued_at + mins(30));
+    expect_eq!(after.predecessor, None);
+    expect_eq!(record.was_presented(), true);
+    expect_eq!(after.slots.len(), 2);
+    expect_eq!(after.slots[1].hash, next);
+    expect_eq!(
         (after.created_at, after.owner),
         (before.created_at, before.owner)
     );
-    assert_eq!((after.idle, after.renewal), (before.idle, before.renewal));
+    expect_eq!((after.idle, after.renewal), (before.idle, before.renewal));
 }
 
 async fn clause_06_a_conflict_changes_nothing(given: Context) {
     let session = full_session(&given).await;
     let guarded = of_every_part(&session, fresh_secret()).guarded_by(Default::default());
     given.apply(session.id, &guarded, None).await.conflict();
-    assert_eq!(given.load(session.id).await.live(), session.record);
+    expect_eq!(given.load(session.id).await.live(), session.record);
     let unknown = Session {
         secret: fresh_secret(),
         ..session.clone()
     };
     let renewal = of_every_part(&unknown, fresh_secret());
     given.apply(session.id, &renewal, None).await.conflict();
-    assert_eq!(given.load(session.id).await.live(), session.record);
+    expect_eq!(given.load(session.id).await.live(), session.record);
 }
 
 /// A request may be under way while another one revokes its secret.
@@ -105,7 +116,7 @@ async fn clause_06_a_touch_with_a_revoked_secret_changes_nothing(given: Context)
     let late = touch().presenting(secret);
     for seen in [Some(&record), Some(&renewed), None] {
         given.apply(id, &late, seen).await.absent();
-        assert_eq!(given.load(id).await.live(), renewed);
+        expect_eq!(given.load(id).await.live(), renewed);
     }
 }
 
@@ -116,7 +127,7 @@ async fn clause_06_a_change_too_large_changes_nothing(given: Context) {
     for seen in [None, Some(&session.record)] {
         let refused = given.apply(session.id, &change, seen).await;
         refused.refused(ErrorKind::TooLarge);
-        assert_eq!(given.load(session.id).await.live(), session.record);
+        expect_eq!(given.load(session.id).await.live(), session.record);
     }
 }
 
@@ -183,8 +194,8 @@ async fn clause_06_a_dropped_create_is_made_whole_or_not_at_all(given: Context) 
         let new = new_record().with_entries(entries);
         dropped_after(round % 6, given.create(id, &new)).await;
         if let session_core::store::LoadOutcome::Live(record) = given.load(id).await.unwrap() {
-            assert_eq!(record.entries().count(), 8);
-            assert_eq!(record.revision(), new.revision());
+            expect_eq!(record.entries().count(), 8);
+            expect_eq!(record.revision(), new.revision());
         }
     }
 }
@@ -219,7 +230,7 @@ async fn clause_06_a_dropped_sign_in_is_listed_exactly_if_it_lives(given: Contex
     let ended = given.store().revoke(&subject, None).await.unwrap();
     let all_ended = live.iter().all(|id| ended.contains(id));
     assert!(all_ended, "revoking ends what lives");
-    assert_eq!(live_among(given, ids).await, []);
+    expect_eq!(live_among(given, ids).await, []);
 }
 
 async fn live_among(given: &Context, ids: &[SessionId]) -> Vec<SessionId> {
@@ -245,7 +256,7 @@ async fn clause_06_a_dropped_revoke_ends_all_or_none(given: Context) {
         if let SignInOutcome::Admitted { .. } = answer.unwrap() {
             ids.push(id);
         } else {
-            assert_eq!(live_among(&given, &ids).await, []);
+            expect_eq!(live_among(&given, &ids).await, []);
         }
         let (given, ids) = (&given, &ids);
         let halved = "a dropped revoke ended some sessions, and not others";

@@ -6,16 +6,24 @@ use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SharedStore
 use super::limit::end_oldest;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
-use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded, ExpectRefusal};
+use crate::expect::{
+    ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded, ExpectRefusal,
+};
 use crate::sample::{json, mins, name, new_record, touch, try_sign_in, user_of};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Fills a store for 50 sessions with 40 visitors and 10 users, and tries more of each.
         bounded_refuses_visitors_at_80_percent_and_users_at_100: Bounded,
+        /// Puts 40 visitors in a store for 50, then creates sessions with and without a ticket.
         clause_14_a_store_refuses_visitors_first_and_nobody_who_is_signing_in: Bounded,
+        /// Fills a store, tries to add more, then loads and touches the first sessions.
         bounded_drops_no_live_session: Bounded,
+        /// Fills a store and deletes every session, three times.
         bounded_takes_new_sessions_once_others_have_ended: Bounded,
+        /// Fills a store and lets every session expire, three times.
         bounded_takes_new_sessions_once_others_have_expired: Bounded + Clock,
+        /// Signs in again in a full store, under a limit of one.
         bounded_takes_a_sign_in_that_ends_another: Bounded,
     ]
 }
@@ -93,7 +101,7 @@ async fn bounded_drops_no_live_session(given: Context) {
     }
     for id in ids {
         store.load(id, Freshness::Source).await.live();
-        store.apply(id, &touch(), None).await.unwrap();
+        store.apply(id, &touch(), None).await.applied();
     }
 }
 
@@ -107,10 +115,10 @@ async fn bounded_takes_new_sessions_once_others_have_ended(given: Context) {
         }
         user_is_refused(store).await;
         for id in ids {
-            assert!(store.delete(id, Remember::Id).await.unwrap());
+            expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
         }
         let id = visitor(store).await;
-        assert!(store.delete(id, Remember::Id).await.unwrap());
+        expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
     }
 }
 
@@ -142,5 +150,5 @@ async fn bounded_takes_a_sign_in_that_ends_another(given: Context) {
         user(store).await;
     }
     let (_, ended) = sign_in().await;
-    assert_eq!(ended, [first]);
+    expect_eq!(ended, [first]);
 }

@@ -14,13 +14,21 @@ use crate::sample::{Session, json, json_of, name, new_record, set};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Sets a value of 1 MiB, then loads it.
         clause_14_a_value_of_1_mib_is_legal,
+        /// Builds sessions of 4 MiB with `create` and with `apply`, then loads them.
         clause_14_a_session_of_4_mib_is_legal,
+        /// Builds sessions as large as the store's bounds allow, then loads them.
         clause_14_a_session_at_the_stated_bounds_is_legal,
+        /// Writes a value one byte over the bound, with `apply` and with `create`.
         clause_14_a_value_over_the_bound_changes_nothing,
+        /// Exceeds the bound on a session's size, with `apply` and with `create`.
         clause_14_a_session_over_the_bound_changes_nothing,
+        /// Exceeds the bound on the number of entries, with `apply` and with `create`.
         clause_14_one_entry_too_many_changes_nothing,
+        /// Signs in with an oversized value under a limit of one, then without that value.
         clause_14_a_sign_in_too_large_ends_nothing: OneLimit,
+        /// Removes and sets entries of a full session in one change.
         clause_14_what_a_change_removes_makes_room_for_what_it_sets,
     ]
 }
@@ -59,7 +67,7 @@ async fn is_legal(given: &Context, session_bytes: usize, value_bytes: usize) {
         .iter()
         .map(|(name, value)| name.as_str().len() + value.as_str().len())
         .sum();
-    assert_eq!(total, session_bytes);
+    expect_eq!(total, session_bytes);
     let created = fresh_id();
     let new = new_record().with_entries(entries.clone());
     given.create(created, &new).await.created();
@@ -73,7 +81,7 @@ async fn is_legal(given: &Context, session_bytes: usize, value_bytes: usize) {
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str())));
         assert!(came_back, "{session_bytes} bytes came back otherwise");
-        assert!(given.delete(id).await);
+        expect_eq!(given.delete(id).await, true);
     }
 }
 
@@ -175,10 +183,10 @@ async fn clause_14_a_sign_in_too_large_ends_nothing(given: Context) {
     let refused = given.store().sign_in(&ticket, id, &new, limit).await;
     refused.refused(ErrorKind::TooLarge);
     given.load(id).await.absent();
-    assert_eq!(given.load(user.id).await.live(), user.record);
-    assert_eq!(given.listed(&subject).await, [user.id]);
+    expect_eq!(given.load(user.id).await.live(), user.record);
+    expect_eq!(given.listed(&subject).await, [user.id]);
     let again = given.sign_in(&ticket, id, limit).await;
-    assert_eq!(again.admitted().1, [user.id]);
+    expect_eq!(again.admitted().1, [user.id]);
 }
 
 async fn clause_14_what_a_change_removes_makes_room_for_what_it_sets(given: Context) {
@@ -189,5 +197,5 @@ async fn clause_14_what_a_change_removes_makes_room_for_what_it_sets(given: Cont
     given.apply(full.id, &change, None).await.applied();
     let change = Change::new().clear().set(name("y"), json_of(1 << 20));
     let record = given.apply(full.id, &change, None).await.applied();
-    assert_eq!(record.entries().count(), 1);
+    expect_eq!(record.entries().count(), 1);
 }

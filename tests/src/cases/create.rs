@@ -15,16 +15,27 @@ use crate::sample::{json, millis, mins, name, new_record, secs, together};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Creates a session, then loads it.
         clause_01_create_makes_a_live_anonymous_session,
+        /// Signs in, then loads and lists the session.
         clause_01_sign_in_makes_a_live_session_of_its_subject,
+        /// Calls `create` with the id of a live session.
         clause_01_create_never_overwrites_a_live_session,
+        /// Calls `sign_in` with the id of a live session.
         clause_01_sign_in_never_overwrites_a_live_session,
+        /// Calls `sign_in` with a taken id under a limit of one, then loads the older session.
         clause_01_a_sign_in_on_a_taken_id_ends_nothing,
+        /// 32 tasks call `create` with the same id at once.
         clause_01_of_concurrent_creates_on_one_id_exactly_one_wins: OneNode,
+        /// 24 tasks call `create` or `sign_in` with the same id at once.
         clause_01_of_concurrent_sign_ins_and_creates_on_one_id_exactly_one_wins: OneNode,
+        /// Deletes, evicts and revokes sessions, then uses their ids for new ones.
         clause_01_an_ended_id_is_refused: OneLimit,
+        /// Ends sessions, then uses their ids again 59.999 s and 60 s later.
         clause_01_an_ended_id_is_refused_for_60_s: Clock + OneLimit,
+        /// Ends sessions that had 2 s to live, then uses their ids again 59.999 s later.
         clause_01_an_ended_id_is_refused_for_60_s_past_its_own_deadline_too: Clock + OneLimit,
+        /// Calls `sign_in` with ids in other shards than the subject's.
         clause_01_sign_in_refuses_an_id_outside_its_subjects_shard,
     ]
 }
@@ -37,18 +48,18 @@ async fn clause_01_create_makes_a_live_anonymous_session(given: Context) {
     let new = NewRecord::new(secret, timeouts).with_entries([(name("cart"), json("[1, 2]"))]);
     let record = given.create(id, &new).await.created();
 
-    assert_eq!(given.load(id).await.live(), record);
+    expect_eq!(given.load(id).await.live(), record);
     let header = record.header();
-    assert_eq!(header.revision, new.revision());
-    assert_eq!(header.last_seen_at, header.created_at);
-    assert_eq!(header.deadline, header.created_at + mins(300));
-    assert_eq!(header.idle, Some(mins(7)));
-    assert_eq!(header.renewal, Some(mins(3)));
-    assert_eq!(header.owner, None);
-    assert_eq!(header.predecessor, None);
-    assert_eq!(record.authenticated_at(), None);
-    assert_eq!(record.entries().collect::<Vec<_>>(), [("cart", "[1, 2]")]);
-    assert_eq!(
+    expect_eq!(header.revision, new.revision());
+    expect_eq!(header.last_seen_at, header.created_at);
+    expect_eq!(header.deadline, header.created_at + mins(300));
+    expect_eq!(header.idle, Some(mins(7)));
+    expect_eq!(header.renewal, Some(mins(3)));
+    expect_eq!(header.owner, None);
+    expect_eq!(header.predecessor, None);
+    expect_eq!(record.authenticated_at(), None);
+    expect_eq!(record.entries().collect::<Vec<_>>(), [("cart", "[1, 2]")]);
+    expect_eq!(
         record.judge(&secret, record.created_at()),
         SecretVerdict::Accepted(SecretState::Current)
     );
@@ -62,28 +73,28 @@ async fn clause_01_sign_in_makes_a_live_session_of_its_subject(given: Context) {
         .with_entries([(name("cart"), json("[1, 2]"))])
         .with_predecessor(Some(predecessor));
     let ticket = given.ticket(&subject).await;
-    assert_eq!(ticket.subject(), &subject);
-    assert_eq!(ticket.attempt(), 1);
+    expect_eq!(ticket.subject(), &subject);
+    expect_eq!(ticket.attempt(), 1);
     let record = given
         .store()
         .sign_in(&ticket, id, &new, None)
         .await
         .admitted_alone();
 
-    assert_eq!(given.load(id).await.live(), record);
-    assert_eq!(given.listed(&subject).await, [id]);
+    expect_eq!(given.load(id).await.live(), record);
+    expect_eq!(given.listed(&subject).await, [id]);
     let header = record.header();
-    assert_eq!(header.revision, new.revision());
-    assert_eq!(header.deadline, header.created_at + mins(300));
-    assert_eq!(header.idle, None);
-    assert_eq!(header.renewal, None);
-    assert_eq!(header.predecessor, Some(predecessor));
+    expect_eq!(header.revision, new.revision());
+    expect_eq!(header.deadline, header.created_at + mins(300));
+    expect_eq!(header.idle, None);
+    expect_eq!(header.renewal, None);
+    expect_eq!(header.predecessor, Some(predecessor));
     let owner = header.owner.unwrap();
-    assert_eq!(owner.subject, subject);
-    assert_eq!((owner.nonce, owner.attempt), (ticket.nonce(), 1));
-    assert_eq!(record.authenticated_at(), Some(record.created_at()));
-    assert_eq!(record.get("cart"), Some("[1, 2]"));
-    assert_eq!(
+    expect_eq!(owner.subject, subject);
+    expect_eq!((owner.nonce, owner.attempt), (ticket.nonce(), 1));
+    expect_eq!(record.authenticated_at(), Some(record.created_at()));
+    expect_eq!(record.get("cart"), Some("[1, 2]"));
+    expect_eq!(
         record.judge(&secret, record.created_at()),
         SecretVerdict::Accepted(SecretState::Unpresented)
     );
@@ -94,7 +105,7 @@ async fn clause_01_create_never_overwrites_a_live_session(given: Context) {
     let (_, user) = given.some_user().await;
     for session in [visitor, user] {
         given.create(session.id, &new_record()).await.exists();
-        assert_eq!(given.load(session.id).await.live(), session.record);
+        expect_eq!(given.load(session.id).await.live(), session.record);
     }
 }
 
@@ -102,13 +113,13 @@ async fn clause_01_sign_in_never_overwrites_a_live_session(given: Context) {
     let (subject, user) = given.some_user().await;
     let ticket = given.ticket(&subject).await;
     given.sign_in(&ticket, user.id, None).await.exists();
-    assert_eq!(given.load(user.id).await.live(), user.record);
+    expect_eq!(given.load(user.id).await.live(), user.record);
 
     let taken = given.id_of(&subject);
     let visitor = given.create(taken, &new_record()).await.created();
     given.sign_in(&ticket, taken, None).await.exists();
-    assert_eq!(given.load(taken).await.live(), visitor);
-    assert_eq!(given.listed(&subject).await, [user.id]);
+    expect_eq!(given.load(taken).await.live(), visitor);
+    expect_eq!(given.listed(&subject).await, [user.id]);
 }
 
 async fn clause_01_a_sign_in_on_a_taken_id_ends_nothing(given: Context) {
@@ -117,7 +128,7 @@ async fn clause_01_a_sign_in_on_a_taken_id_ends_nothing(given: Context) {
     given.create(taken, &new_record()).await.created();
     let ticket = given.ticket(&subject).await;
     given.sign_in(&ticket, taken, end_oldest(1)).await.exists();
-    assert_eq!(given.load(user.id).await.live(), user.record);
+    expect_eq!(given.load(user.id).await.live(), user.record);
 }
 
 async fn clause_01_of_concurrent_creates_on_one_id_exactly_one_wins(given: Context) {
@@ -135,8 +146,8 @@ async fn clause_01_of_concurrent_creates_on_one_id_exactly_one_wins(given: Conte
                 CreateOutcome::Exists => None,
             })
             .collect();
-        assert_eq!(created.len(), 1, "exactly one create wins");
-        assert_eq!(given.load(id).await.live(), created[0]);
+        expect_eq!(created.len(), 1, "exactly one create wins");
+        expect_eq!(given.load(id).await.live(), created[0]);
     }
 }
 
@@ -167,14 +178,14 @@ async fn clause_01_of_concurrent_sign_ins_and_creates_on_one_id_exactly_one_wins
             }
         });
         let won: Vec<_> = won.await.into_iter().flatten().collect();
-        assert_eq!(won.len(), 1, "exactly one call wins");
-        assert_eq!(given.load(id).await.live(), won[0]);
+        expect_eq!(won.len(), 1, "exactly one call wins");
+        expect_eq!(given.load(id).await.live(), won[0]);
         let expected: &[SessionId] = if won[0].subject().is_some() {
             &[id]
         } else {
             &[]
         };
-        assert_eq!(given.listed(&subject).await, expected);
+        expect_eq!(given.listed(&subject).await, expected);
     }
 }
 
@@ -183,11 +194,11 @@ async fn ended_in_every_way(given: &Context, timeouts: Timeouts) -> (Subject, Ve
     let subject = fresh_subject();
     let store = given.store();
     let deleted = given.user_for(&subject, timeouts).await.id;
-    assert!(store.delete(deleted, Remember::Id).await.unwrap());
+    expect_eq!(store.delete(deleted, Remember::Id).await.unwrap(), true);
     let visitor = given.id_of(&subject);
     let new = NewRecord::new(fresh_secret(), timeouts);
     store.create(visitor, &new).await.created();
-    assert!(store.delete(visitor, Remember::Id).await.unwrap());
+    expect_eq!(store.delete(visitor, Remember::Id).await.unwrap(), true);
     let evicted = given.user_for(&subject, timeouts).await.id;
     let ticket = given.ticket(&subject).await;
     let revoked = given.id_of(&subject);
@@ -195,8 +206,8 @@ async fn ended_in_every_way(given: &Context, timeouts: Timeouts) -> (Subject, Ve
         .sign_in(&ticket, revoked, &new, end_oldest(1))
         .await
         .admitted();
-    assert_eq!(ended, [evicted]);
-    assert_eq!(store.revoke(&subject, None).await.unwrap(), [revoked]);
+    expect_eq!(ended, [evicted]);
+    expect_eq!(store.revoke(&subject, None).await.unwrap(), [revoked]);
     (subject, vec![deleted, visitor, evicted, revoked])
 }
 
@@ -207,7 +218,7 @@ async fn are_refused(given: &Context, subject: &Subject, ids: &[SessionId]) {
         given.sign_in(&ticket, *id, None).await.exists();
         given.load(*id).await.ended();
     }
-    assert_eq!(given.listed(subject).await, []);
+    expect_eq!(given.listed(subject).await, []);
 }
 
 async fn clause_01_an_ended_id_is_refused(given: Context) {
@@ -246,5 +257,5 @@ async fn clause_01_sign_in_refuses_an_id_outside_its_subjects_shard(given: Conte
         sign_in.await.refused(ErrorKind::Config);
         given.store().load(id, Freshness::Source).await.absent();
     }
-    assert_eq!(given.listed(&subject).await, [user.id]);
+    expect_eq!(given.listed(&subject).await, [user.id]);
 }

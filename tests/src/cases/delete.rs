@@ -15,14 +15,23 @@ use crate::sample::{
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Deletes an unused id, then live sessions four times each.
         clause_13_delete_ends_once_and_says_so,
+        /// Deletes sessions with very long and with short timeouts.
         clause_13_delete_works_whatever_the_limits_in_time,
+        /// Deletes a new session, then its predecessor after many changes.
         clause_13_delete_works_on_a_session_never_touched_and_on_one_much_used,
+        /// Deletes a session of 4 MiB.
         clause_13_delete_works_on_a_huge_session,
+        /// Deletes sessions 1 ms before they expire.
         clause_13_delete_works_a_millisecond_before_the_expiry: Clock,
+        /// Deletes a session that has expired.
         clause_13_delete_of_an_expired_session_ends_nothing: Clock,
+        /// 16 tasks delete one session at once. Counts those that say they ended it.
         clause_13_of_concurrent_deletes_exactly_one_ends_the_session: OneNode,
+        /// Deletes sessions with each kind of `Remember`, then loads their tombstones.
         clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to,
+        /// Evicts, replaces and revokes sessions, then loads their tombstones.
         clause_13_a_revoke_and_a_limit_leave_nothing_but_the_id_behind: OneLimit,
     ]
 }
@@ -38,12 +47,12 @@ async fn can_be_deleted(given: &Context, id: session_core::SessionId) {
 }
 
 async fn clause_13_delete_ends_once_and_says_so(given: Context) {
-    assert!(!given.delete(fresh_id()).await);
+    expect_eq!(given.delete(fresh_id()).await, false);
     let visitor = given.visitor().await;
     can_be_deleted(&given, visitor.id).await;
     let (subject, user) = given.some_user().await;
     can_be_deleted(&given, user.id).await;
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 /// SECURITY 26
@@ -84,7 +93,7 @@ async fn clause_13_delete_works_on_a_session_never_touched_and_on_one_much_used(
         .change(before.id, Change::new().clear().shorten(mins(5)))
         .await;
     can_be_deleted(&given, before.id).await;
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 async fn clause_13_delete_works_on_a_huge_session(given: Context) {
@@ -103,13 +112,13 @@ async fn clause_13_delete_works_a_millisecond_before_the_expiry(given: Context) 
     given.advance(mins(5) - millis(1));
     can_be_deleted(&given, visitor.id).await;
     can_be_deleted(&given, user.id).await;
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 async fn clause_13_delete_of_an_expired_session_ends_nothing(given: Context) {
     let visitor = given.visitor_for(Timeouts::new(mins(5))).await;
     given.advance(mins(5));
-    assert!(!given.delete(visitor.id).await);
+    expect_eq!(given.delete(visitor.id).await, false);
     given.load(visitor.id).await.dead();
 }
 
@@ -121,7 +130,7 @@ async fn clause_13_of_concurrent_deletes_exactly_one_ends_the_session(given: Con
             async move { store.delete(id, Remember::Id).await.unwrap() }
         });
         let ended = ended.await.into_iter().filter(|ended| *ended).count();
-        assert_eq!(ended, 1);
+        expect_eq!(ended, 1);
         given.load(id).await.ended();
     }
 }
@@ -139,11 +148,11 @@ async fn clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to(g
                 Remember::Secrets => vec![session.secret, next],
             };
             let delete = async |remember| given.store().delete(session.id, remember).await.unwrap();
-            assert!(delete(remember).await);
-            assert_eq!(given.load(session.id).await.ended().secrets, left);
+            expect_eq!(delete(remember).await, true);
+            expect_eq!(given.load(session.id).await.ended().secrets, left);
             for again in [Remember::Id, Remember::Secrets] {
-                assert!(!delete(again).await);
-                assert_eq!(given.load(session.id).await.ended().secrets, left);
+                expect_eq!(delete(again).await, false);
+                expect_eq!(given.load(session.id).await.ended().secrets, left);
             }
         }
     }
@@ -155,12 +164,12 @@ async fn clause_13_a_revoke_and_a_limit_leave_nothing_but_the_id_behind(given: C
     let evicted = given.user(&subject).await.id;
     let (ticket, first) = (given.ticket(&subject).await, given.id_of(&subject));
     let admission = given.sign_in(&ticket, first, end_oldest(1)).await;
-    assert_eq!(admission.admitted().1, [evicted]);
+    expect_eq!(admission.admitted().1, [evicted]);
     let (again, second) = (ticket.next_attempt(), given.id_of(&subject));
     let admission = given.sign_in(&again, second, None).await;
-    assert_eq!(admission.admitted().1, [first]);
+    expect_eq!(admission.admitted().1, [first]);
     given.store().revoke(&subject, None).await.unwrap();
     for id in [evicted, first, second] {
-        assert_eq!(given.load(id).await.ended().secrets, []);
+        expect_eq!(given.load(id).await.ended().secrets, []);
     }
 }

@@ -11,15 +11,25 @@ use crate::sample::{millis, new_record, promote, renew, secs, sorted, try_sign_i
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Replaces one of two sessions under a limit of two, then signs in a third time.
         clause_11_a_session_and_its_predecessor_count_as_one: OneLimit,
+        /// Signs in under a limit, with predecessors that are not the subject's.
         clause_11_a_session_and_its_anonymous_predecessor_count_as_one: OneLimit,
+        /// Replaces a session three times under a limit of one.
         clause_11_a_chain_of_predecessors_counts_as_one: OneLimit,
+        /// Evicts a session whose predecessor is still live.
         clause_11_with_a_session_goes_the_predecessor_that_only_it_replaced: OneLimit,
+        /// Signs in at the limit, 60 s after a sign-in whose cookie was never used.
         clause_11_a_sign_in_never_presented_is_the_first_to_go: Clock + OneLimit,
+        /// Signs in under `Refuse`, 59.999 s and 60 s after a sign-in whose cookie was never used.
         clause_11_a_sign_in_never_presented_makes_room_under_refuse_too: Clock + OneLimit,
+        /// Signs in at and below the limit, after sign-ins whose cookies were never used.
         clause_11_only_as_many_of_those_never_presented_go_as_are_needed: Clock + OneLimit,
+        /// First uses a cookie after two minutes, then signs in again under `Refuse`.
         clause_11_a_sign_in_presented_late_is_as_safe_as_any: Clock + OneLimit,
+        /// Replaces a session without using the new cookie, then signs in under `Refuse`.
         clause_11_a_lost_sign_in_costs_the_one_before_it_nothing: Clock + OneLimit,
+        /// Renews a session whose cookie was never used, then signs in at the limit 60 s later.
         clause_11_a_sign_in_renewed_but_never_presented_is_the_first_to_go: Clock + OneLimit,
     ]
 }
@@ -33,7 +43,7 @@ async fn replace(
     let new = new_record().with_predecessor(Some(predecessor));
     let (id, admission) = try_sign_in(&**given.store(), subject, &new, limit).await;
     let (record, ended) = admission.admitted();
-    assert_eq!(record.predecessor(), Some(predecessor));
+    expect_eq!(record.predecessor(), Some(predecessor));
     (id, ended)
 }
 
@@ -43,9 +53,9 @@ async fn clause_11_a_session_and_its_predecessor_count_as_one(given: Context) {
         let before = presented(&given, &subject, None).await;
         let other = presented(&given, &subject, None).await;
         let (after, ended) = replace(&given, &subject, before.id, limit).await;
-        assert_eq!(ended, [], "the predecessor's place is the new one's");
+        expect_eq!(ended, [], "the predecessor's place is the new one's");
         let all = sorted([before.id, other.id, after]);
-        assert_eq!(given.listed(&subject).await, all);
+        expect_eq!(given.listed(&subject).await, all);
         is_refused(&given, &subject, refuse(2)).await;
     }
 }
@@ -54,7 +64,7 @@ async fn clause_11_a_session_and_its_anonymous_predecessor_count_as_one(given: C
     let subject = fresh_subject();
     let visitor = given.visitor().await;
     let (_, ended) = replace(&given, &subject, visitor.id, refuse(1)).await;
-    assert_eq!(ended, []);
+    expect_eq!(ended, []);
     given.load(visitor.id).await.live();
     is_refused(&given, &subject, refuse(1)).await;
     // One that is long gone, or of somebody else, does not count either.
@@ -75,10 +85,10 @@ async fn clause_11_a_chain_of_predecessors_counts_as_one(given: Context) {
     let mut ids = vec![presented(&given, &subject, None).await.id];
     for _ in 0..3 {
         let (id, ended) = replace(&given, &subject, ids[ids.len() - 1], refuse(1)).await;
-        assert_eq!(ended, []);
+        expect_eq!(ended, []);
         ids.push(id);
     }
-    assert_eq!(given.listed(&subject).await, sorted(ids));
+    expect_eq!(given.listed(&subject).await, sorted(ids));
     is_refused(&given, &subject, refuse(1)).await;
 }
 
@@ -87,8 +97,8 @@ async fn clause_11_with_a_session_goes_the_predecessor_that_only_it_replaced(giv
     let before = presented(&given, &subject, None).await;
     let after = presented(&given, &subject, Some(before.id)).await;
     let (newest, ended) = sign_in(&given, &subject, end_oldest(1)).await;
-    assert_eq!(sorted(ended), sorted([before.id, after.id]));
-    assert_eq!(given.listed(&subject).await, [newest]);
+    expect_eq!(sorted(ended), sorted([before.id, after.id]));
+    expect_eq!(given.listed(&subject).await, [newest]);
 }
 
 /// A session whose secret nobody presented, because the answer was lost.
@@ -103,7 +113,7 @@ async fn clause_11_a_sign_in_never_presented_is_the_first_to_go(given: Context) 
     let lost = lost(&given, &subject).await;
     given.advance(UNPRESENTED_GRACE);
     let (_, ended) = sign_in(&given, &subject, end_oldest(2)).await;
-    assert_eq!(ended, [lost]);
+    expect_eq!(ended, [lost]);
     given.load(old.id).await.live();
 }
 
@@ -117,7 +127,7 @@ async fn clause_11_a_sign_in_never_presented_makes_room_under_refuse_too(given: 
     given.advance(millis(1));
     given.load(lost).await.live();
     let (_, ended) = sign_in(&given, &subject, refuse(2)).await;
-    assert_eq!(ended, [lost]);
+    expect_eq!(ended, [lost]);
     given.load(lost).await.ended();
     given.load(old.id).await.live();
     is_refused(&given, &subject, refuse(2)).await;
@@ -133,16 +143,16 @@ async fn clause_11_only_as_many_of_those_never_presented_go_as_are_needed(given:
         let third = presented(&given, &subject, None).await;
         given.advance(UNPRESENTED_GRACE);
         let (id, ended) = sign_in(&given, &subject, limit).await;
-        assert_eq!(ended, [first]);
-        assert_eq!(given.listed(&subject).await, sorted([second, third.id, id]));
+        expect_eq!(ended, [first]);
+        expect_eq!(given.listed(&subject).await, sorted([second, third.id, id]));
         let (_, ended) = sign_in(&given, &subject, limit).await;
-        assert_eq!(ended, [second]);
+        expect_eq!(ended, [second]);
     }
     // And none while the limit is not reached.
     let subject = fresh_subject();
     lost(&given, &subject).await;
     given.advance(UNPRESENTED_GRACE);
-    assert_eq!(sign_in(&given, &subject, refuse(2)).await.1, []);
+    expect_eq!(sign_in(&given, &subject, refuse(2)).await.1, []);
 }
 
 /// A client that signed in again and got no answer goes on with the session before; another device
@@ -157,11 +167,11 @@ async fn clause_11_a_lost_sign_in_costs_the_one_before_it_nothing(given: Context
     // Of two that were lost, one is evicted.
     let (last, _) = replace(&given, &subject, used.id, None).await;
     given.advance(UNPRESENTED_GRACE);
-    assert_eq!(sign_in(&given, &subject, refuse(2)).await.1, [lost]);
+    expect_eq!(sign_in(&given, &subject, refuse(2)).await.1, [lost]);
     is_refused(&given, &subject, refuse(2)).await;
     // And it is the client's own next try that needs the last one's.
     let (_, ended) = replace(&given, &subject, used.id, refuse(2)).await;
-    assert_eq!(ended, [last]);
+    expect_eq!(ended, [last]);
     given.load(used.id).await.live();
 }
 
@@ -184,6 +194,6 @@ async fn clause_11_a_sign_in_renewed_but_never_presented_is_the_first_to_go(give
         .await;
     given.advance(UNPRESENTED_GRACE);
     let (_, ended) = sign_in(&given, &subject, refuse(2)).await;
-    assert_eq!(ended, [lost.id]);
+    expect_eq!(ended, [lost.id]);
     given.load(old.id).await.live();
 }

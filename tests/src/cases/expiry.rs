@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use session_core::store::{
-    Change, Clock as _, Consistency, NewRecord, Record, SessionId, SessionStore,
-};
+use session_core::store::{Change, Clock as _, NewRecord};
 use session_core::{SystemClock, Timeouts};
 use tokio::time::sleep;
 
@@ -12,27 +10,38 @@ use super::limit::refuse;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded};
-use crate::sample::{Session, json, millis, mins, name, secs, set, sorted, touch};
+use crate::sample::{Session, millis, mins, secs, set, sorted, touch};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Uses sessions 1 ms before their idle timeout, and exactly at it.
         clause_08_at_the_very_millisecond_of_its_idle_timeout_a_session_is_expired: Clock,
+        /// Uses sessions 1 ms before their deadline, and exactly at it.
         clause_08_at_the_very_millisecond_of_its_deadline_a_session_is_expired: Clock,
+        /// Lets three of four sessions expire, then lists, signs in under a limit, and revokes.
         clause_08_no_verb_sees_an_expired_session: Clock,
+        /// Edits a session every second without a touch, then loads it at its idle timeout.
         clause_08_an_edit_does_not_postpone_the_idle_timeout: Clock,
+        /// Shortens a session to 1,234 ms, then uses it 1 ms before and at that time.
         clause_08_a_shortened_life_ends_at_its_millisecond: Clock,
+        /// Shortens a session to more time than it has left, and to less.
         clause_08_a_deadline_is_never_moved_out: Clock,
+        /// Shortens a session to zero, then loads, touches and lists it.
         clause_08_a_life_shortened_to_nothing_ends_at_once,
+        /// Creates sessions with endless timeouts, then loads them just before and at 400 days.
         clause_08_limits_of_any_length_neither_panic_nor_last_for_ever: Clock,
+        /// Creates sessions with a timeout of zero, then loads and lists them.
         clause_08_a_session_without_limits_at_all_is_expired_at_once,
+        /// Sets the clock back by 90 minutes, then loads, changes and lists a session.
         clause_08_a_clock_that_steps_back_ends_nothing: Clock,
+        /// Creates sessions for 400 ms, and uses them 500 ms later.
         clause_08_a_session_expires_by_a_clock_that_runs: RunningClock,
+        /// Touches a session with an idle timeout of 4 s every 900 ms.
         clause_08_uses_keep_a_session_alive_by_a_clock_that_runs: RunningClock,
+        /// Touches a session with a lifetime of 2 s for 2.5 s, then loads it.
         clause_08_no_use_outlives_the_deadline_by_a_clock_that_runs: RunningClock,
+        /// Compares the time of a new session with this machine's clock.
         clause_08_a_clock_that_runs_tells_the_time: RunningClock,
-        purge_removes_what_expired_and_nothing_else: Purge + Exclusive,
-        purge_removes_at_most_a_batch: Purge + Clock,
-        clause_18_an_expired_session_is_handed_over_once_with_what_it_held: Purge + Clock,
     ]
 }
 
@@ -45,7 +54,7 @@ async fn expires_at(given: &Context, session: &Session) {
     given.load(session.id).await.absent();
     let late = set("late", "1").touch();
     given.apply(session.id, &late, None).await.absent();
-    assert!(!given.delete(session.id).await);
+    expect_eq!(given.delete(session.id).await, false);
     given.load(session.id).await.dead();
 }
 
@@ -56,7 +65,7 @@ async fn clause_08_at_the_very_millisecond_of_its_idle_timeout_a_session_is_expi
     for idle in [millis(1), millis(1001), mins(30)] {
         let timeouts = Timeouts::new(mins(60)).with_idle(idle);
         let (visitor, created) = (given.visitor_for(timeouts).await, given.now());
-        assert_eq!(visitor.record.expires_at(), created + idle);
+        expect_eq!(visitor.record.expires_at(), created + idle);
         expires_at(&given, &visitor).await;
         let user = given.user_for(&fresh_subject(), timeouts).await;
         expires_at(&given, &user).await;
@@ -68,7 +77,7 @@ async fn clause_08_at_the_very_millisecond_of_its_deadline_a_session_is_expired(
     for absolute in [millis(1), millis(1001), mins(60), Timeouts::MAX_ABSOLUTE] {
         let timeouts = Timeouts::new(absolute).without_idle();
         let (visitor, created) = (given.visitor_for(timeouts).await, given.now());
-        assert_eq!(visitor.record.expires_at(), created + absolute);
+        expect_eq!(visitor.record.expires_at(), created + absolute);
         expires_at(&given, &visitor).await;
         let user = given.user_for(&fresh_subject(), timeouts).await;
         expires_at(&given, &user).await;
@@ -84,13 +93,13 @@ async fn clause_08_no_verb_sees_an_expired_session(given: Context) {
     given.advance(secs(30));
     let lives = given.user_for(&subject, short).await;
     given.advance(secs(30));
-    assert_eq!(given.listed(&subject).await, [lives.id]);
+    expect_eq!(given.listed(&subject).await, [lives.id]);
 
     let ticket = given.ticket(&subject).await;
     let id = given.id_of(&subject);
     given.sign_in(&ticket, id, refuse(2)).await.admitted_alone();
     let ended = given.store().revoke(&subject, None).await.unwrap();
-    assert_eq!(sorted(ended), sorted([lives.id, id]));
+    expect_eq!(sorted(ended), sorted([lives.id, id]));
 }
 
 async fn clause_08_an_edit_does_not_postpone_the_idle_timeout(given: Context) {
@@ -116,8 +125,8 @@ async fn clause_08_a_shortened_life_ends_at_its_millisecond(given: Context) {
         let record = given
             .change(session.id, Change::new().shorten(millis(1234)))
             .await;
-        assert_eq!(record.deadline(), shortened);
-        assert_eq!(given.load(session.id).await.live(), record);
+        expect_eq!(record.deadline(), shortened);
+        expect_eq!(given.load(session.id).await.live(), record);
         given.advance(millis(1233));
         given.change(session.id, touch()).await;
         given.advance(millis(1));
@@ -130,7 +139,7 @@ async fn clause_08_a_deadline_is_never_moved_out(given: Context) {
     let deadline = session.record.deadline();
     for life in [mins(10) + millis(1), Timeouts::MAX_ABSOLUTE, Duration::MAX] {
         given.change(session.id, Change::new().shorten(life)).await;
-        assert_eq!(given.load(session.id).await.live().deadline(), deadline);
+        expect_eq!(given.load(session.id).await.live().deadline(), deadline);
     }
     given
         .change(session.id, Change::new().shorten(mins(5)))
@@ -139,7 +148,7 @@ async fn clause_08_a_deadline_is_never_moved_out(given: Context) {
         .change(session.id, Change::new().shorten(mins(6)))
         .await;
     let record = given.load(session.id).await.live();
-    assert_eq!(record.deadline(), deadline - mins(5));
+    expect_eq!(record.deadline(), deadline - mins(5));
 }
 
 async fn clause_08_a_life_shortened_to_nothing_ends_at_once(given: Context) {
@@ -149,7 +158,7 @@ async fn clause_08_a_life_shortened_to_nothing_ends_at_once(given: Context) {
         .await;
     given.load(user.id).await.dead();
     given.apply(user.id, &touch(), None).await.absent();
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 /// SECURITY 33
@@ -168,7 +177,7 @@ async fn clause_08_limits_of_any_length_neither_panic_nor_last_for_ever(given: C
         sessions.push(given.user_for(&fresh_subject(), timeouts).await);
     }
     for session in &sessions {
-        assert_eq!(session.record.deadline(), start + Timeouts::MAX_ABSOLUTE);
+        expect_eq!(session.record.deadline(), start + Timeouts::MAX_ABSOLUTE);
     }
     given
         .clock()
@@ -195,7 +204,7 @@ async fn clause_08_a_session_without_limits_at_all_is_expired_at_once(given: Con
         given.load(id).await.dead();
         let user = given.user_for(&subject, timeouts).await;
         given.load(user.id).await.dead();
-        assert_eq!(given.listed(&subject).await, []);
+        expect_eq!(given.listed(&subject).await, []);
     }
 }
 
@@ -204,12 +213,12 @@ async fn clause_08_a_clock_that_steps_back_ends_nothing(given: Context) {
     let (subject, user) = given.some_user().await;
     let start = given.now();
     given.clock().set(start - mins(90));
-    assert_eq!(given.load(user.id).await.live(), user.record);
+    expect_eq!(given.load(user.id).await.live(), user.record);
     let record = given.change(user.id, set("a", "1").touch()).await;
-    assert_eq!(record.last_seen_at(), start);
-    assert_eq!(given.listed(&subject).await, [user.id]);
+    expect_eq!(record.last_seen_at(), start);
+    expect_eq!(given.listed(&subject).await, [user.id]);
     given.clock().set(start);
-    assert_eq!(given.load(user.id).await.live(), record);
+    expect_eq!(given.load(user.id).await.live(), record);
 }
 
 async fn clause_08_a_session_expires_by_a_clock_that_runs(given: Context) {
@@ -225,9 +234,9 @@ async fn clause_08_a_session_expires_by_a_clock_that_runs(given: Context) {
         for id in [user.id, visitor.id] {
             given.load(id).await.dead();
             given.apply(id, &touch(), None).await.absent();
-            assert!(!given.delete(id).await);
+            expect_eq!(given.delete(id).await, false);
         }
-        assert_eq!(given.listed(&subject).await, []);
+        expect_eq!(given.listed(&subject).await, []);
     }
 }
 
@@ -240,7 +249,7 @@ async fn clause_08_uses_keep_a_session_alive_by_a_clock_that_runs(given: Context
         sleep(millis(900)).await;
         let touched = given.change(id, touch()).await;
         assert!(touched.last_seen_at() >= last.last_seen_at() + millis(500));
-        assert_eq!(touched.revision(), last.revision());
+        expect_eq!(touched.revision(), last.revision());
         last = touched;
     }
     assert!(last.last_seen_at() > last.created_at() + secs(4));
@@ -267,92 +276,4 @@ async fn clause_08_a_clock_that_runs_tells_the_time(given: Context) {
         apart < mins(1),
         "the store's clock and this machine's are {apart:?} apart"
     );
-}
-
-async fn purge(store: &dyn SessionStore, batch: usize) -> Vec<(SessionId, Record)> {
-    let purge = store.abilities().purge.unwrap();
-    purge.purge_expired(batch).await.unwrap()
-}
-
-async fn purge_removes_what_expired_and_nothing_else(given: Context) {
-    let (subject, user) = given.some_user().await;
-    let visitor = given.visitor().await;
-    let mut expired = Vec::new();
-    for _ in 0..3 {
-        let zero = Timeouts::new(Duration::ZERO);
-        expired.push(given.user_for(&subject, zero).await.id);
-        expired.push(given.visitor_for(zero).await.id);
-    }
-    let deleted = given.visitor().await;
-    assert!(given.delete(deleted.id).await);
-    while !purge(given.store(), 1000).await.is_empty() {}
-    for id in expired {
-        given.load(id).await.absent();
-    }
-    assert_eq!(given.load(user.id).await.live(), user.record);
-    assert_eq!(given.load(visitor.id).await.live(), visitor.record);
-    assert_eq!(given.listed(&subject).await, [user.id]);
-    // What is kept of an ended session for 60 s is not expired yet.
-    given.load(deleted.id).await.ended();
-}
-
-async fn purge_removes_at_most_a_batch(given: Context) {
-    while !purge(given.store(), 1000).await.is_empty() {}
-    let timeouts = Timeouts::new(mins(1));
-    for _ in 0..7 {
-        let (id, entries) = (fresh_id(), [(name("a"), json("1"))]);
-        let new = NewRecord::new(fresh_secret(), timeouts).with_entries(entries);
-        given.create(id, &new).await.created();
-    }
-    given.advance(mins(1));
-    let mut removed = 0;
-    loop {
-        let now = purge(given.store(), 3).await.len();
-        assert!(now <= 3, "{now} removed in a batch of 3");
-        removed += now;
-        if now == 0 {
-            break;
-        }
-    }
-    // Of two stores one may remove its own by itself.
-    let all = if given.consistency == Consistency::PerSession {
-        0
-    } else {
-        7
-    };
-    assert!(removed >= all, "{removed} of 7 expired sessions removed");
-}
-
-async fn clause_18_an_expired_session_is_handed_over_once_with_what_it_held(given: Context) {
-    let mut held = Vec::new();
-    for at in 0..6 {
-        let (subject, timeouts) = (fresh_subject(), Timeouts::new(mins(1)));
-        let session = match at % 2 {
-            0 => given.visitor_for(timeouts).await,
-            _ => given.user_for(&subject, timeouts).await,
-        };
-        let last = given.change(session.id, set("cart", at.to_string())).await;
-        held.push((session.id, last));
-    }
-    given.advance(mins(1));
-    let purge_all = async |handle: usize| {
-        let mut all = Vec::new();
-        loop {
-            let some = purge(&given.handle(handle), 4).await;
-            if some.is_empty() {
-                return all;
-            }
-            all.extend(some);
-        }
-    };
-    let (some, others) = tokio::join!(purge_all(0), purge_all(1));
-    let mut ours = [some, others, purge_all(0).await].concat();
-    ours.retain(|(id, _)| held.iter().any(|(held, _)| held == id));
-    ours.sort_by_key(|(id, _)| *id);
-    held.sort_by_key(|(id, _)| *id);
-    if given.consistency == Consistency::PerSession {
-        // Of two stores one may remove its own by itself.
-        held.retain(|(id, _)| ours.iter().any(|(ours, _)| ours == id));
-    }
-    assert_eq!(ours, held);
 }

@@ -13,17 +13,29 @@ use crate::sample::{
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Creates and changes the same id in two stores, then deletes it in one.
         clause_15_one_id_is_two_sessions_in_two_stores: Neighbour,
+        /// Loads, changes, deletes and revokes one store's sessions through another store.
         clause_15_a_neighbour_neither_reads_nor_ends_anything: Neighbour,
+        /// Signs one subject in to two stores, then revokes it in one.
         clause_15_a_subject_is_two_subjects_in_two_stores: Neighbour,
+        /// Deletes a session in one store, then uses its id in another.
         clause_15_a_neighbours_end_refuses_no_id: Neighbour,
+        /// Creates a session in each of two stores, then scans both.
         clause_15_a_neighbour_scans_its_own_sessions_only: Neighbour + Scan,
+        /// Ends a session in each of two stores, while reading the feed of the second.
         clause_15_a_neighbours_feed_tells_of_its_own_sessions_only: Neighbour + Watch + Exclusive,
+        /// Two handles take turns to write and to read.
         clause_16_what_one_handle_wrote_the_other_reads: SecondHandle,
+        /// Deletes and revokes through one handle, then uses the sessions through another.
         clause_16_what_one_handle_ended_is_dead_to_the_other: SecondHandle,
+        /// Signs in through each handle in turn, under a limit of one.
         clause_16_a_limit_holds_over_all_handles: SecondHandle + OneLimit,
+        /// Uses tickets of one handle before and after a revoke through another.
         clause_16_a_ticket_and_a_fence_hold_over_all_handles: SecondHandle,
+        /// Makes 200 calls at once, of which 40 set an entry and 40 sign in.
         clause_16_a_burst_of_calls_ends_with_an_answer_to_each,
+        /// Reads the `facts` of each handle, and the error for an oversized session.
         facts_state_what_the_store_is,
     ]
 }
@@ -35,16 +47,16 @@ async fn clause_15_one_id_is_two_sessions_in_two_stores(given: Context) {
     theirs.create(id, &new_record()).await.created();
     ours.apply(id, &set("a", "1"), None).await.applied();
     theirs.apply(id, &set("a", "2"), None).await.applied();
-    assert_eq!(
+    expect_eq!(
         ours.load(id, Freshness::Source).await.live().get("a"),
         Some("1")
     );
-    assert_eq!(
+    expect_eq!(
         theirs.load(id, Freshness::Source).await.live().get("a"),
         Some("2")
     );
-    assert!(theirs.delete(id, Remember::Id).await.unwrap());
-    assert_eq!(
+    expect_eq!(theirs.delete(id, Remember::Id).await.unwrap(), true);
+    expect_eq!(
         ours.load(id, Freshness::Source).await.live().get("a"),
         Some("1")
     );
@@ -64,11 +76,14 @@ async fn clause_15_a_neighbour_neither_reads_nor_ends_anything(given: Context) {
             .await
             .absent();
         theirs.apply(session.id, &touch(), seen).await.absent();
-        assert!(!theirs.delete(session.id, Remember::Id).await.unwrap());
+        expect_eq!(
+            theirs.delete(session.id, Remember::Id).await.unwrap(),
+            false
+        );
     }
-    assert_eq!(theirs.revoke(&subject, None).await.unwrap(), []);
+    expect_eq!(theirs.revoke(&subject, None).await.unwrap(), []);
     for session in [user, visitor] {
-        assert_eq!(given.load(session.id).await.live(), session.record);
+        expect_eq!(given.load(session.id).await.live(), session.record);
     }
 }
 
@@ -77,10 +92,10 @@ async fn clause_15_a_subject_is_two_subjects_in_two_stores(given: Context) {
     let ticket = ours.ticket(&subject).await.unwrap();
     let our_id = user_of(ours, &subject).await;
     let their_id = user_of(theirs, &subject).await;
-    assert_eq!(listed(&**ours, &subject).await, [our_id]);
-    assert_eq!(listed(&**theirs, &subject).await, [their_id]);
-    assert_eq!(theirs.revoke(&subject, None).await.unwrap(), [their_id]);
-    assert_eq!(listed(&**ours, &subject).await, [our_id]);
+    expect_eq!(listed(&**ours, &subject).await, [our_id]);
+    expect_eq!(listed(&**theirs, &subject).await, [their_id]);
+    expect_eq!(theirs.revoke(&subject, None).await.unwrap(), [their_id]);
+    expect_eq!(listed(&**ours, &subject).await, [our_id]);
     // Their fence rose, and ours did not.
     let id = given.id_of(&subject);
     ours.sign_in(&ticket, id, &new_record(), None)
@@ -91,7 +106,7 @@ async fn clause_15_a_subject_is_two_subjects_in_two_stores(given: Context) {
 async fn clause_15_a_neighbours_end_refuses_no_id(given: Context) {
     let (ours, theirs, id) = (given.store(), given.neighbour(), fresh_id());
     theirs.create(id, &new_record()).await.created();
-    assert!(theirs.delete(id, Remember::Id).await.unwrap());
+    expect_eq!(theirs.delete(id, Remember::Id).await.unwrap(), true);
     ours.load(id, Freshness::Source).await.absent();
     ours.create(id, &new_record()).await.created();
     theirs.load(id, Freshness::Source).await.ended();
@@ -109,8 +124,10 @@ async fn clause_15_a_neighbour_scans_its_own_sessions_only(given: Context) {
     let seen_here = super::scan::all(&**given.store()).await;
     let there: Vec<_> = seen_there.iter().map(|(id, _)| *id).collect();
     let here: Vec<_> = seen_here.iter().map(|(id, _)| *id).collect();
-    assert!(there.contains(&theirs) && !there.contains(&ours));
-    assert!(here.contains(&ours) && !here.contains(&theirs));
+    let is_complete = there.contains(&theirs) && here.contains(&ours);
+    assert!(is_complete, "a scan lacks a session of its own store");
+    let is_isolated = !there.contains(&ours) && !here.contains(&theirs);
+    assert!(is_isolated, "a scan has a session of the other store");
 }
 
 async fn clause_15_a_neighbours_feed_tells_of_its_own_sessions_only(given: Context) {
@@ -120,11 +137,11 @@ async fn clause_15_a_neighbours_feed_tells_of_its_own_sessions_only(given: Conte
     let next = fresh_secret();
     given.change(user.id, renew(user.secret, next)).await;
     given.change(user.id, promote(next)).await;
-    assert!(given.delete(user.id).await);
+    expect_eq!(given.delete(user.id).await, true);
     let id = fresh_id();
     theirs.create(id, &new_record()).await.created();
-    assert!(theirs.delete(id, Remember::Id).await.unwrap());
-    assert_eq!(super::watch::next(&mut feed).await, FeedItem::Ended(id));
+    expect_eq!(theirs.delete(id, Remember::Id).await.unwrap(), true);
+    expect_eq!(super::watch::next(&mut feed).await, FeedItem::Ended(id));
 }
 
 async fn clause_16_what_one_handle_wrote_the_other_reads(given: Context) {
@@ -141,14 +158,14 @@ async fn clause_16_what_one_handle_wrote_the_other_reads(given: Context) {
             .apply(id, &set("a", round.to_string()), None)
             .await
             .applied();
-        assert_eq!(reader.load(id, Freshness::Source).await.live(), record);
-        assert_eq!(reader.load(id, Freshness::Source).await.live(), record);
+        expect_eq!(reader.load(id, Freshness::Source).await.live(), record);
+        expect_eq!(reader.load(id, Freshness::Source).await.live(), record);
     }
     two.create(id, &new_record()).await.exists();
     let first = user_of(&one, &subject).await;
     let second = user_of(&two, &subject).await;
     for handle in [&one, &two] {
-        assert_eq!(listed(&**handle, &subject).await, sorted([first, second]));
+        expect_eq!(listed(&**handle, &subject).await, sorted([first, second]));
     }
 }
 
@@ -161,14 +178,14 @@ async fn clause_16_what_one_handle_ended_is_dead_to_the_other(given: Context) {
         let (deleted, revoked) = (user_of(&one, &subject).await, user_of(&one, &subject).await);
         two.load(deleted, Freshness::Source).await.live();
         two.load(revoked, Freshness::Source).await.live();
-        assert!(one.delete(deleted, Remember::Id).await.unwrap());
+        expect_eq!(one.delete(deleted, Remember::Id).await.unwrap(), true);
         two.load(deleted, Freshness::Source).await.ended();
-        assert!(!two.delete(deleted, Remember::Id).await.unwrap());
+        expect_eq!(two.delete(deleted, Remember::Id).await.unwrap(), false);
         two.create(deleted, &new_record()).await.exists();
-        assert_eq!(two.revoke(&subject, None).await.unwrap(), [revoked]);
+        expect_eq!(two.revoke(&subject, None).await.unwrap(), [revoked]);
         one.load(revoked, Freshness::Source).await.ended();
         one.apply(revoked, &touch(), None).await.absent();
-        assert_eq!(listed(&*one, &subject).await, []);
+        expect_eq!(listed(&*one, &subject).await, []);
     }
 }
 
@@ -178,7 +195,7 @@ async fn clause_16_a_limit_holds_over_all_handles(given: Context) {
     for round in 0..6 {
         let store = given.handle(round);
         let (id, admission) = try_sign_in(&store, &subject, &new_record(), end_oldest(1)).await;
-        assert_eq!(admission.admitted().1, Vec::from_iter(before.replace(id)));
+        expect_eq!(admission.admitted().1, Vec::from_iter(before.replace(id)));
     }
 }
 
@@ -190,7 +207,7 @@ async fn clause_16_a_ticket_and_a_fence_hold_over_all_handles(given: Context) {
         .await
         .admitted_alone();
     let late = one.ticket(&subject).await.unwrap();
-    assert_eq!(two.revoke(&subject, None).await.unwrap(), [id]);
+    expect_eq!(two.revoke(&subject, None).await.unwrap(), [id]);
     one.sign_in(&late, given.id_of(&subject), &new_record(), None)
         .await
         .revoked();
@@ -222,9 +239,9 @@ async fn clause_16_a_burst_of_calls_ends_with_an_answer_to_each(given: Context) 
             }
         }
     });
-    assert_eq!(answers.await.len(), 200);
-    assert_eq!(given.load(id).await.live().entries().count(), 40);
-    assert_eq!(given.listed(&subject).await.len(), 40);
+    answers.await;
+    expect_eq!(given.load(id).await.live().entries().count(), 40);
+    expect_eq!(given.listed(&subject).await.len(), 40);
 }
 
 async fn facts_state_what_the_store_is(given: Context) {
@@ -232,12 +249,13 @@ async fn facts_state_what_the_store_is(given: Context) {
         let facts = handle.facts();
         assert!(!facts.name.is_empty());
         assert!(!facts.ticket_life.is_zero());
-        assert_eq!(
-            facts.consistency, given.consistency,
+        expect_eq!(
+            facts.consistency,
+            given.consistency,
             "Suite::consistency says otherwise"
         );
-        assert_eq!(facts.sharding, given.store().facts().sharding);
-        assert_eq!(facts.bounds, given.store().facts().bounds);
+        expect_eq!(facts.sharding, given.store().facts().sharding);
+        expect_eq!(facts.bounds, given.store().facts().bounds);
     }
     let store: &dyn SessionStore = &**given.store();
     let over = crate::sample::json_of(store.facts().bounds.value_bytes + 1);
@@ -245,7 +263,7 @@ async fn facts_state_what_the_store_is(given: Context) {
     let error = store.create(fresh_id(), &new).await.unwrap_err();
     // A store over several says which of them it was.
     if given.consistency != Consistency::PerSession {
-        assert_eq!(error.store(), store.facts().name);
+        expect_eq!(error.store(), store.facts().name);
     }
     assert!(
         std::error::Error::source(&error).is_some(),

@@ -21,17 +21,29 @@ use crate::sample::{
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Signs in a fourth session under a limit of three, four times.
         clause_11_one_too_many_ends_the_oldest: OneLimit,
+        /// Touches four sessions in reverse order, then signs in under a limit of four.
         clause_11_the_oldest_is_the_one_that_signed_in_first: Clock + OneLimit,
+        /// Signs in beyond a limit of three under `Refuse`, and again after a delete.
         clause_11_one_too_many_is_refused_and_changes_nothing: OneLimit,
+        /// 53 tasks sign in at once, under a limit of three with `EndOldest`.
         clause_11_n_plus_fifty_concurrent_sign_ins_leave_exactly_n: OneNode + OneLimit,
+        /// 53 tasks sign in at once, under a limit of three with `Refuse`.
         clause_11_n_plus_fifty_concurrent_sign_ins_admit_exactly_n: OneNode + OneLimit,
+        /// Two tasks list a subject while twelve sign in under a limit of three.
         clause_11_no_list_ever_shows_more_than_the_limit: OneNode + OneLimit,
+        /// Signs in three times under a limit of one, beside another subject in the same shard.
         clause_11_a_limit_concerns_its_subject_only: OneLimit,
+        /// Signs in 20 times without a limit.
         clause_11_without_a_limit_nothing_ends,
+        /// Signs in five times, then under a limit of two.
         clause_11_a_lower_limit_ends_as_many_as_it_takes: OneLimit,
+        /// Signs in under a limit of two, after a delete and after a revoke.
         clause_11_the_dead_do_not_count: OneLimit,
+        /// Lets two sessions expire, then signs in twice under a limit of two.
         clause_11_the_expired_do_not_count: Clock + OneLimit,
+        /// Signs in at the limit with an oversized value, under each policy.
         clause_11_refused_sign_ins_are_refused_before_their_size_is_judged: OneLimit,
     ]
 }
@@ -97,7 +109,7 @@ pub(super) async fn is_refused(given: &Context, subject: &Subject, limit: Option
     let (id, admission) = try_sign_in(&**given.store(), subject, &new_record(), limit).await;
     admission.limit_reached();
     given.load(id).await.absent();
-    assert_eq!(given.listed(subject).await, before);
+    expect_eq!(given.listed(subject).await, before);
 }
 
 async fn clause_11_one_too_many_ends_the_oldest(given: Context) {
@@ -109,12 +121,12 @@ async fn clause_11_one_too_many_ends_the_oldest(given: Context) {
     for _ in 0..4 {
         let oldest = oldest_first(&sessions)[0];
         let (id, ended) = sign_in(&given, &subject, end_oldest(3)).await;
-        assert_eq!(ended, [oldest]);
+        expect_eq!(ended, [oldest]);
         given.load(oldest).await.ended();
         let (secret, record) = (fresh_secret(), given.load(id).await.live());
         sessions.retain(|session| session.id != oldest);
         sessions.push(Session { id, secret, record });
-        assert_eq!(given.listed(&subject).await.len(), 3);
+        expect_eq!(given.listed(&subject).await.len(), 3);
     }
 }
 
@@ -132,25 +144,25 @@ async fn clause_11_the_oldest_is_the_one_that_signed_in_first(given: Context) {
     }
     for oldest in ids {
         given.advance(millis(1));
-        assert_eq!(sign_in(&given, &subject, end_oldest(4)).await.1, [oldest]);
+        expect_eq!(sign_in(&given, &subject, end_oldest(4)).await.1, [oldest]);
     }
 }
 
 async fn clause_11_one_too_many_is_refused_and_changes_nothing(given: Context) {
     let subject = fresh_subject();
     for _ in 0..3 {
-        assert_eq!(sign_in(&given, &subject, refuse(3)).await.1, []);
+        expect_eq!(sign_in(&given, &subject, refuse(3)).await.1, []);
     }
     let sessions = given.store().sessions_of(&subject).await.unwrap();
     for _ in 0..3 {
         is_refused(&given, &subject, refuse(3)).await;
     }
     for (id, record) in &sessions {
-        assert_eq!(given.load(*id).await.live(), *record);
+        expect_eq!(given.load(*id).await.live(), *record);
     }
-    assert!(given.delete(sessions[1].0).await);
+    expect_eq!(given.delete(sessions[1].0).await, true);
     let (_, ended) = sign_in(&given, &subject, refuse(3)).await;
-    assert_eq!(ended, []);
+    expect_eq!(ended, []);
     is_refused(&given, &subject, refuse(3)).await;
 }
 
@@ -172,14 +184,14 @@ async fn clause_11_n_plus_fifty_concurrent_sign_ins_leave_exactly_n(given: Conte
         let admitted: BTreeSet<_> = answers.iter().map(|(id, _)| *id).collect();
         let ended: Vec<_> = answers.into_iter().flat_map(|(_, ended)| ended).collect();
         let ended_once: BTreeSet<_> = ended.iter().copied().collect();
-        assert_eq!(
+        expect_eq!(
             ended.len(),
             50,
             "each sign-in beyond the limit ends one session"
         );
-        assert_eq!(ended_once.len(), 50, "no session is ended twice");
+        expect_eq!(ended_once.len(), 50, "no session is ended twice");
         let left: Vec<_> = admitted.difference(&ended_once).copied().collect();
-        assert_eq!(given.listed(&subject).await, left);
+        expect_eq!(given.listed(&subject).await, left);
         for id in &ended {
             given.load(*id).await.dead();
         }
@@ -199,7 +211,7 @@ async fn clause_11_n_plus_fifty_concurrent_sign_ins_admit_exactly_n(given: Conte
                 let new = new_record();
                 match try_sign_in(&*store, &subject, &new, refuse(N)).await {
                     (id, Ok(SignInOutcome::Admitted { ended, .. })) => {
-                        assert_eq!(ended, []);
+                        expect_eq!(ended, []);
                         Some(id)
                     }
                     (_, Ok(SignInOutcome::LimitReached)) => None,
@@ -208,12 +220,12 @@ async fn clause_11_n_plus_fifty_concurrent_sign_ins_admit_exactly_n(given: Conte
             }
         });
         let admitted = sorted(admitted.await.into_iter().flatten());
-        assert_eq!(
+        expect_eq!(
             admitted.len(),
             N,
             "exactly as many as the limit are admitted"
         );
-        assert_eq!(given.listed(&subject).await, admitted);
+        expect_eq!(given.listed(&subject).await, admitted);
     }
 }
 
@@ -245,19 +257,19 @@ async fn clause_11_no_list_ever_shows_more_than_the_limit(given: Context) {
         });
         let most = most.await.into_iter().max().unwrap();
         assert!(most <= N, "{most} sessions were usable at once");
-        assert_eq!(given.listed(&subject).await.len(), N);
+        expect_eq!(given.listed(&subject).await.len(), N);
     }
 }
 
 async fn clause_11_a_limit_concerns_its_subject_only(given: Context) {
-    let (other, kept) = given.some_user().await;
+    let (subject, other) = given.subjects_in_one_shard();
+    let kept = given.user(&other).await;
     let visitor = given.visitor().await;
-    let subject = fresh_subject();
     for _ in 0..3 {
         sign_in(&given, &subject, end_oldest(1)).await;
     }
-    assert_eq!(given.listed(&subject).await.len(), 1);
-    assert_eq!(given.listed(&other).await, [kept.id]);
+    expect_eq!(given.listed(&subject).await.len(), 1);
+    expect_eq!(given.listed(&other).await, [kept.id]);
     given.load(visitor.id).await.live();
     given.load(kept.id).await.live();
 }
@@ -266,8 +278,8 @@ async fn clause_11_without_a_limit_nothing_ends(given: Context) {
     let subject = fresh_subject();
     for count in 1..=20 {
         let (_, ended) = sign_in(&given, &subject, None).await;
-        assert_eq!(ended, []);
-        assert_eq!(given.listed(&subject).await.len(), count);
+        expect_eq!(ended, []);
+        expect_eq!(given.listed(&subject).await.len(), count);
     }
 }
 
@@ -280,22 +292,22 @@ async fn clause_11_a_lower_limit_ends_as_many_as_it_takes(given: Context) {
     is_refused(&given, &subject, refuse(2)).await;
     let (id, ended) = sign_in(&given, &subject, end_oldest(2)).await;
     let order = oldest_first(&sessions);
-    assert_eq!(sorted(ended), sorted(order[..4].iter().copied()));
-    assert_eq!(given.listed(&subject).await, sorted([order[4], id]));
+    expect_eq!(sorted(ended), sorted(order[..4].iter().copied()));
+    expect_eq!(given.listed(&subject).await, sorted([order[4], id]));
 }
 
 async fn clause_11_the_dead_do_not_count(given: Context) {
     let subject = fresh_subject();
     let first = presented(&given, &subject, None).await;
     let second = presented(&given, &subject, None).await;
-    assert!(given.delete(first.id).await);
+    expect_eq!(given.delete(first.id).await, true);
     let (third, ended) = sign_in(&given, &subject, refuse(2)).await;
-    assert_eq!(ended, []);
+    expect_eq!(ended, []);
     is_refused(&given, &subject, refuse(2)).await;
     given.store().revoke(&subject, Some(third)).await.unwrap();
     given.load(second.id).await.dead();
     let (_, ended) = sign_in(&given, &subject, end_oldest(2)).await;
-    assert_eq!(ended, []);
+    expect_eq!(ended, []);
 }
 
 async fn clause_11_the_expired_do_not_count(given: Context) {
@@ -308,9 +320,9 @@ async fn clause_11_the_expired_do_not_count(given: Context) {
         given.advance(mins(5));
         for _ in 0..2 {
             let (_, ended) = sign_in(&given, &subject, limit).await;
-            assert_eq!(ended, []);
+            expect_eq!(ended, []);
         }
-        assert_eq!(given.listed(&subject).await.len(), 2);
+        expect_eq!(given.listed(&subject).await.len(), 2);
     }
 }
 
@@ -326,6 +338,6 @@ async fn clause_11_refused_sign_ins_are_refused_before_their_size_is_judged(give
         .limit_reached();
     let (_, too_large) = try_sign_in(store, &subject, &large, end_oldest(1)).await;
     too_large.refused(ErrorKind::TooLarge);
-    assert_eq!(given.load(user.id).await.live(), user.record);
-    assert_eq!(given.listed(&subject).await, [user.id]);
+    expect_eq!(given.load(user.id).await.live(), user.record);
+    expect_eq!(given.listed(&subject).await, [user.id]);
 }

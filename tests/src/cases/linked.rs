@@ -11,8 +11,11 @@ use crate::context::{Context, fresh_subject};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Starts and stops an impersonation, starts another, then signs the administrator out.
         people_of_the_staff_act_as_a_user_until_they_go_back_or_are_signed_out,
+        /// Six browsers use one web view code at once. Then the user is signed out.
         people_open_one_web_view_by_a_code_and_it_ends_with_their_phone,
+        /// Signs in twice through a provider, which ends one session and then all.
         people_are_signed_out_by_their_provider_where_it_says_so,
     ]
 }
@@ -37,23 +40,23 @@ async fn people_of_the_staff_act_as_a_user_until_they_go_back_or_are_signed_out(
     let mut browser = signed_in(&here, &bob).await;
     browser.request(&there, act).await.unwrap();
     let mut copy = browser.clone();
-    assert_eq!(
+    expect_eq!(
         browser.identities(&here).await.unwrap(),
         Some(impersonating.clone())
     );
     assert!(here.devices_of(&carol).await.unwrap().is_empty());
     let devices = here.devices_of(&bob).await.unwrap();
     let acting_as = devices[0].acting_as.as_ref().map(|user| user.as_str());
-    assert_eq!(acting_as, Some(carol.as_str()));
+    expect_eq!(acting_as, Some(carol.as_str()));
 
     let back = |session: SessionHandle| async move { session.stop_acting().await };
     assert!(browser.request(&here, back).await.unwrap());
-    assert_eq!(browser.identities(&there).await.unwrap(), Some(own));
-    assert_eq!(copy.identities(&there).await.unwrap(), None);
+    expect_eq!(browser.identities(&there).await.unwrap(), Some(own));
+    expect_eq!(copy.identities(&there).await.unwrap(), None);
 
     browser.request(&there, act).await.unwrap();
-    assert_eq!(here.sign_out(&bob).await.unwrap(), 1);
-    assert_eq!(browser.identities(&there).await.unwrap(), None);
+    expect_eq!(here.sign_out(&bob).await.unwrap(), 1);
+    expect_eq!(browser.identities(&there).await.unwrap(), None);
 }
 
 async fn people_open_one_web_view_by_a_code_and_it_ends_with_their_phone(given: Context) {
@@ -74,20 +77,24 @@ async fn people_open_one_web_view_by_a_code_and_it_ends_with_their_phone(given: 
     let opened = join_all(opened.map(|(view, server)| view.request(server, open))).await;
     let accepted = opened.iter().filter(|opened| opened.is_ok()).count();
     if !given.is_across_nodes {
-        assert_eq!(accepted, 1, "{opened:?}");
+        expect_eq!(accepted, 1, "the browsers that were admitted: {opened:?}");
     }
     assert!(Browser::default().request(here, open).await.is_err());
     let mut signed_in = Vec::new();
     for mut view in views {
         if let Some([user, _]) = view.identities(there).await.unwrap() {
-            assert_eq!(user, dora);
+            expect_eq!(user, dora);
             signed_in.push(view);
         }
     }
-    assert_eq!(signed_in.len(), 1, "{opened:?}");
+    expect_eq!(
+        signed_in.len(),
+        1,
+        "the browsers that are signed in, after {opened:?}"
+    );
 
-    assert_eq!(here.sign_out(&dora).await.unwrap(), 1);
-    assert_eq!(signed_in[0].identities(there).await.unwrap(), None);
+    expect_eq!(here.sign_out(&dora).await.unwrap(), 1);
+    expect_eq!(signed_in[0].identities(there).await.unwrap(), None);
 }
 
 async fn people_are_signed_out_by_their_provider_where_it_says_so(given: Context) {
@@ -103,10 +110,10 @@ async fn people_are_signed_out_by_their_provider_where_it_says_so(given: Context
         browser.await.unwrap()
     };
     let [mut ended, mut other] = [sign_in(&here, "a").await, sign_in(&there, "b").await];
-    assert_eq!(there.sign_out_by_provider(&names("a")).await.unwrap(), 1);
-    assert_eq!(ended.identities(&here).await.unwrap(), None);
+    expect_eq!(there.sign_out_by_provider(&names("a")).await.unwrap(), 1);
+    expect_eq!(ended.identities(&here).await.unwrap(), None);
     assert!(other.identities(&here).await.unwrap().is_some());
     let all = ProviderSession::new("https://login.example.com", Some(&emil), None);
-    assert_eq!(here.sign_out_by_provider(&all).await.unwrap(), 1);
-    assert_eq!(other.identities(&there).await.unwrap(), None);
+    expect_eq!(here.sign_out_by_provider(&all).await.unwrap(), 1);
+    expect_eq!(other.identities(&there).await.unwrap(), None);
 }

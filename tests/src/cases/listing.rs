@@ -17,15 +17,25 @@ use crate::sample::{
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Signs in two subjects in the same shard five times each, and lists them.
         clause_10_every_live_session_of_the_subject_is_listed_and_no_other,
+        /// Changes two sessions, then compares the list with their loads.
         clause_10_what_is_listed_is_the_summary_of_what_load_reads,
+        /// Lists sessions with many or large entries.
         clause_10_a_list_has_no_entries_of_the_application_however_large,
+        /// Lists a subject after each delete and revoke.
         clause_10_what_ended_is_listed_no_more,
+        /// Creates an anonymous session in a subject's shard, then lists and revokes the subject.
         clause_10_an_anonymous_session_is_never_listed,
+        /// Signs in 300 times, lists the sessions, then revokes all but one.
         clause_10_three_hundred_sessions_are_all_listed,
+        /// Lists a subject while six tasks sign in, change and delete its other sessions.
         clause_10_a_session_that_lives_throughout_is_in_every_list,
+        /// Twelve tasks each sign in and list at once, eight times.
         clause_10_a_session_is_listed_once_its_sign_in_has_returned,
+        /// Twelve tasks each delete a session and list at once, twice.
         clause_10_a_session_is_not_listed_once_its_end_has_returned,
+        /// Signs in with the id of an expired session, then loads and lists it.
         clause_10_a_session_under_the_id_of_one_that_expired_is_listed: Clock + IdsAgain,
     ]
 }
@@ -41,22 +51,22 @@ async fn clause_10_a_session_under_the_id_of_one_that_expired_is_listed(given: C
             let new = NewRecord::new(fresh_secret(), Timeouts::new(mins(1)));
             let sent = given.store().sign_in(&ticket, session.id, &new, limit);
             session.record = sent.await.admitted_alone();
-            assert_eq!(given.load(session.id).await.live(), session.record);
-            assert_eq!(given.listed(&subject).await, [session.id]);
+            expect_eq!(given.load(session.id).await.live(), session.record);
+            expect_eq!(given.listed(&subject).await, [session.id]);
         }
     }
 }
 
 async fn clause_10_every_live_session_of_the_subject_is_listed_and_no_other(given: Context) {
-    let (subject, other) = (fresh_subject(), fresh_subject());
-    assert_eq!(given.listed(&subject).await, []);
+    let (subject, other) = given.subjects_in_one_shard();
+    expect_eq!(given.listed(&subject).await, []);
     let mut ids = Vec::new();
     for _ in 0..5 {
         ids.push(given.user(&subject).await.id);
         given.user(&other).await;
-        assert_eq!(given.listed(&subject).await, sorted(ids.clone()));
+        expect_eq!(given.listed(&subject).await, sorted(ids.clone()));
     }
-    assert_eq!(given.listed(&other).await.len(), 5);
+    expect_eq!(given.listed(&other).await.len(), 5);
 }
 
 async fn clause_10_what_is_listed_is_the_summary_of_what_load_reads(given: Context) {
@@ -69,10 +79,10 @@ async fn clause_10_what_is_listed_is_the_summary_of_what_load_reads(given: Conte
     given.change(first.id, promote(next)).await;
     given.change(second.id, promote(second.secret)).await;
     let sessions = given.store().sessions_of(&subject).await.unwrap();
-    assert_eq!(sessions.len(), 2);
+    expect_eq!(sessions.len(), 2);
     for (id, summary) in sessions {
-        assert_eq!(given.load(id).await.live().summary(), summary);
-        assert_eq!(summary.subject(), Some(subject.as_str()));
+        expect_eq!(given.load(id).await.live().summary(), summary);
+        expect_eq!(summary.subject(), Some(subject.as_str()));
     }
 }
 
@@ -116,15 +126,15 @@ async fn clause_10_what_ended_is_listed_no_more(given: Context) {
     let subject = fresh_subject();
     let mut ids = given.users(&subject, 4).await;
     while let Some(id) = ids.pop() {
-        assert!(given.delete(id).await);
-        assert_eq!(given.listed(&subject).await, sorted(ids.clone()));
+        expect_eq!(given.delete(id).await, true);
+        expect_eq!(given.listed(&subject).await, sorted(ids.clone()));
     }
     let kept = given.user(&subject).await.id;
     given.user(&subject).await;
     given.store().revoke(&subject, Some(kept)).await.unwrap();
-    assert_eq!(given.listed(&subject).await, [kept]);
+    expect_eq!(given.listed(&subject).await, [kept]);
     given.store().revoke(&subject, None).await.unwrap();
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 async fn clause_10_an_anonymous_session_is_never_listed(given: Context) {
@@ -132,8 +142,8 @@ async fn clause_10_an_anonymous_session_is_never_listed(given: Context) {
     let id = given.id_of(&subject);
     let new = new_record().with_predecessor(Some(given.id_of(&subject)));
     given.create(id, &new).await.created();
-    assert_eq!(given.listed(&subject).await, []);
-    assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
+    expect_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
     given.load(id).await.live();
 }
 
@@ -160,9 +170,9 @@ async fn clause_10_three_hundred_sessions_are_all_listed(given: Context) {
         }
     });
     let ids = sorted(ids.await.concat());
-    assert_eq!(given.listed(&subject).await, ids);
+    expect_eq!(given.listed(&subject).await, ids);
     let ended = given.store().revoke(&subject, Some(ids[0])).await.unwrap();
-    assert_eq!(sorted(ended), ids[1..]);
+    expect_eq!(sorted(ended), ids[1..]);
 }
 
 async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Context) {
@@ -192,7 +202,7 @@ async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Conte
             assert!(list.contains(id), "a session that lives was not listed");
         }
     }
-    assert_eq!(given.listed(&subject).await, sorted(steady));
+    expect_eq!(given.listed(&subject).await, sorted(steady));
 }
 
 /// Signs in, changes and destroys sessions of `subject` in turn.
@@ -202,7 +212,7 @@ async fn churn(given: &Context, subject: &Subject, task: usize) {
         let id = user_of(&store, subject).await;
         store.apply(id, &set("a", "1").touch(), None).await.unwrap();
         yield_now().await;
-        assert!(store.delete(id, Remember::Id).await.unwrap());
+        expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
     }
 }
 
@@ -214,12 +224,15 @@ async fn clause_10_a_session_is_listed_once_its_sign_in_has_returned(given: Cont
             let (store, other) = (given.handle(task), given.handle(task + 1));
             for _ in 0..8 {
                 let id = user_of(&store, &subject).await;
-                assert!(listed(&*other, &subject).await.contains(&id));
+                assert!(
+                    listed(&*other, &subject).await.contains(&id),
+                    "a list lacks a session whose `sign_in` had returned"
+                );
             }
         }
     });
     answers.await;
-    assert_eq!(given.listed(&subject).await.len(), 12 * 8);
+    expect_eq!(given.listed(&subject).await.len(), 12 * 8);
 }
 
 async fn clause_10_a_session_is_not_listed_once_its_end_has_returned(given: Context) {
@@ -230,11 +243,14 @@ async fn clause_10_a_session_is_not_listed_once_its_end_has_returned(given: Cont
         let (subject, own) = (subject.clone(), [ids[task * 2], ids[task * 2 + 1]]);
         async move {
             for id in own {
-                assert!(store.delete(id, Remember::Id).await.unwrap());
-                assert!(!listed(&*other, &subject).await.contains(&id));
+                expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
+                assert!(
+                    !listed(&*other, &subject).await.contains(&id),
+                    "a list has a session whose `delete` had returned"
+                );
             }
         }
     });
     answers.await;
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }

@@ -3,9 +3,7 @@
 use fastrand::Rng;
 use session_core::Timeouts;
 use session_core::store::record::{OVERLAP, Renewal, SecretHash};
-use session_core::store::{
-    Change, Freshness, LoadOutcome, REMEMBERED, Record, Remember, SessionId, Timestamp,
-};
+use session_core::store::{Change, Freshness, REMEMBERED, Record, Remember, SessionId, Timestamp};
 
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
@@ -16,19 +14,33 @@ use crate::sample::{
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Applies 200 random changes, and loads after each.
         clause_02_load_returns_exactly_what_was_last_applied,
+        /// Applies 200 random changes while the clock advances, and loads after each.
         clause_02_load_returns_exactly_what_was_last_applied_as_time_passes: Clock,
+        /// Applies two changes, the second with a stale copy, and checks what they return.
         clause_02_apply_returns_the_records_before_and_after,
+        /// Creates, renews and touches sessions at odd milliseconds, then loads them.
         clause_02_every_instant_is_kept_to_the_millisecond: Clock,
+        /// Creates sessions with timeouts of odd milliseconds, then loads them.
         clause_02_every_limit_in_time_is_kept_to_the_millisecond,
+        /// Sets 1,000 entries in one change, then loads them.
         clause_02_a_thousand_entries_come_back,
+        /// Loads with each `Freshness` after each change.
         clause_02_both_freshnesses_read_what_this_handle_wrote,
+        /// Compares `apply_now` and `load_now` with `apply` and `load`.
         clause_02_a_shortcut_agrees_with_its_method_or_does_nothing,
+        /// Calls every method with unused ids, each one bit away from a live session's.
         clause_03_an_id_never_used_is_absent_to_every_verb,
+        /// Deletes sessions, then calls every method with their ids.
         clause_03_a_destroyed_session_is_not_there_to_any_verb,
+        /// Lets sessions expire, then calls every method with their ids.
         clause_03_an_expired_session_reads_absent: Clock,
+        /// Deletes and revokes sessions, then loads their tombstones.
         clause_03_what_ended_is_told_from_what_never_was,
+        /// Deletes a session, then loads and deletes it again for 60 s.
         clause_03_what_ended_is_told_for_60_s: Clock,
+        /// Deletes one session, then uses other ids in its shard.
         clause_03_no_end_is_told_of_another_session,
     ]
 }
@@ -111,10 +123,10 @@ async fn walk(given: &Context, between: impl Fn(&mut Rng)) {
             if let session_core::store::ApplyOutcome::Applied { previous, record } =
                 given.apply(id, &change, seen).await.unwrap()
             {
-                assert_eq!(previous, last, "the record before the change");
+                expect_eq!(previous, last, "the record before the change");
                 older = std::mem::replace(&mut last, record);
             }
-            assert_eq!(given.load(id).await.live(), last);
+            expect_eq!(given.load(id).await.live(), last);
         }
     }
 }
@@ -131,18 +143,18 @@ async fn clause_02_apply_returns_the_records_before_and_after(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let change = set("a", "1");
     let (previous, first) = given.apply(id, &change, None).await.step();
-    assert_eq!(previous, record);
-    assert_eq!(first.get("a"), Some("1"));
-    assert_eq!(first.revision(), change.revision());
+    expect_eq!(previous, record);
+    expect_eq!(first.get("a"), Some("1"));
+    expect_eq!(first.revision(), change.revision());
     let change = set("b", "2");
     let stale = Some(&record);
     let (previous, second) = given.apply(id, &change, stale).await.step();
-    assert_eq!(previous, first);
-    assert_eq!(
+    expect_eq!(previous, first);
+    expect_eq!(
         second.entries().collect::<Vec<_>>(),
         [("a", "1"), ("b", "2")]
     );
-    assert_eq!(given.load(id).await.live(), second);
+    expect_eq!(given.load(id).await.live(), second);
 }
 
 async fn clause_02_every_instant_is_kept_to_the_millisecond(given: Context) {
@@ -152,10 +164,10 @@ async fn clause_02_every_instant_is_kept_to_the_millisecond(given: Context) {
         let session = given.visitor_for(timeouts).await;
         let created = given.now();
         let record = given.load(session.id).await.live();
-        assert_eq!(record.created_at(), created);
-        assert_eq!(record.last_seen_at(), created);
-        assert_eq!(record.deadline(), created + mins(60) + millis(odd));
-        assert_eq!(record.header().slots[0].issued_at, created);
+        expect_eq!(record.created_at(), created);
+        expect_eq!(record.last_seen_at(), created);
+        expect_eq!(record.deadline(), created + mins(60) + millis(odd));
+        expect_eq!(record.header().slots[0].issued_at, created);
 
         given.advance(millis(1));
         let issued = given.now();
@@ -168,12 +180,12 @@ async fn clause_02_every_instant_is_kept_to_the_millisecond(given: Context) {
         let change = promote(next).touch().shorten(mins(59) + millis(odd));
         given.change(session.id, change).await;
         let header = given.load(session.id).await.live().header();
-        assert_eq!(header.created_at, created);
-        assert_eq!(header.last_seen_at, presented);
-        assert_eq!(header.deadline, presented + mins(59) + millis(odd));
-        assert_eq!(header.slots[0].accepted_until, presented + OVERLAP);
-        assert_eq!(header.slots[1].issued_at, issued);
-        assert_eq!(header.slots[1].accepted_until, Timestamp::MAX);
+        expect_eq!(header.created_at, created);
+        expect_eq!(header.last_seen_at, presented);
+        expect_eq!(header.deadline, presented + mins(59) + millis(odd));
+        expect_eq!(header.slots[0].accepted_until, presented + OVERLAP);
+        expect_eq!(header.slots[1].issued_at, issued);
+        expect_eq!(header.slots[1].accepted_until, Timestamp::MAX);
     }
 }
 
@@ -187,9 +199,9 @@ async fn clause_02_every_limit_in_time_is_kept_to_the_millisecond(given: Context
     ] {
         let session = given.visitor_for(timeouts).await;
         let header = given.load(session.id).await.live().header();
-        assert_eq!(header.deadline, header.created_at + timeouts.absolute());
-        assert_eq!(header.idle, timeouts.idle());
-        assert_eq!(header.renewal, timeouts.renewal());
+        expect_eq!(header.deadline, header.created_at + timeouts.absolute());
+        expect_eq!(header.idle, timeouts.idle());
+        expect_eq!(header.renewal, timeouts.renewal());
     }
 }
 
@@ -201,9 +213,9 @@ async fn clause_02_a_thousand_entries_come_back(given: Context) {
     });
     given.change(id, change).await;
     let record = given.load(id).await.live();
-    assert_eq!(record.entries().count(), 1000);
+    expect_eq!(record.entries().count(), 1000);
     for ((entry, value), number) in record.entries().zip(&numbers) {
-        assert_eq!((entry, value), (number.as_str(), &*format!("\"{number}\"")));
+        expect_eq!((entry, value), (number.as_str(), &*format!("\"{number}\"")));
     }
 }
 
@@ -215,7 +227,7 @@ async fn clause_02_both_freshnesses_read_what_this_handle_wrote(given: Context) 
             .await;
         for freshness in [Freshness::Any, Freshness::Source] {
             let loaded = given.store().load(session.id, freshness).await.live();
-            assert_eq!(loaded, record, "{freshness:?}");
+            expect_eq!(loaded, record, "{freshness:?}");
         }
     }
 }
@@ -229,23 +241,25 @@ async fn clause_02_a_shortcut_agrees_with_its_method_or_does_nothing(given: Cont
             Some(record) => record,
             None => given.change(id, change.clone()).await,
         };
-        assert_eq!(record.get("round"), Some(value));
-        assert_eq!(store.apply_now(id, &change), None, "a conflict");
-        assert!(store.load_now(id).is_none_or(|loaded| loaded == record));
-        assert_eq!(given.load(id).await.live(), record);
+        expect_eq!(record.get("round"), Some(value));
+        expect_eq!(store.apply_now(id, &change), None, "a conflict");
+        if let Some(loaded) = store.load_now(id) {
+            expect_eq!(loaded, record, "the result of `load_now`");
+        }
+        expect_eq!(given.load(id).await.live(), record);
     }
 }
 
 /// Every operation finds no live session of this id.
 async fn is_dead_to_every_operation(given: &Context, id: SessionId, once: Option<&Session>) {
     let store = given.store();
-    assert_eq!(store.load_now(id), None);
+    expect_eq!(store.load_now(id), None);
     for freshness in [Freshness::Any, Freshness::Source] {
         store.load(id, freshness).await.dead();
     }
     let seen = once.map(|session| &session.record);
     for change in [set("late", "1"), touch(), Change::new().clear()] {
-        assert_eq!(store.apply_now(id, &change), None);
+        expect_eq!(store.apply_now(id, &change), None);
         store.apply(id, &change, seen).await.absent();
     }
     if let Some(Session { secret, record, .. }) = once {
@@ -255,27 +269,36 @@ async fn is_dead_to_every_operation(given: &Context, id: SessionId, once: Option
         let guarded = set("late", "1").guarded_by(record.revision());
         store.apply(id, &guarded, seen).await.absent();
     }
-    assert!(!store.delete(id, Remember::Id).await.unwrap());
+    expect_eq!(store.delete(id, Remember::Id).await.unwrap(), false);
     store.load(id, Freshness::Source).await.dead();
 }
 
 async fn clause_03_an_id_never_used_is_absent_to_every_verb(given: Context) {
+    // In an empty store, even a wrong lookup finds nothing.
+    let (_, user) = given.some_user().await;
+    for at in [0, 2, 8, 15] {
+        let mut bytes = *user.id.as_bytes();
+        bytes[at] ^= 1;
+        let id = SessionId::from_bytes(bytes);
+        is_dead_to_every_operation(&given, id, None).await;
+        given.load(id).await.absent();
+    }
+
     let id = fresh_id();
-    is_dead_to_every_operation(&given, id, None).await;
-    given.load(id).await.absent();
     let subject = fresh_subject();
-    assert_eq!(given.listed(&subject).await, []);
-    assert_eq!(given.store().revoke(&subject, Some(id)).await.unwrap(), []);
+    expect_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.store().revoke(&subject, Some(id)).await.unwrap(), []);
+    expect_eq!(given.load(user.id).await.live(), user.record);
 }
 
 async fn clause_03_a_destroyed_session_is_not_there_to_any_verb(given: Context) {
     let (subject, user) = given.some_user().await;
     for session in [user, given.visitor().await] {
-        assert!(given.delete(session.id).await);
+        expect_eq!(given.delete(session.id).await, true);
         is_dead_to_every_operation(&given, session.id, Some(&session)).await;
     }
-    assert_eq!(given.listed(&subject).await, []);
-    assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
+    expect_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
 }
 
 async fn clause_03_an_expired_session_reads_absent(given: Context) {
@@ -290,14 +313,14 @@ async fn clause_03_an_expired_session_reads_absent(given: Context) {
         given.advance(mins(60));
         is_dead_to_every_operation(&given, session.id, Some(&session)).await;
     }
-    assert_eq!(given.listed(&subject).await, []);
-    assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
+    expect_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
 }
 
 async fn clause_03_what_ended_is_told_from_what_never_was(given: Context) {
     let (subject, user) = given.some_user().await;
     for session in [user, given.visitor().await] {
-        assert!(given.delete(session.id).await);
+        expect_eq!(given.delete(session.id).await, true);
         let ended = given.load(session.id).await.ended();
         assert!(ended.at >= session.record.created_at());
     }
@@ -314,15 +337,15 @@ async fn clause_03_what_ended_is_told_for_60_s(given: Context) {
         let session = given.visitor_for(timeouts).await;
         given.advance(secs(3));
         let delete = given.store().delete(session.id, Remember::Secrets);
-        assert!(delete.await.unwrap());
+        expect_eq!(delete.await.unwrap(), true);
         let at = given.now();
         for wait in [0, 1000, 58_999] {
             given.advance(millis(wait));
             let ended = given.load(session.id).await.ended();
-            assert_eq!(ended.at, at);
-            assert_eq!(ended.secrets, [session.secret]);
+            expect_eq!(ended.at, at);
+            expect_eq!(ended.secrets, [session.secret]);
             // Asking again, or trying to end it again, starts no new 60 s.
-            assert!(!given.delete(session.id).await);
+            expect_eq!(given.delete(session.id).await, false);
         }
         given.advance((at + REMEMBERED).since(given.now()));
         given.load(session.id).await.absent();
@@ -332,10 +355,10 @@ async fn clause_03_what_ended_is_told_for_60_s(given: Context) {
 async fn clause_03_no_end_is_told_of_another_session(given: Context) {
     let (subject, first) = given.some_user().await;
     let second = given.user(&subject).await;
-    assert!(given.delete(first.id).await);
-    assert_eq!(given.load(second.id).await.live(), second.record);
+    expect_eq!(given.delete(first.id).await, true);
+    expect_eq!(given.load(second.id).await.live(), second.record);
     let other = given.id_of(&subject);
-    assert!(matches!(given.load(other).await, Ok(LoadOutcome::Absent)));
+    given.load(other).await.absent();
     let ticket = given.ticket(&subject).await;
     given.sign_in(&ticket, other, None).await.admitted_alone();
     given.create(fresh_id(), &new_record()).await.created();

@@ -13,16 +13,27 @@ use crate::sample::{Session, json, name, renew_softly, set, together, touch};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Sets three entries and removes one, each time with the same stale copy.
         clause_05_changes_from_one_seen_copy_are_both_kept,
+        /// 24 tasks each set eight entries of their own in one session, at once.
         clause_05_concurrent_changes_to_different_entries_are_all_kept,
+        /// 16 tasks each remove one of a session's 16 entries and insert another, at once.
         clause_05_concurrent_removals_and_insertions_are_all_kept,
+        /// Twelve tasks change one session at once. Chains the records that they get back.
         clause_05_concurrent_changes_follow_one_another_in_one_order: OneNode,
+        /// Sets one entry ten times, and loads after each.
         clause_05_of_one_entry_the_last_change_wins,
+        /// Applies changes that combine `clear`, `remove` and `set`.
         clause_05_a_change_clears_then_removes_then_sets,
+        /// Applies changes that require the current revision, and other revisions.
         clause_05_a_guarded_change_applies_to_its_revision_only,
+        /// Applies changes that require a revision, with a stale copy.
         clause_05_a_guard_is_judged_on_a_fresh_copy,
+        /// 24 tasks apply changes that require the same revision, at once.
         clause_05_of_concurrent_guarded_changes_exactly_one_is_applied: OneNode,
+        /// Twelve tasks require the same revision, while four set entries unconditionally.
         clause_05_of_guarded_changes_among_others_at_most_one_is_applied: OneNode,
+        /// Ten tasks each increment a counter ten times, and retry after a conflict.
         clause_05_a_hundred_guarded_increments_make_a_hundred: OneNode,
     ]
 }
@@ -36,7 +47,7 @@ async fn clause_05_changes_from_one_seen_copy_are_both_kept(given: Context) {
     let removal = Change::new().remove(name("b"));
     given.apply(id, &removal, seen).await.applied();
     let record = given.load(id).await.live();
-    assert_eq!(
+    expect_eq!(
         record.entries().collect::<Vec<_>>(),
         [("a", "1"), ("c", "3")]
     );
@@ -60,7 +71,7 @@ async fn clause_05_concurrent_changes_to_different_entries_are_all_kept(given: C
         for (task, round) in (0..24).flat_map(|task| (0..8).map(move |round| (task, round))) {
             let value = round.to_string();
             let entry = format!("{task}-{round}");
-            assert_eq!(record.get(&entry), Some(&*value), "{entry} was lost");
+            expect_eq!(record.get(&entry), Some(&*value), "{entry} was lost");
         }
     }
 }
@@ -83,8 +94,15 @@ async fn clause_05_concurrent_removals_and_insertions_are_all_kept(given: Contex
         });
         answers.await;
         let record = given.load(id).await.live();
-        assert_eq!(record.entries().count(), 16);
-        assert!(record.entries().all(|(name, _)| name.starts_with("new-")));
+        expect_eq!(
+            record.entries().count(),
+            16,
+            "the number of entries, if no change has overwritten another"
+        );
+        assert!(
+            record.entries().all(|(name, _)| name.starts_with("new-")),
+            "a removed entry came back"
+        );
     }
 }
 
@@ -105,9 +123,9 @@ fn follow(first: &Record, steps: Vec<Step>) -> Record {
         let (change, previous, record) = by_previous
             .remove(&last.revision())
             .expect("every change was applied to the record that another one left");
-        assert_eq!(previous, last, "the record that a change was applied to");
+        expect_eq!(previous, last, "the record that a change was applied to");
         let entries: BTreeMap<_, _> = record.entries().collect();
-        assert_eq!(entries, edited(&previous, &change));
+        expect_eq!(entries, edited(&previous, &change));
         last = record;
     }
     last
@@ -143,7 +161,7 @@ async fn clause_05_concurrent_changes_follow_one_another_in_one_order(given: Con
         });
         let steps = steps.await.into_iter().flatten().collect();
         let last = follow(&record, steps);
-        assert_eq!(given.load(id).await.live(), last);
+        expect_eq!(given.load(id).await.live(), last);
     }
 }
 
@@ -164,7 +182,7 @@ async fn clause_05_of_one_entry_the_last_change_wins(given: Context) {
         let seen = (value % 2 == 0).then_some(&record);
         let change = set("a", value.to_string());
         given.apply(id, &change, seen).await.applied();
-        assert_eq!(
+        expect_eq!(
             given.load(id).await.live().get("a"),
             Some(&*value.to_string())
         );
@@ -184,7 +202,7 @@ async fn clause_05_a_change_clears_then_removes_then_sets(given: Context) {
         .remove(name("none"));
     let record = given.change(id, change).await;
     let entries: Vec<_> = record.entries().collect();
-    assert_eq!(entries, [("c", "4"), ("session:csrf", "3")]);
+    expect_eq!(entries, [("c", "4"), ("session:csrf", "3")]);
 
     let change = set("gone", "5")
         .remove(name("gone"))
@@ -195,14 +213,14 @@ async fn clause_05_a_change_clears_then_removes_then_sets(given: Context) {
         .clear()
         .set(name("session:csrf"), json("8"));
     let record = given.change(id, change).await;
-    assert_eq!(
+    expect_eq!(
         record.entries().collect::<Vec<_>>(),
         [("session:csrf", "8")]
     );
 
     let removal = Change::new().remove(name("session:csrf"));
     given.change(id, removal).await;
-    assert_eq!(given.load(id).await.live().entries().count(), 0);
+    expect_eq!(given.load(id).await.live().entries().count(), 0);
 }
 
 async fn clause_05_a_guarded_change_applies_to_its_revision_only(given: Context) {
@@ -214,12 +232,12 @@ async fn clause_05_a_guarded_change_applies_to_its_revision_only(given: Context)
         for change in [set("b", "2"), touch(), Change::new().clear()] {
             let change = change.touch().guarded_by(wrong);
             given.apply(id, &change, None).await.conflict();
-            assert_eq!(given.load(id).await.live(), second);
+            expect_eq!(given.load(id).await.live(), second);
         }
     }
     let change = set("b", "2").guarded_by(second.revision());
     let third = given.change(id, change).await;
-    assert_eq!(
+    expect_eq!(
         third.entries().collect::<Vec<_>>(),
         [("a", "1"), ("b", "2")]
     );
@@ -230,10 +248,10 @@ async fn clause_05_a_guard_is_judged_on_a_fresh_copy(given: Context) {
     let second = given.change(id, set("a", "1")).await;
     let late = set("a", "2").guarded_by(record.revision());
     given.apply(id, &late, Some(&record)).await.conflict();
-    assert_eq!(given.load(id).await.live(), second);
+    expect_eq!(given.load(id).await.live(), second);
     let in_time = set("a", "3").guarded_by(second.revision());
     given.apply(id, &in_time, Some(&record)).await.applied();
-    assert_eq!(given.load(id).await.live().get("a"), Some("3"));
+    expect_eq!(given.load(id).await.live().get("a"), Some("3"));
 }
 
 async fn clause_05_of_concurrent_guarded_changes_exactly_one_is_applied(given: Context) {
@@ -247,8 +265,8 @@ async fn clause_05_of_concurrent_guarded_changes_exactly_one_is_applied(given: C
             }
         });
         let applied: Vec<_> = applied.await.into_iter().flatten().collect();
-        assert_eq!(applied.len(), 1, "exactly one guarded change is applied");
-        assert_eq!(given.load(id).await.live(), applied[0]);
+        expect_eq!(applied.len(), 1, "exactly one guarded change is applied");
+        expect_eq!(given.load(id).await.live(), applied[0]);
     }
 }
 
@@ -274,8 +292,8 @@ async fn clause_05_of_guarded_changes_among_others_at_most_one_is_applied(given:
             applied <= 1,
             "{applied} changes guarded by one revision were applied"
         );
-        assert_eq!(record.get("winner").is_some(), applied == 1);
-        assert_eq!(record.entries().count(), 4 + applied);
+        expect_eq!(record.get("winner").is_some(), applied == 1);
+        expect_eq!(record.entries().count(), 4 + applied);
     }
 }
 
@@ -292,7 +310,7 @@ async fn clause_05_a_hundred_guarded_increments_make_a_hundred(given: Context) {
         }
     });
     tries.await;
-    assert_eq!(given.load(id).await.live().get("count"), Some("100"));
+    expect_eq!(given.load(id).await.live().get("count"), Some("100"));
 }
 
 async fn increment(store: &SharedStore, id: SessionId) -> bool {

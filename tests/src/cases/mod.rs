@@ -17,6 +17,7 @@ mod merge;
 mod network;
 mod outages;
 mod processes;
+mod purge;
 mod real_clock;
 mod renewal;
 mod renewal_races;
@@ -54,6 +55,7 @@ pub(crate) fn all() -> Vec<Case> {
         isolation::cases(),
         workers::cases(),
         watch::cases(),
+        purge::cases(),
         scan::cases(),
         bounded::cases(),
         linked::cases(),

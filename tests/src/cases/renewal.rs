@@ -14,24 +14,43 @@ use crate::sample::{Session, json, millis, mins, name, promote, renew, renew_sof
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Renews automatically, then checks the old, the new and an unknown secret.
         clause_09_a_soft_renewal_adds_a_secret_and_takes_none_away,
+        /// Renews automatically, then keeps presenting the old secret for 15 hours.
         clause_09_a_renewal_whose_answer_was_lost_costs_nothing: Clock,
+        /// Presents a new secret, then checks both secrets for 30 s.
         clause_09_the_first_presentation_starts_an_overlap_of_30_s: Clock,
+        /// Checks the old secret 89.999 s and 90 s after the new one was presented.
         clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap: Clock,
+        /// Presents a new secret, then both secrets again.
         clause_09_presenting_again_changes_nothing: Clock,
+        /// Presents a secret that was never issued.
         clause_09_an_unknown_secret_is_not_promoted,
+        /// Presents older secrets 30 s after the newest one.
         clause_09_a_secret_after_its_overlap_is_not_promoted: Clock,
+        /// Signs in, touches the session, then presents its secret.
         clause_09_a_sign_in_counts_as_presented_once_its_secret_is: Clock,
+        /// Renews explicitly with replaced and unknown secrets.
         clause_09_a_renewal_of_a_secret_that_may_not_be_replaced_conflicts: Clock,
+        /// Renews explicitly while an automatic renewal has not been presented.
         clause_09_an_explicit_renewal_waits_for_no_other,
+        /// Renews explicitly, then checks and presents the earlier secrets.
         clause_09_an_explicit_renewal_refuses_the_secrets_before_it_at_once,
+        /// Renews explicitly 10 s into an overlap, then checks the earlier secrets for 60 s.
         clause_09_an_explicit_renewal_cuts_an_overlap_short: Clock,
+        /// Renews automatically 59.999 s and 60 s after a renewal that was not presented.
         clause_09_a_soft_renewal_mints_none_while_a_younger_one_waits: Clock,
+        /// Edits and renews automatically, with a replaced and with an unknown secret.
         clause_09_a_soft_renewal_of_a_replaced_secret_is_no_conflict,
+        /// Renews automatically three times, then checks all secrets ten hours later.
         clause_09_every_unpresented_secret_stays_accepted: Clock,
+        /// Renews automatically eight times, and checks which hashes are kept.
         clause_09_beyond_four_hashes_the_oldest_that_is_not_current_goes: Clock,
+        /// Presents a secret and renews it in one change, three times.
         clause_09_one_change_promotes_and_then_renews,
+        /// Renews a session, then compares its other fields.
         clause_09_a_renewal_keeps_id_entries_creation_and_deadline: Clock,
+        /// Issues two secrets, then presents the earlier one and, after an hour, the later.
         clause_09_presenting_an_earlier_of_two_leaves_the_later_accepted: Clock,
     ]
 }
@@ -81,13 +100,13 @@ async fn clause_09_a_soft_renewal_adds_a_secret_and_takes_none_away(given: Conte
         let next = fresh_secret();
         let change = renew_softly(session.secret, next);
         let record = given.change(session.id, change.clone()).await;
-        assert_eq!(record.revision(), change.revision());
+        expect_eq!(record.revision(), change.revision());
         let old = verdict_at_once(&given, &session, session.secret).await;
-        assert_eq!(old, ACCEPTED_CURRENT);
+        expect_eq!(old, ACCEPTED_CURRENT);
         let new = verdict_at_once(&given, &session, next).await;
-        assert_eq!(new, ACCEPTED_UNPRESENTED);
+        expect_eq!(new, ACCEPTED_UNPRESENTED);
         let unknown = verdict_at_once(&given, &session, fresh_secret()).await;
-        assert_eq!(unknown, SecretVerdict::Unknown);
+        expect_eq!(unknown, SecretVerdict::Unknown);
     }
 }
 
@@ -99,11 +118,11 @@ async fn clause_09_a_renewal_whose_answer_was_lost_costs_nothing(given: Context)
         given
             .change(session.id, promote(session.secret).touch())
             .await;
-        assert_eq!(
+        expect_eq!(
             verdict(&given, &session, session.secret).await,
             ACCEPTED_CURRENT
         );
-        assert_eq!(verdict(&given, &session, lost).await, ACCEPTED_UNPRESENTED);
+        expect_eq!(verdict(&given, &session, lost).await, ACCEPTED_UNPRESENTED);
     }
 }
 
@@ -114,19 +133,19 @@ async fn clause_09_the_first_presentation_starts_an_overlap_of_30_s(given: Conte
     given.advance(mins(5));
     let change = promote(next);
     let record = given.change(session.id, change.clone()).await;
-    assert_eq!(record.revision(), change.revision());
+    expect_eq!(record.revision(), change.revision());
     for wait in [0, 1, 29_998] {
         given.advance(millis(wait));
-        assert_eq!(
+        expect_eq!(
             verdict(&given, &session, session.secret).await,
             ACCEPTED_FORMER
         );
-        assert_eq!(verdict(&given, &session, next).await, ACCEPTED_CURRENT);
+        expect_eq!(verdict(&given, &session, next).await, ACCEPTED_CURRENT);
     }
     given.advance(millis(1));
     let old = verdict(&given, &session, session.secret).await;
-    assert_eq!(old, SecretVerdict::Superseded, "the overlap is 30 s");
-    assert_eq!(verdict(&given, &session, next).await, ACCEPTED_CURRENT);
+    expect_eq!(old, SecretVerdict::Superseded, "the overlap is 30 s");
+    expect_eq!(verdict(&given, &session, next).await, ACCEPTED_CURRENT);
 }
 
 async fn clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap(given: Context) {
@@ -135,10 +154,10 @@ async fn clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap(given:
     given.change(session.id, promote(next)).await;
     given.advance(OVERLAP + REMEMBERED - millis(1));
     let old = verdict(&given, &session, session.secret).await;
-    assert_eq!(old, SecretVerdict::Superseded);
+    expect_eq!(old, SecretVerdict::Superseded);
     given.advance(millis(1));
     let old = verdict(&given, &session, session.secret).await;
-    assert_eq!(old, SecretVerdict::Outdated);
+    expect_eq!(old, SecretVerdict::Outdated);
 }
 
 async fn clause_09_presenting_again_changes_nothing(given: Context) {
@@ -148,8 +167,8 @@ async fn clause_09_presenting_again_changes_nothing(given: Context) {
     for secret in [next, session.secret, next] {
         given.advance(secs(7));
         let record = given.change(session.id, promote(secret)).await;
-        assert_eq!(record.header().slots, slots);
-        assert_eq!(given.load(session.id).await.live(), record);
+        expect_eq!(record.header().slots, slots);
+        expect_eq!(given.load(session.id).await.live(), record);
     }
 }
 
@@ -160,7 +179,7 @@ async fn clause_09_an_unknown_secret_is_not_promoted(given: Context) {
         .change(session.id, renew_softly(session.secret, next))
         .await;
     let record = given.change(session.id, promote(fresh_secret())).await;
-    assert_eq!(record.header().slots, before.header().slots);
+    expect_eq!(record.header().slots, before.header().slots);
 }
 
 async fn clause_09_a_secret_after_its_overlap_is_not_promoted(given: Context) {
@@ -170,12 +189,12 @@ async fn clause_09_a_secret_after_its_overlap_is_not_promoted(given: Context) {
     given.advance(OVERLAP);
     for late in [unused, session.secret] {
         let record = given.change(session.id, promote(late)).await;
-        assert_eq!(
+        expect_eq!(
             record.header().slots,
             slots,
             "a secret came back after its overlap"
         );
-        assert_eq!(
+        expect_eq!(
             verdict(&given, &session, late).await,
             SecretVerdict::Superseded
         );
@@ -184,13 +203,13 @@ async fn clause_09_a_secret_after_its_overlap_is_not_promoted(given: Context) {
 
 async fn clause_09_a_sign_in_counts_as_presented_once_its_secret_is(given: Context) {
     let (_, user) = given.some_user().await;
-    assert!(!user.record.was_presented());
+    expect_eq!(user.record.was_presented(), false);
     given.advance(secs(5));
     given.change(user.id, set("a", "1").touch()).await;
-    assert!(!given.load(user.id).await.live().was_presented());
+    expect_eq!(given.load(user.id).await.live().was_presented(), false);
     given.change(user.id, promote(user.secret)).await;
-    assert!(given.load(user.id).await.live().was_presented());
-    assert_eq!(verdict(&given, &user, user.secret).await, ACCEPTED_CURRENT);
+    expect_eq!(given.load(user.id).await.live().was_presented(), true);
+    expect_eq!(verdict(&given, &user, user.secret).await, ACCEPTED_CURRENT);
 }
 
 /// SECURITY 27
@@ -204,7 +223,7 @@ async fn clause_09_a_renewal_of_a_secret_that_may_not_be_replaced_conflicts(give
             .touch()
             .set(name("a"), json("1"));
         given.apply(session.id, &change, None).await.conflict();
-        assert_eq!(given.load(session.id).await.live(), before);
+        expect_eq!(given.load(session.id).await.live(), before);
     };
     refused(session.secret).await;
     refused(fresh_secret()).await;
@@ -226,7 +245,7 @@ async fn clause_09_an_explicit_renewal_waits_for_no_other(given: Context) {
         .change(session.id, renew(session.secret, second))
         .await;
     let new = verdict_at_once(&given, &session, second).await;
-    assert_eq!(new, ACCEPTED_UNPRESENTED);
+    expect_eq!(new, ACCEPTED_UNPRESENTED);
 }
 
 /// Whoever holds an earlier cookie, a thief too, is out when rights change.
@@ -239,7 +258,7 @@ async fn clause_09_an_explicit_renewal_refuses_the_secrets_before_it_at_once(giv
         given.change(session.id, renew(session.secret, next)).await;
         for before in [session.secret, waiting] {
             let old = verdict_at_once(&given, &session, before).await;
-            assert_eq!(old, SecretVerdict::Superseded);
+            expect_eq!(old, SecretVerdict::Superseded);
             let record = given.change(session.id, promote(before)).await;
             assert!(
                 !record
@@ -248,7 +267,7 @@ async fn clause_09_an_explicit_renewal_refuses_the_secrets_before_it_at_once(giv
             );
         }
         let new = verdict_at_once(&given, &session, next).await;
-        assert_eq!(new, ACCEPTED_UNPRESENTED);
+        expect_eq!(new, ACCEPTED_UNPRESENTED);
     }
 }
 
@@ -258,7 +277,7 @@ async fn clause_09_an_explicit_renewal_cuts_an_overlap_short(given: Context) {
     given.change(session.id, promote(next)).await;
     given.advance(secs(10));
     let old = verdict(&given, &session, session.secret).await;
-    assert_eq!(old, ACCEPTED_FORMER);
+    expect_eq!(old, ACCEPTED_FORMER);
     given.change(session.id, renew(next, last)).await;
     for (wait, expected) in [
         (millis(0), SecretVerdict::Superseded),
@@ -267,39 +286,39 @@ async fn clause_09_an_explicit_renewal_cuts_an_overlap_short(given: Context) {
     ] {
         given.advance(wait);
         for before in [session.secret, next] {
-            assert_eq!(verdict(&given, &session, before).await, expected);
+            expect_eq!(verdict(&given, &session, before).await, expected);
         }
     }
-    assert_eq!(verdict(&given, &session, last).await, ACCEPTED_UNPRESENTED);
+    expect_eq!(verdict(&given, &session, last).await, ACCEPTED_UNPRESENTED);
 }
 
 async fn clause_09_a_soft_renewal_mints_none_while_a_younger_one_waits(given: Context) {
     let session = given.visitor_for(long()).await;
     let (first, second) = (issue(&given, &session).await, fresh_secret());
-    assert_eq!(verdict(&given, &session, first).await, ACCEPTED_UNPRESENTED);
+    expect_eq!(verdict(&given, &session, first).await, ACCEPTED_UNPRESENTED);
 
     given.advance(UNPRESENTED_GRACE - millis(1));
     let change = renew_softly(session.secret, second).set(name("a"), json("1"));
     let record = given.change(session.id, change).await;
-    assert_eq!(
+    expect_eq!(
         record.get("a"),
         Some("1"),
         "the rest of the change is applied"
     );
-    assert_eq!(
+    expect_eq!(
         verdict(&given, &session, second).await,
         SecretVerdict::Unknown
     );
 
     given.advance(millis(1));
     let third = issue(&given, &session).await;
-    assert_eq!(verdict(&given, &session, third).await, ACCEPTED_UNPRESENTED);
-    assert_eq!(verdict(&given, &session, first).await, ACCEPTED_UNPRESENTED);
+    expect_eq!(verdict(&given, &session, third).await, ACCEPTED_UNPRESENTED);
+    expect_eq!(verdict(&given, &session, first).await, ACCEPTED_UNPRESENTED);
 
     given.change(session.id, promote(third)).await;
     let fourth = fresh_secret();
     given.change(session.id, renew_softly(third, fourth)).await;
-    assert_eq!(
+    expect_eq!(
         verdict(&given, &session, fourth).await,
         ACCEPTED_UNPRESENTED
     );
@@ -313,11 +332,11 @@ async fn clause_09_a_soft_renewal_of_a_replaced_secret_is_no_conflict(given: Con
     for replaces in [session.secret, fresh_secret()] {
         let change = renew_softly(replaces, none).set(name("a"), json("1"));
         let record = given.change(session.id, change).await;
-        assert_eq!(record.get("a"), Some("1"));
-        assert_eq!(record.slots().count(), 2);
+        expect_eq!(record.get("a"), Some("1"));
+        expect_eq!(record.slots().count(), 2);
     }
     let replaced = verdict_at_once(&given, &session, none).await;
-    assert_eq!(replaced, SecretVerdict::Unknown);
+    expect_eq!(replaced, SecretVerdict::Unknown);
 }
 
 async fn clause_09_every_unpresented_secret_stays_accepted(given: Context) {
@@ -329,12 +348,12 @@ async fn clause_09_every_unpresented_secret_stays_accepted(given: Context) {
     }
     given.advance(mins(600));
     for secret in &issued {
-        assert_eq!(
+        expect_eq!(
             verdict(&given, &session, *secret).await,
             ACCEPTED_UNPRESENTED
         );
     }
-    assert_eq!(
+    expect_eq!(
         verdict(&given, &session, session.secret).await,
         ACCEPTED_CURRENT
     );
@@ -356,13 +375,13 @@ async fn clause_09_beyond_four_hashes_the_oldest_that_is_not_current_goes(given:
     }
     let last = fresh_secret();
     let hashes = renewed(session.secret, last).await;
-    assert_eq!(hashes, [session.secret, issued[4], issued[5], last]);
+    expect_eq!(hashes, [session.secret, issued[4], issued[5], last]);
 
     // The former one of a promotion is then older than those unpresented.
     given.change(session.id, promote(issued[5])).await;
     let next = fresh_secret();
     let hashes = renewed(issued[5], next).await;
-    assert_eq!(hashes, [issued[4], issued[5], last, next]);
+    expect_eq!(hashes, [issued[4], issued[5], last, next]);
 }
 
 async fn clause_09_one_change_promotes_and_then_renews(given: Context) {
@@ -382,8 +401,8 @@ async fn clause_09_one_change_promotes_and_then_renews(given: Context) {
         let record = given.change(user.id, change.promote(presented)).await;
         let standings: Vec<_> = record.slots().map(|slot| slot.state).collect();
         expected.push(SecretState::Unpresented);
-        assert_eq!(standings, expected);
-        assert_eq!(given.load(user.id).await.live(), record);
+        expect_eq!(standings, expected);
+        expect_eq!(given.load(user.id).await.live(), record);
     }
 }
 
@@ -397,12 +416,12 @@ async fn clause_09_a_renewal_keeps_id_entries_creation_and_deadline(given: Conte
     given.change(user.id, promote(next)).await;
     let after = given.load(user.id).await.live();
     let (before, after) = ((before.header(), before), (after.header(), after));
-    assert_eq!(after.0.created_at, before.0.created_at);
-    assert_eq!(after.0.deadline, before.0.deadline);
-    assert_eq!(after.0.last_seen_at, before.0.last_seen_at);
-    assert_eq!(after.0.owner, before.0.owner);
-    assert_eq!(after.1.entries_block(), before.1.entries_block());
-    assert_eq!(given.listed(&subject).await, [user.id]);
+    expect_eq!(after.0.created_at, before.0.created_at);
+    expect_eq!(after.0.deadline, before.0.deadline);
+    expect_eq!(after.0.last_seen_at, before.0.last_seen_at);
+    expect_eq!(after.0.owner, before.0.owner);
+    expect_eq!(after.1.entries_block(), before.1.entries_block());
+    expect_eq!(given.listed(&subject).await, [user.id]);
 }
 
 async fn clause_09_presenting_an_earlier_of_two_leaves_the_later_accepted(given: Context) {
@@ -410,9 +429,9 @@ async fn clause_09_presenting_an_earlier_of_two_leaves_the_later_accepted(given:
     let [earlier, later] = issue_two(&given, &session).await;
     given.change(session.id, promote(earlier)).await;
     given.advance(mins(60));
-    assert_eq!(verdict(&given, &session, earlier).await, ACCEPTED_CURRENT);
-    assert_eq!(verdict(&given, &session, later).await, ACCEPTED_UNPRESENTED);
+    expect_eq!(verdict(&given, &session, earlier).await, ACCEPTED_CURRENT);
+    expect_eq!(verdict(&given, &session, later).await, ACCEPTED_UNPRESENTED);
     given.change(session.id, promote(later)).await;
-    assert_eq!(verdict(&given, &session, earlier).await, ACCEPTED_FORMER);
-    assert_eq!(verdict(&given, &session, later).await, ACCEPTED_CURRENT);
+    expect_eq!(verdict(&given, &session, earlier).await, ACCEPTED_FORMER);
+    expect_eq!(verdict(&given, &session, later).await, ACCEPTED_CURRENT);
 }

@@ -9,10 +9,15 @@ use crate::sample::{promote, renew, renew_softly, set, together};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// 16 tasks renew one secret automatically, at once.
         clause_09_of_concurrent_soft_renewals_exactly_one_mints: OneNode,
+        /// 16 tasks renew one secret at once, and require the same revision.
         clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds: OneNode,
+        /// 16 tasks renew one secret explicitly, at once.
         clause_09_of_concurrent_explicit_renewals_exactly_one_succeeds: OneNode,
+        /// 16 tasks present a new secret at once.
         clause_09_a_concurrent_presentation_promotes_once: OneNode,
+        /// One task renews a session while eleven set an entry each.
         clause_09_concurrent_renewals_and_edits_are_all_kept,
     ]
 }
@@ -34,10 +39,10 @@ async fn clause_09_of_concurrent_soft_renewals_exactly_one_mints(given: Context)
             }
         });
         let minted: Vec<_> = minted.await.into_iter().flatten().collect();
-        assert_eq!(minted.len(), 1, "one renewal mints, the rest find it");
+        expect_eq!(minted.len(), 1, "one renewal mints, the rest find it");
         let record = given.load(session.id).await.live();
         let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();
-        assert_eq!(hashes, [session.secret, minted[0]]);
+        expect_eq!(hashes, [session.secret, minted[0]]);
     }
 }
 
@@ -58,8 +63,8 @@ async fn clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds(given: Co
         let issued: Vec<_> = issued.await.into_iter().flatten().collect();
         let record = given.load(session.id).await.live();
         let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();
-        assert_eq!(hashes, [&[session.secret], &*issued].concat());
-        assert_eq!(issued.len(), 1, "exactly one guarded renewal succeeds");
+        expect_eq!(hashes, [&[session.secret], &*issued].concat());
+        expect_eq!(issued.len(), 1, "exactly one guarded renewal succeeds");
     }
 }
 
@@ -77,14 +82,14 @@ async fn clause_09_of_concurrent_explicit_renewals_exactly_one_succeeds(given: C
             }
         });
         let issued: Vec<_> = issued.await.into_iter().flatten().collect();
-        assert_eq!(issued.len(), 1, "the others found their secret refused");
+        expect_eq!(issued.len(), 1, "the others found their secret refused");
         let record = given.load(session.id).await.live();
         let secrets = record.slots().map(|slot| (slot.hash, slot.state));
         let expected = [
             (session.secret, SecretState::Former),
             (issued[0], SecretState::Unpresented),
         ];
-        assert_eq!(secrets.collect::<Vec<_>>(), expected);
+        expect_eq!(secrets.collect::<Vec<_>>(), expected);
     }
 }
 
@@ -102,10 +107,10 @@ async fn clause_09_a_concurrent_presentation_promotes_once(given: Context) {
             .iter()
             .filter(|(before, after)| !before.slots().eq(after.slots()))
             .count();
-        assert_eq!(promoted, 1, "the first presentation promotes, no other");
+        expect_eq!(promoted, 1, "the first presentation promotes, no other");
         let latest = given.load(session.id).await.live();
         let slot = latest.slots().next().unwrap();
-        assert_eq!(slot.state, SecretState::Former);
+        expect_eq!(slot.state, SecretState::Former);
     }
 }
 
@@ -127,8 +132,8 @@ async fn clause_09_concurrent_renewals_and_edits_are_all_kept(given: Context) {
         });
         changes.await;
         let record = given.load(session.id).await.live();
-        assert_eq!(record.entries().count(), 11);
+        expect_eq!(record.entries().count(), 11);
         let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();
-        assert_eq!(hashes, [session.secret, issue]);
+        expect_eq!(hashes, [session.secret, issue]);
     }
 }

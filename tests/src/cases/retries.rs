@@ -10,11 +10,17 @@ use crate::sample::{new_record, together};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Signs in with attempts 1, 2 and 4 of one ticket.
         clause_11_a_later_try_ends_what_an_earlier_one_made: OneLimit,
+        /// Signs in with attempts 1 and 2 of one ticket, under a limit of one with `Refuse`.
         clause_11_a_later_try_takes_the_place_of_an_earlier_one_under_refuse: OneLimit,
+        /// Signs in with attempt 3 of a ticket, then with attempts 1 and 2 under a limit.
         clause_11_an_earlier_try_that_arrives_after_a_later_one_is_refused: OneLimit,
+        /// Signs in with two tickets, then retries one of them.
         clause_11_a_try_ends_nothing_of_another_ticket: OneLimit,
+        /// Retries a sign-in under a limit that another session has reached.
         clause_11_a_later_try_that_is_refused_ends_nothing: OneLimit,
+        /// Signs in with twelve attempts of one ticket at once.
         clause_11_of_concurrent_tries_the_last_one_is_left: OneNode + OneLimit,
     ]
 }
@@ -28,7 +34,7 @@ async fn sign_in(
     let admission = given.sign_in(ticket, id, limit).await;
     let (record, ended) = admission.admitted();
     let owner = record.header().owner.unwrap();
-    assert_eq!(
+    expect_eq!(
         (owner.nonce, owner.attempt),
         (ticket.nonce(), ticket.attempt())
     );
@@ -46,15 +52,15 @@ async fn clause_11_a_later_try_ends_what_an_earlier_one_made(given: Context) {
     let subject = fresh_subject();
     let ticket = given.ticket(&subject).await;
     let (first, ended) = sign_in(&given, &ticket, None).await;
-    assert_eq!(ended, []);
+    expect_eq!(ended, []);
     let ticket = ticket.next_attempt();
     let (second, ended) = sign_in(&given, &ticket, None).await;
-    assert_eq!(ended, [first]);
+    expect_eq!(ended, [first]);
     given.load(first).await.ended();
     // The third may come after the second never arrived.
     let (fourth, ended) = sign_in(&given, &ticket.next_attempt().next_attempt(), None).await;
-    assert_eq!(ended, [second]);
-    assert_eq!(given.listed(&subject).await, [fourth]);
+    expect_eq!(ended, [second]);
+    expect_eq!(given.listed(&subject).await, [fourth]);
 }
 
 async fn clause_11_a_later_try_takes_the_place_of_an_earlier_one_under_refuse(given: Context) {
@@ -62,8 +68,8 @@ async fn clause_11_a_later_try_takes_the_place_of_an_earlier_one_under_refuse(gi
     let ticket = given.ticket(&subject).await;
     let (first, _) = sign_in(&given, &ticket, refuse(1)).await;
     let (second, ended) = sign_in(&given, &ticket.next_attempt(), refuse(1)).await;
-    assert_eq!(ended, [first]);
-    assert_eq!(given.listed(&subject).await, [second]);
+    expect_eq!(ended, [first]);
+    expect_eq!(given.listed(&subject).await, [second]);
 }
 
 async fn clause_11_an_earlier_try_that_arrives_after_a_later_one_is_refused(given: Context) {
@@ -73,7 +79,7 @@ async fn clause_11_an_earlier_try_that_arrives_after_a_later_one_is_refused(give
     let (id, _) = sign_in(&given, &third, None).await;
     is_refused(&given, &first).await;
     is_refused(&given, &first.next_attempt()).await;
-    assert_eq!(given.listed(&subject).await, [id]);
+    expect_eq!(given.listed(&subject).await, [id]);
 }
 
 async fn clause_11_a_try_ends_nothing_of_another_ticket(given: Context) {
@@ -83,8 +89,8 @@ async fn clause_11_a_try_ends_nothing_of_another_ticket(given: Context) {
     let (kept, _) = sign_in(&given, &theirs, None).await;
     let (first, _) = sign_in(&given, &ours, None).await;
     let (second, ended) = sign_in(&given, &ours.next_attempt(), None).await;
-    assert_eq!(ended, [first]);
-    assert_eq!(
+    expect_eq!(ended, [first]);
+    expect_eq!(
         given.listed(&subject).await,
         crate::sample::sorted([kept, second])
     );
@@ -100,7 +106,7 @@ async fn clause_11_a_later_try_that_is_refused_ends_nothing(given: Context) {
     let refused = given.sign_in(&again, id, refuse(1)).await;
     refused.limit_reached();
     given.load(first).await.live();
-    assert_eq!(given.listed(&subject).await.len(), 2);
+    expect_eq!(given.listed(&subject).await.len(), 2);
 }
 
 async fn clause_11_of_concurrent_tries_the_last_one_is_left(given: Context) {
@@ -127,7 +133,7 @@ async fn clause_11_of_concurrent_tries_the_last_one_is_left(given: Context) {
             }
         });
         let last = admitted.await.into_iter().flatten().max().unwrap();
-        assert_eq!(last.0, 12, "the last try is always admitted");
-        assert_eq!(given.listed(&subject).await, [last.1]);
+        expect_eq!(last.0, 12, "the last try is always admitted");
+        expect_eq!(given.listed(&subject).await, [last.1]);
     }
 }

@@ -4,6 +4,7 @@ use session_core::store::sign_in::TICKET_LIFE;
 use session_core::store::{SessionId, SignInOutcome, Ticket};
 use tokio::task::yield_now;
 
+use super::purge::purge_all;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
@@ -11,21 +12,37 @@ use crate::sample::{json_of, listed, millis, mins, name, new_record, secs, sorte
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Revokes five sessions, beside a visitor and another subject in the same shard.
         clause_12_revoking_ends_every_session_of_the_subject_and_no_other,
+        /// Revokes all sessions but one, then tries an older ticket.
         clause_12_revoking_spares_the_session_named,
+        /// Revokes a subject except for a session that is not its own.
         clause_12_an_exception_that_is_not_the_subjects_spares_nothing,
+        /// Takes a ticket, revokes its subject, then signs in with it.
         clause_12_an_older_ticket_is_refused,
+        /// Revokes a subject, then signs in with a new ticket.
         clause_12_a_younger_ticket_signs_in,
+        /// Revokes a subject without sessions, then tries an older and a newer ticket.
         clause_12_a_subject_that_never_signed_in_is_revoked_too,
+        /// Takes a ticket, revokes another subject in the same shard, then signs in.
         clause_12_the_fence_of_one_subject_is_no_others,
+        /// Takes a ticket, revokes all but the only session, then signs in with the ticket.
         clause_12_old_password_checked_then_changed_and_revoked_then_sign_in_is_refused,
+        /// Signs in 1 ms before the end of a ticket's life, at it, and later.
         clause_12_a_ticket_is_good_for_its_life_and_no_longer: Clock,
+        /// Revokes a subject, then purges and tries an older ticket as the clock advances.
         clause_12_a_fence_outlives_every_ticket_older_than_it: Clock,
+        /// Takes a ticket just before an old revoke may be forgotten, and signs in after.
         clause_12_a_forgotten_fence_refuses_no_younger_ticket: Clock,
+        /// Takes a ticket just before an old revoke may be forgotten, revokes, and signs in.
         clause_12_a_fence_never_takes_an_older_value_again: Clock,
+        /// 24 tasks sign in with older tickets while another revokes.
         clause_12_sign_ins_with_older_tickets_never_survive_a_concurrent_revoke: OneNode,
+        /// 16 tasks take a ticket and sign in while another revokes.
         clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is_younger: OneInstant,
+        /// Six tasks revoke ten sessions at once.
         clause_12_concurrent_revokes_end_each_session_once: OneNode,
+        /// Signs in with a revoked ticket and an oversized value.
         clause_12_a_stale_ticket_is_refused_before_anything_else_is_judged,
     ]
 }
@@ -43,25 +60,25 @@ async fn is_refused(given: &Context, ticket: &Ticket) {
     let late = given.sign_in(ticket, id, None).await;
     late.revoked();
     given.load(id).await.absent();
-    assert_eq!(given.listed(ticket.subject()).await, before);
+    expect_eq!(given.listed(ticket.subject()).await, before);
 }
 
 async fn clause_12_revoking_ends_every_session_of_the_subject_and_no_other(given: Context) {
-    let (other, others) = given.some_user().await;
-    let subject = fresh_subject();
+    let (subject, other) = given.subjects_in_one_shard();
+    let others = given.user(&other).await;
     let visitor = given.id_of(&subject);
     given.create(visitor, &new_record()).await.created();
     let ids = given.users(&subject, 5).await;
     let ended = given.store().revoke(&subject, None).await.unwrap();
-    assert_eq!(sorted(ended), sorted(ids.clone()));
+    expect_eq!(sorted(ended), sorted(ids.clone()));
     for id in ids {
         given.load(id).await.ended();
     }
-    assert_eq!(given.listed(&subject).await, []);
-    assert_eq!(given.load(others.id).await.live(), others.record);
-    assert_eq!(given.listed(&other).await, [others.id]);
+    expect_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.load(others.id).await.live(), others.record);
+    expect_eq!(given.listed(&other).await, [others.id]);
     given.load(visitor).await.live();
-    assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
+    expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
 }
 
 async fn clause_12_revoking_spares_the_session_named(given: Context) {
@@ -70,9 +87,9 @@ async fn clause_12_revoking_spares_the_session_named(given: Context) {
     let kept = given.user(&subject).await;
     let ticket = given.ticket(&subject).await;
     let ended = given.store().revoke(&subject, Some(kept.id)).await.unwrap();
-    assert_eq!(ended, [first.id]);
-    assert_eq!(given.load(kept.id).await.live(), kept.record);
-    assert_eq!(given.listed(&subject).await, [kept.id]);
+    expect_eq!(ended, [first.id]);
+    expect_eq!(given.load(kept.id).await.live(), kept.record);
+    expect_eq!(given.listed(&subject).await, [kept.id]);
     is_refused(&given, &ticket).await;
 }
 
@@ -82,7 +99,7 @@ async fn clause_12_an_exception_that_is_not_the_subjects_spares_nothing(given: C
     for except in [other.id, visitor.id, fresh_id()] {
         let (subject, user) = given.some_user().await;
         let ended = given.store().revoke(&subject, Some(except)).await.unwrap();
-        assert_eq!(ended, [user.id]);
+        expect_eq!(ended, [user.id]);
         given.load(user.id).await.ended();
     }
     given.load(other.id).await.live();
@@ -98,7 +115,7 @@ async fn clause_12_an_older_ticket_is_refused(given: Context) {
         is_refused(&given, &ticket.next_attempt()).await;
         given.store().revoke(&subject, None).await.unwrap();
     }
-    assert_eq!(given.listed(&subject).await, []);
+    expect_eq!(given.listed(&subject).await, []);
 }
 
 async fn clause_12_a_younger_ticket_signs_in(given: Context) {
@@ -107,25 +124,25 @@ async fn clause_12_a_younger_ticket_signs_in(given: Context) {
         given.store().revoke(&subject, None).await.unwrap();
         let ticket = given.ticket(&subject).await;
         let id = sign_in(&given, &ticket).await;
-        assert_eq!(given.listed(&subject).await, [id]);
+        expect_eq!(given.listed(&subject).await, [id]);
     }
 }
 
 async fn clause_12_a_subject_that_never_signed_in_is_revoked_too(given: Context) {
     let subject = fresh_subject();
     let ticket = given.ticket(&subject).await;
-    assert_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
+    expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
     is_refused(&given, &ticket).await;
     let ticket = given.ticket(&subject).await;
     sign_in(&given, &ticket).await;
 }
 
 async fn clause_12_the_fence_of_one_subject_is_no_others(given: Context) {
-    let (subject, other) = (fresh_subject(), fresh_subject());
+    let (subject, other) = given.subjects_in_one_shard();
     let ticket = given.ticket(&other).await;
     given.store().revoke(&subject, None).await.unwrap();
     let id = sign_in(&given, &ticket).await;
-    assert_eq!(given.listed(&other).await, [id]);
+    expect_eq!(given.listed(&other).await, [id]);
 }
 
 async fn clause_12_old_password_checked_then_changed_and_revoked_then_sign_in_is_refused(
@@ -140,16 +157,16 @@ async fn clause_12_old_password_checked_then_changed_and_revoked_then_sign_in_is
         .revoke(&subject, Some(owners.id))
         .await
         .unwrap();
-    assert_eq!(ended, []);
+    expect_eq!(ended, []);
     is_refused(&given, &thief).await;
-    assert_eq!(given.listed(&subject).await, [owners.id]);
+    expect_eq!(given.listed(&subject).await, [owners.id]);
 }
 
 async fn clause_12_a_ticket_is_good_for_its_life_and_no_longer(given: Context) {
     let life = given.store().facts().ticket_life;
     let subject = fresh_subject();
     let ticket = given.ticket(&subject).await;
-    assert_eq!(ticket.issued_at(), given.now());
+    expect_eq!(ticket.issued_at(), given.now());
     let other = given.ticket(&subject).await;
     given.advance(life - millis(1));
     sign_in(&given, &ticket).await;
@@ -167,6 +184,7 @@ async fn clause_12_a_fence_outlives_every_ticket_older_than_it(given: Context) {
     given.store().revoke(&subject, None).await.unwrap();
     for _ in 0..30 {
         given.advance(life / 20);
+        purge_all(given.store(), 1000).await;
         is_refused(&given, &ticket).await;
     }
 }
@@ -179,6 +197,7 @@ async fn clause_12_a_forgotten_fence_refuses_no_younger_ticket(given: Context) {
         given.advance(life - before_it_ends);
         let ticket = given.ticket(&subject).await;
         given.advance(before_it_ends + millis(1));
+        purge_all(given.store(), 1000).await;
         given.user(&fresh_subject()).await;
         sign_in(&given, &ticket).await;
     }
@@ -192,6 +211,7 @@ async fn clause_12_a_fence_never_takes_an_older_value_again(given: Context) {
         given.advance(life - before_it_ends);
         let ticket = given.ticket(&subject).await;
         given.advance(before_it_ends);
+        purge_all(given.store(), 1000).await;
         given.store().revoke(&subject, None).await.unwrap();
         is_refused(&given, &ticket).await;
     }
@@ -229,14 +249,15 @@ async fn clause_12_sign_ins_with_older_tickets_never_survive_a_concurrent_revoke
         });
         let mut answers = answers.await;
         let ended = sorted(answers.pop().unwrap());
-        assert_eq!(
+        expect_eq!(
             given.listed(&subject).await,
             [],
             "an older ticket's session survived"
         );
         let admitted = sorted(answers.concat());
-        assert_eq!(
-            ended, admitted,
+        expect_eq!(
+            ended,
+            admitted,
             "what was admitted before is what was ended"
         );
         for id in admitted {
@@ -287,7 +308,7 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
                 given.load(id).await.dead();
             }
         }
-        assert_eq!(given.listed(&subject).await, sorted(expected));
+        expect_eq!(given.listed(&subject).await, sorted(expected));
         // Whatever was under way: a ticket of now is good.
         let ticket = given.ticket(&subject).await;
         sign_in(&given, &ticket).await;
@@ -302,11 +323,11 @@ async fn clause_12_concurrent_revokes_end_each_session_once(given: Context) {
             let (store, subject) = (given.handle(task), subject.clone());
             async move {
                 let ended = store.revoke(&subject, None).await.unwrap();
-                assert_eq!(listed(&*store, &subject).await, []);
+                expect_eq!(listed(&*store, &subject).await, []);
                 ended
             }
         });
-        assert_eq!(sorted(ended.await.concat()), sorted(ids));
+        expect_eq!(sorted(ended.await.concat()), sorted(ids));
     }
 }
 

@@ -7,11 +7,17 @@ use crate::case::Case;
 use crate::context::{Context, fresh_subject};
 use crate::sample::{mins, set, sorted};
 
+const PAGE: usize = 100;
+
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Creates 110 sessions among 20 deleted ones, then scans until a page is not full.
         scan_finds_every_live_session_in_the_order_of_ids: Scan,
+        /// Revokes one session, deletes another and keeps a third, then scans.
         scan_finds_nothing_that_ended: Scan,
+        /// Lets one of two sessions expire, then scans.
         scan_finds_nothing_that_expired: Scan + Clock,
+        /// Creates five sessions, then scans with limits of 1 to 3.
         scan_keeps_to_its_limit: Scan,
     ]
 }
@@ -19,20 +25,35 @@ pub(super) fn cases() -> Vec<Case> {
 /// All live sessions of `store`, a page at a time.
 pub(super) async fn all(store: &dyn SessionStore) -> Vec<(SessionId, Record)> {
     let scan = store.abilities().scan.unwrap();
-    let (mut all, mut after) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut after = None;
     loop {
-        let page = scan.scan(after, 100).await.unwrap();
-        let Some((last, _)) = page.last() else {
-            return all;
-        };
-        after = Some(*last);
+        let page = scan.scan(after, PAGE).await.unwrap();
+        for (id, _) in &page {
+            assert!(
+                Some(*id) > after,
+                "the ids of a scan must ascend, but {id} follows {after:?}"
+            );
+            after = Some(*id);
+        }
+
+        let is_last = page.len() < PAGE;
         all.extend(page);
+        if is_last {
+            return all;
+        }
     }
+}
+
+/// Those of `ids` that a scan finds.
+async fn found_among(given: &Context, ids: &[SessionId]) -> Vec<SessionId> {
+    let found = all(given.store()).await.into_iter().map(|(id, _)| id);
+    found.filter(|id| ids.contains(id)).collect()
 }
 
 async fn scan_finds_every_live_session_in_the_order_of_ids(given: Context) {
     let mut ours = Vec::new();
-    for round in 0..40 {
+    for round in 0..PAGE + 10 {
         let session = match round % 2 {
             0 => given.visitor().await,
             _ => given.user(&fresh_subject()).await,
@@ -42,37 +63,34 @@ async fn scan_finds_every_live_session_in_the_order_of_ids(given: Context) {
             .await;
         ours.push((session.id, record));
     }
-    let found = all(&**given.store()).await;
-    assert!(
-        found.windows(2).all(|two| two[0].0 < two[1].0),
-        "out of order, or twice"
-    );
-    for session in ours {
-        assert!(
-            found.contains(&session),
-            "a live session was not found as it is"
-        );
+    ours.sort_by_key(|(id, _)| *id);
+    for _ in 0..20 {
+        given.delete(given.visitor().await.id).await;
     }
+
+    let mut found = all(given.store()).await;
+    found.retain(|(id, _)| ours.iter().any(|(our_id, _)| our_id == id));
+    expect_eq!(found, ours, "the sessions that `scan` returned");
 }
 
 async fn scan_finds_nothing_that_ended(given: Context) {
-    let (subject, user) = given.some_user().await;
-    let visitor = given.visitor().await;
+    let (subject, revoked) = given.some_user().await;
+    let deleted = given.visitor().await.id;
+    let live = given.visitor().await.id;
     given.store().revoke(&subject, None).await.unwrap();
-    assert!(given.delete(visitor.id).await);
-    let found = all(&**given.store()).await;
-    assert!(
-        found
-            .iter()
-            .all(|(id, _)| ![user.id, visitor.id].contains(id))
-    );
+    expect_eq!(given.delete(deleted).await, true);
+
+    let found = found_among(&given, &[revoked.id, deleted, live]).await;
+    expect_eq!(found, [live], "`scan` returns only the live session");
 }
 
 async fn scan_finds_nothing_that_expired(given: Context) {
-    let visitor = given.visitor_for(Timeouts::new(mins(1))).await;
+    let expired = given.visitor_for(Timeouts::new(mins(1))).await.id;
+    let live = given.visitor().await.id;
     given.advance(mins(1));
-    let found = all(&**given.store()).await;
-    assert!(found.iter().all(|(id, _)| *id != visitor.id));
+
+    let found = found_among(&given, &[expired, live]).await;
+    expect_eq!(found, [live], "`scan` returns only the live session");
 }
 
 async fn scan_keeps_to_its_limit(given: Context) {
@@ -84,10 +102,10 @@ async fn scan_keeps_to_its_limit(given: Context) {
     let scan = store.abilities().scan.unwrap();
     for limit in 1..4 {
         let page = scan.scan(None, limit).await.unwrap();
-        assert_eq!(page.len(), limit);
+        expect_eq!(page.len(), limit);
         for id in &ours {
             let page = scan.scan(Some(*id), limit).await.unwrap();
-            assert!(page.len() <= limit);
+            assert!(page.len() <= limit, "a page exceeds its limit of {limit}");
             assert!(
                 page.iter().all(|(found, _)| found > id),
                 "ids follow `after`"
@@ -96,5 +114,5 @@ async fn scan_keeps_to_its_limit(given: Context) {
     }
     // Others may lie between, but nothing before the next of ours is skipped.
     let next = scan.scan(Some(ours[0]), 1).await.unwrap();
-    assert!(next[0].0 <= ours[1]);
+    assert!(next[0].0 <= ours[1], "a scan skipped a live session");
 }

@@ -10,14 +10,23 @@ use crate::sample::{Session, json, millis, mins, name, secs, set, together, touc
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Touches sessions as the clock advances, then loads them.
         clause_07_a_touch_moves_the_last_use_and_nothing_else: Clock,
+        /// Touches a session, then applies changes that require its first revision.
         clause_07_a_touch_keeps_the_revision,
+        /// Touches a session, sets the clock back, and touches it again.
         clause_07_a_touch_never_moves_back: Clock,
+        /// Touches a session until 1 ms before its deadline, then uses it at the deadline.
         clause_07_a_touch_never_passes_the_absolute_deadline: Clock,
+        /// Touches a session 1 ms before each idle timeout, 20 times, then lets it expire.
         clause_07_a_touch_keeps_a_session_alive: Clock,
+        /// Edits a session, then touches it with a copy from before the edit.
         clause_07_a_touch_from_a_stale_copy_rewrites_nothing,
+        /// Six tasks touch a session while six others set eight entries each.
         clause_07_concurrent_touches_lose_no_change,
+        /// Edits a session without a touch, then with one.
         clause_07_an_edit_moves_the_last_use_only_if_it_touches: Clock,
+        /// Touches a session, then edits it with a copy from before the touch.
         clause_07_an_edit_from_a_copy_before_a_touch_keeps_the_last_use: Clock,
     ]
 }
@@ -38,8 +47,8 @@ async fn clause_07_a_touch_moves_the_last_use_and_nothing_else(given: Context) {
             given.advance(millis(wait));
             given.change(session.id, touch()).await;
             let after = given.load(session.id).await.live();
-            assert_eq!(after.last_seen_at(), given.now());
-            assert_eq!(after, last_seen(&before, given.now()));
+            expect_eq!(after.last_seen_at(), given.now());
+            expect_eq!(after, last_seen(&before, given.now()));
         }
     }
 }
@@ -47,8 +56,8 @@ async fn clause_07_a_touch_moves_the_last_use_and_nothing_else(given: Context) {
 async fn clause_07_a_touch_keeps_the_revision(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let touched = given.change(id, touch()).await;
-    assert_eq!(touched.revision(), record.revision());
-    assert_eq!(given.load(id).await.live().revision(), record.revision());
+    expect_eq!(touched.revision(), record.revision());
+    expect_eq!(given.load(id).await.live().revision(), record.revision());
     let guarded = set("a", "1").guarded_by(record.revision());
     given.apply(id, &guarded, Some(&record)).await.applied();
     let guarded_touch = touch().guarded_by(record.revision());
@@ -64,12 +73,12 @@ async fn clause_07_a_touch_never_moves_back(given: Context) {
     given.clock().set(seen - mins(1));
     for change in [touch(), set("a", "1").touch()] {
         let record = given.change(id, change).await;
-        assert_eq!(
+        expect_eq!(
             record.last_seen_at(),
             seen,
             "an older use moved the last one back"
         );
-        assert_eq!(given.load(id).await.live(), record);
+        expect_eq!(given.load(id).await.live(), record);
     }
     given.clock().set(seen);
 }
@@ -84,8 +93,8 @@ async fn clause_07_a_touch_never_passes_the_absolute_deadline(given: Context) {
     }
     given.advance(mins(5) - millis(1));
     let record = given.change(session.id, touch()).await;
-    assert_eq!(record.deadline(), deadline);
-    assert_eq!(record.expires_at(), deadline);
+    expect_eq!(record.deadline(), deadline);
+    expect_eq!(record.expires_at(), deadline);
     given.load(session.id).await.live();
     given.advance(millis(1));
     given.load(session.id).await.absent();
@@ -109,8 +118,8 @@ async fn clause_07_a_touch_from_a_stale_copy_rewrites_nothing(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let edited = given.change(id, set("a", "1")).await;
     let touched = given.apply(id, &touch(), Some(&record)).await.applied();
-    assert_eq!(touched, last_seen(&edited, touched.last_seen_at()));
-    assert_eq!(given.load(id).await.live(), touched);
+    expect_eq!(touched, last_seen(&edited, touched.last_seen_at()));
+    expect_eq!(given.load(id).await.live(), touched);
 }
 
 async fn clause_07_concurrent_touches_lose_no_change(given: Context) {
@@ -131,7 +140,7 @@ async fn clause_07_concurrent_touches_lose_no_change(given: Context) {
         });
         answers.await;
         let record = given.store().load(id, Freshness::Source).await.live();
-        assert_eq!(record.entries().count(), 6 * 8, "a touch undid a change");
+        expect_eq!(record.entries().count(), 6 * 8, "a touch undid a change");
     }
 }
 
@@ -139,10 +148,10 @@ async fn clause_07_an_edit_moves_the_last_use_only_if_it_touches(given: Context)
     let Session { id, record, .. } = given.visitor().await;
     given.advance(secs(5));
     let edited = given.change(id, set("a", "1")).await;
-    assert_eq!(edited.last_seen_at(), record.last_seen_at());
+    expect_eq!(edited.last_seen_at(), record.last_seen_at());
     let touched = given.change(id, set("a", "2").touch()).await;
-    assert_eq!(touched.last_seen_at(), given.now());
-    assert_eq!(given.load(id).await.live(), touched);
+    expect_eq!(touched.last_seen_at(), given.now());
+    expect_eq!(given.load(id).await.live(), touched);
 }
 
 /// A touch leaves the revision, so a store that compares nothing else would write the old last use
@@ -153,8 +162,8 @@ async fn clause_07_an_edit_from_a_copy_before_a_touch_keeps_the_last_use(given: 
         given.advance(millis(wait));
         let touched = given.change(id, touch()).await;
         let answer = given.apply(id, &set("a", "1"), Some(&record)).await;
-        assert_eq!(answer.applied().last_seen_at(), touched.last_seen_at());
+        expect_eq!(answer.applied().last_seen_at(), touched.last_seen_at());
         let stored = given.load(id).await.live();
-        assert_eq!(stored.last_seen_at(), touched.last_seen_at());
+        expect_eq!(stored.last_seen_at(), touched.last_seen_at());
     }
 }

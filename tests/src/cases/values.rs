@@ -10,9 +10,13 @@ use crate::sample::{json, name, new_record, set};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Writes unusual JSON texts with `create` and with `apply`, then loads them.
         clause_14_every_json_text_comes_back_byte_for_byte,
+        /// Sets, loads and removes entries with unusual names.
         clause_14_every_name_comes_back_byte_for_byte,
+        /// Sets entries whose names a collation might take for the same, then loads them.
         clause_14_names_that_look_alike_are_different,
+        /// Signs in, lists and revokes subjects with unusual and similar names.
         clause_14_every_subject_is_kept_apart,
     ]
 }
@@ -79,9 +83,9 @@ async fn clause_14_every_json_text_comes_back_byte_for_byte(given: Context) {
     let is_exact = async |id| {
         let record = given.load(id).await.live();
         for ((_, value), text) in record.entries().zip(&texts) {
-            assert_eq!(value.as_bytes(), text.as_bytes());
+            expect_eq!(value, text.as_str());
         }
-        assert_eq!(record.entries().count(), texts.len());
+        expect_eq!(record.entries().count(), texts.len());
     };
     let created = fresh_id();
     let new = new_record().with_entries(entries.clone());
@@ -94,7 +98,7 @@ async fn clause_14_every_json_text_comes_back_byte_for_byte(given: Context) {
         let record = given
             .change(applied, Change::new().set(entry.clone(), value))
             .await;
-        assert_eq!(record.get(entry.as_str()), Some(&*text));
+        expect_eq!(record.get(entry.as_str()), Some(&*text));
     }
     is_exact(applied).await;
 }
@@ -130,12 +134,12 @@ async fn clause_14_every_name_comes_back_byte_for_byte(given: Context) {
         given.change(id, change).await;
         let record = given.load(id).await.live();
         for (at, text) in half.iter().enumerate() {
-            assert_eq!(record.get(text), Some(&*at.to_string()), "{text:?}");
+            expect_eq!(record.get(text), Some(&*at.to_string()), "{text:?}");
         }
         let clear = half
             .iter()
             .fold(Change::new(), |change, text| change.remove(name(text)));
-        assert_eq!(given.change(id, clear).await.entries().count(), 0);
+        expect_eq!(given.change(id, clear).await.entries().count(), 0);
     }
 }
 
@@ -171,9 +175,9 @@ async fn clause_14_names_that_look_alike_are_different(given: Context) {
         given.change(id, set(text, at.to_string())).await;
     }
     let record = given.load(id).await.live();
-    assert_eq!(record.entries().count(), alike.len());
+    expect_eq!(record.entries().count(), alike.len());
     for (at, text) in alike.iter().enumerate() {
-        assert_eq!(record.get(text), Some(&*at.to_string()), "{text:?}");
+        expect_eq!(record.get(text), Some(&*at.to_string()), "{text:?}");
     }
 }
 
@@ -223,14 +227,14 @@ async fn clause_14_every_subject_is_kept_apart(given: Context) {
         users.push((given.user(&subject).await.id, subject));
     }
     for (id, subject) in &users {
-        assert_eq!(given.listed(subject).await, [*id], "{subject:?}");
-        assert_eq!(
+        expect_eq!(given.listed(subject).await, [*id], "{subject:?}");
+        expect_eq!(
             given.load(*id).await.live().subject(),
             Some(subject.as_str())
         );
     }
     for (id, subject) in &users {
         let ended = given.store().revoke(subject, None).await.unwrap();
-        assert_eq!(ended, [*id], "{subject:?}");
+        expect_eq!(ended, [*id], "{subject:?}");
     }
 }

@@ -9,6 +9,7 @@ use session_core::store::feed::{Feed, FeedItem};
 use session_core::store::{Change, Remember, SessionId, SharedStore};
 
 use super::limit::{end_oldest, refuse};
+use super::purge::purge_all;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded};
@@ -16,13 +17,21 @@ use crate::sample::{millis, mins, promote, renew, renew_softly, secs, set, sorte
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Deletes, revokes, evicts and replaces sessions while reading the feed.
         watch_tells_of_every_way_to_end_once: Watch + Exclusive + OneLimit,
+        /// Renews and presents secrets while reading the feed.
         watch_tells_of_renewals_and_of_first_presentations: Watch + Exclusive,
+        /// Shortens a session while reading the feed.
         watch_tells_of_a_shortened_life: Watch + Exclusive,
+        /// Makes calls that end and renew nothing, then a delete, while reading the feed.
         watch_tells_nothing_of_what_did_not_happen: Watch + Exclusive + OneLimit,
+        /// Lets sessions expire, deletes and purges them while reading the feed.
         watch_tells_of_no_expiry: Watch + Clock,
+        /// Deletes a session while reading three feeds.
         watch_tells_every_reader: Watch + Exclusive,
+        /// Renews and deletes through one handle while reading the feed of another.
         watch_tells_of_what_other_handles_did: Watch + Exclusive + SecondHandle,
+        /// Deletes four sessions, calls `echo`, then reads the feed up to the nonce.
         watch_gives_a_nonce_back_after_the_ends_before_it: Watch,
     ]
 }
@@ -45,8 +54,8 @@ pub(super) async fn next(feed: &mut Feed) -> FeedItem {
 /// Destroys a session and expects that to be the next item of the feed.
 async fn expect_nothing_more(given: &Context, feed: &mut Feed) {
     let last = given.visitor().await.id;
-    assert!(given.delete(last).await);
-    assert_eq!(next(feed).await, FeedItem::Ended(last));
+    expect_eq!(given.delete(last).await, true);
+    expect_eq!(next(feed).await, FeedItem::Ended(last));
 }
 
 async fn ends(feed: &mut Feed, ids: impl IntoIterator<Item = SessionId>) {
@@ -58,7 +67,7 @@ async fn ends(feed: &mut Feed, ids: impl IntoIterator<Item = SessionId>) {
             other => panic!("expected an end, the feed delivered {other:?}"),
         }
     }
-    assert_eq!(sorted(published), expected);
+    expect_eq!(sorted(published), expected);
 }
 
 /// A feed that has delivered all earlier items: those of an earlier case may still be on their way.
@@ -81,7 +90,7 @@ async fn watch_tells_of_every_way_to_end_once(given: Context) {
     let (subject, user) = given.some_user().await;
     let visitor = given.visitor().await;
     for id in [user.id, visitor.id] {
-        assert!(given.delete(id).await);
+        expect_eq!(given.delete(id).await, true);
         ends(&mut feed, [id]).await;
     }
     let revoked = given.users(&subject, 2).await;
@@ -91,12 +100,12 @@ async fn watch_tells_of_every_way_to_end_once(given: Context) {
 
     let (ticket, id) = (given.ticket(&subject).await, given.id_of(&subject));
     let admission = given.sign_in(&ticket, id, end_oldest(1)).await;
-    assert_eq!(admission.admitted().1, [kept]);
+    expect_eq!(admission.admitted().1, [kept]);
     ends(&mut feed, [kept]).await;
 
     let later = given.id_of(&subject);
     let admission = given.sign_in(&ticket.next_attempt(), later, None).await;
-    assert_eq!(admission.admitted().1, [id]);
+    expect_eq!(admission.admitted().1, [id]);
     ends(&mut feed, [id]).await;
     expect_nothing_more(&given, &mut feed).await;
 }
@@ -106,19 +115,19 @@ async fn watch_tells_of_renewals_and_of_first_presentations(given: Context) {
     let (_, user) = given.some_user().await;
     let visitor = given.visitor().await;
     given.change(user.id, promote(user.secret)).await;
-    assert_eq!(next(&mut feed).await, FeedItem::Renewed(user.id));
+    expect_eq!(next(&mut feed).await, FeedItem::Renewed(user.id));
     for session in [user, visitor] {
         let next_secret = fresh_secret();
         given
             .change(session.id, renew(session.secret, next_secret))
             .await;
-        assert_eq!(next(&mut feed).await, FeedItem::Renewed(session.id));
+        expect_eq!(next(&mut feed).await, FeedItem::Renewed(session.id));
         given.change(session.id, promote(next_secret)).await;
-        assert_eq!(next(&mut feed).await, FeedItem::Renewed(session.id));
+        expect_eq!(next(&mut feed).await, FeedItem::Renewed(session.id));
         given
             .change(session.id, renew_softly(next_secret, fresh_secret()))
             .await;
-        assert_eq!(next(&mut feed).await, FeedItem::Renewed(session.id));
+        expect_eq!(next(&mut feed).await, FeedItem::Renewed(session.id));
     }
     expect_nothing_more(&given, &mut feed).await;
 }
@@ -132,7 +141,7 @@ async fn watch_tells_of_a_shortened_life(given: Context) {
         loop {
             let item = feed.next().await.expect("the store is open");
             if let FeedItem::Renewed(published) | FeedItem::Changed(published) = item {
-                return assert_eq!(published, id);
+                return expect_eq!(published, id);
             }
         }
     };
@@ -144,10 +153,10 @@ async fn watch_tells_nothing_of_what_did_not_happen(given: Context) {
     let (subject, user) = given.some_user().await;
     let ended = given.visitor().await;
     let mut feed = watch(given.store(), &mut given.rng()).await;
-    assert!(given.delete(ended.id).await);
+    expect_eq!(given.delete(ended.id).await, true);
     ends(&mut feed, [ended.id]).await;
-    assert!(!given.delete(ended.id).await);
-    assert!(!given.delete(fresh_id()).await);
+    expect_eq!(given.delete(ended.id).await, false);
+    expect_eq!(given.delete(fresh_id()).await, false);
     given.apply(ended.id, &set("a", "1"), None).await.unwrap();
     given.change(user.id, set("a", "1")).await;
     given.change(user.id, touch()).await;
@@ -172,13 +181,11 @@ async fn watch_tells_of_no_expiry(given: Context) {
     given.advance(mins(1) + millis(1));
     for id in &ids {
         given.load(*id).await.absent();
-        assert!(!given.delete(*id).await);
+        expect_eq!(given.delete(*id).await, false);
     }
     let last = given.visitor().await.id;
-    if let Some(purge) = given.store().abilities().purge {
-        while !purge.purge_expired(100).await.unwrap().is_empty() {}
-    }
-    assert!(given.delete(last).await);
+    purge_all(given.store(), 100).await;
+    expect_eq!(given.delete(last).await, true);
     loop {
         match next(&mut feed).await {
             FeedItem::Ended(id) if id == last => break,
@@ -196,9 +203,9 @@ async fn watch_tells_every_reader(given: Context) {
         watch(given.store(), &mut rng).await,
     ];
     let id = given.visitor().await.id;
-    assert!(given.delete(id).await);
+    expect_eq!(given.delete(id).await, true);
     for feed in &mut feeds {
-        assert_eq!(next(feed).await, FeedItem::Ended(id));
+        expect_eq!(next(feed).await, FeedItem::Ended(id));
     }
 }
 
@@ -211,7 +218,7 @@ async fn watch_tells_of_what_other_handles_did(given: Context) {
         .apply(visitor.id, &renewal, None)
         .await
         .unwrap();
-    assert_eq!(next(&mut feed).await, FeedItem::Renewed(visitor.id));
+    expect_eq!(next(&mut feed).await, FeedItem::Renewed(visitor.id));
     assert!(
         given
             .handle(1)
@@ -219,7 +226,7 @@ async fn watch_tells_of_what_other_handles_did(given: Context) {
             .await
             .unwrap()
     );
-    assert_eq!(next(&mut feed).await, FeedItem::Ended(visitor.id));
+    expect_eq!(next(&mut feed).await, FeedItem::Ended(visitor.id));
 }
 
 async fn watch_gives_a_nonce_back_after_the_ends_before_it(given: Context) {
@@ -230,7 +237,7 @@ async fn watch_gives_a_nonce_back_after_the_ends_before_it(given: Context) {
         for at in 0..4 {
             let (id, store) = (given.visitor().await.id, given.handle(round + at));
             ends.push(async move {
-                assert!(store.delete(id, Remember::Id).await.unwrap());
+                expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
                 id
             });
         }

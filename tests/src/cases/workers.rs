@@ -20,7 +20,9 @@ use crate::sample::{millis, set};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        /// Uses the store on one single-threaded runtime while another is blocked.
         clause_16_a_blocked_worker_holds_up_no_other: Workers,
+        /// Opens the store on a runtime that ends, then uses it on others.
         clause_16_a_store_outlives_the_workers_that_opened_and_used_it: Workers,
     ]
 }
@@ -53,7 +55,7 @@ async fn requests(given: Context) {
         let (_, session) = given.some_user().await;
         given.change(session.id, set("cart", "1")).await;
         given.load(session.id).await.live();
-        assert!(given.delete(session.id).await);
+        expect_eq!(given.delete(session.id).await, true);
     };
     join_all((0..4).map(request)).await;
     if let Some(watch) = given.store().abilities().watch {

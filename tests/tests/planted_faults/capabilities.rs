@@ -45,8 +45,24 @@ pub(crate) fn planted() -> Vec<Planted> {
             "PurgesNothing",
             || suite(Purges(|_, _| Vec::new())),
             &[
+                "purge_removes_what_expired_and_nothing_else",
                 "purge_removes_at_most_a_batch",
                 "clause_18_an_expired_session_is_handed_over_once_with_what_it_held",
+            ],
+        ),
+        caught(
+            "PurgesFences",
+            || {
+                suite(Purges(|sound, batch| {
+                    sound.step(|state, now| {
+                        state.revokes.clear();
+                        state.purge(batch, now)
+                    })
+                }))
+            },
+            &[
+                "purge_removes_what_expired_and_nothing_else",
+                "clause_12_a_fence_outlives_every_ticket_older_than_it",
             ],
         ),
         caught(
@@ -72,7 +88,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "PublishesNothing",
-            || suite(Publishes::by(|_| None)).time_limit(Duration::from_millis(300)),
+            || suite(Publishes::by(|_| None)),
             &[
                 "watch_tells_of_every_way_to_end_once",
                 "watch_tells_of_renewals_and_of_first_presentations",
@@ -96,7 +112,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "LosesNonces",
-            || suite(LosesNonces).time_limit(Duration::from_millis(300)),
+            || suite(LosesNonces),
             &["watch_gives_a_nonce_back_after_the_ends_before_it"],
         ),
         caught(
@@ -130,6 +146,11 @@ pub(crate) fn planted() -> Vec<Planted> {
                     page
                 }))
             },
+            &["scan_finds_nothing_that_expired"],
+        ),
+        caught(
+            "ScansNoSession",
+            || suite(Scans(|_, _, _| Vec::new())),
             &["scan_finds_nothing_that_expired"],
         ),
         caught(
@@ -223,6 +244,11 @@ impl Interceptor<ReferenceStore> for Publishes {
 
     fn watch(&self, _: &ReferenceStore) -> Feed {
         self.feed.subscribe()
+    }
+
+    async fn echo(&self, _: &ReferenceStore, nonce: u64) -> Result<(), StoreError> {
+        self.feed.send(FeedItem::Echo(nonce));
+        Ok(())
     }
 }
 

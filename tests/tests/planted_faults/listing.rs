@@ -18,6 +18,15 @@ use crate::{Planted, caught};
 pub(crate) fn planted() -> Vec<Planted> {
     vec![
         caught(
+            "ListsTheShard",
+            || suite(ListsBy(lists_the_shard)),
+            &[
+                "clause_10_every_live_session_of_the_subject_is_listed_and_no_other",
+                "clause_11_a_limit_concerns_its_subject_only",
+                "clause_12_revoking_ends_every_session_of_the_subject_and_no_other",
+            ],
+        ),
+        caught(
             "ListsEverybody",
             || suite(ListsBy(|sound, _| live(sound, |it| it.subject().is_some()))),
             &["clause_10_every_live_session_of_the_subject_is_listed_and_no_other"],
@@ -261,4 +270,12 @@ impl Interceptor<ReferenceStore> for RebuildsTheList {
         let sessions = sound.sessions_of(subject).await?;
         Ok(if is_whole { sessions } else { Vec::new() })
     }
+}
+
+/// Takes all signed-in sessions in the subject's shard for the subject's.
+fn lists_the_shard(sound: &ReferenceStore, subject: &Subject) -> Vec<(SessionId, Record)> {
+    let shard = sound.facts().sharding.shard_of(subject);
+    let mut sessions = live(sound, |record| record.subject().is_some());
+    sessions.retain(|(id, _)| id.shard() == shard);
+    sessions
 }

@@ -1,5 +1,6 @@
 //! The suite is itself tested: each fault here is a store that breaks one thing, and is caught by
-//! the cases named for it. No case is left that catches nothing.
+//! the cases named for it. No case is left that catches nothing. Each case runs alone, on an empty
+//! store. `--nocapture` shows what the cases say. The tier `ci` runs one fault for each clause.
 
 #![allow(
     clippy::unwrap_used,
@@ -11,6 +12,7 @@ mod atomicity;
 mod capabilities;
 mod changes;
 mod creation;
+mod database;
 mod deletes;
 mod expiry;
 mod fault;
@@ -67,6 +69,7 @@ fn planted() -> Vec<Planted> {
     planted.extend(values::planted());
     planted.extend(isolation::planted());
     planted.extend(capabilities::planted());
+    planted.extend(database::planted());
     planted.extend(histories::planted());
     planted.extend(outages::planted());
     planted
@@ -76,10 +79,11 @@ fn planted() -> Vec<Planted> {
 /// may be missed in one run on a busy machine.
 const RUNS: usize = 5;
 
-fn catches(case: &str, suite: fn() -> Suite) -> Result<(), Failed> {
+/// Returns what the case says of the broken store.
+fn failure(case: &str, suite: fn() -> Suite) -> Result<String, Failed> {
     for _ in 0..RUNS {
         match suite().run_case(case) {
-            Outcome::Failed(_) => return Ok(()),
+            Outcome::Failed(message) => return Ok(message),
             Outcome::Passed => {}
             Outcome::Ignored(reason) => {
                 return Err(format!("the case was ignored: {reason}").into());
@@ -88,6 +92,29 @@ fn catches(case: &str, suite: fn() -> Suite) -> Result<(), Failed> {
     }
     Err("the case passes on the broken store".into())
 }
+
+/// Checks that a failure tells the author of a store what is wrong, in a few lines.
+fn check_message(case: &str, message: &str) -> Result<(), Failed> {
+    // A timeout says nothing, and shows nothing about the case, unless that is about hanging.
+    if message.contains("it took longer than") && !case.starts_with("clause_16_") {
+        return Err(format!("the case only timed out: {message}").into());
+    }
+
+    let lists_calls = case.starts_with("history_") || case.starts_with("surroundings_");
+    let is_long = message.lines().count() > 6 || message.len() > 800;
+    if !lists_calls && (is_long || message.contains("left:")) {
+        return Err(format!("the failure is hard to read:\n{message}").into());
+    }
+    Ok(())
+}
+
+/// The clause that a case is named after, as two digits.
+fn clause(case: &str) -> Option<&str> {
+    case.strip_prefix("clause_")?.get(..2)
+}
+
+/// Parts of the names of those cases whose faults are planted in the program `on_server`.
+const ON_SERVER: [&str; 3] = ["_two_processes_", "_network_", "_real_clock_"];
 
 /// Each clause has a case, and each case is shown to fail.
 fn no_case_catches_nothing(planted: &[Planted]) -> Result<(), Failed> {
@@ -100,11 +127,13 @@ fn no_case_catches_nothing(planted: &[Planted]) -> Result<(), Failed> {
     let idle: Vec<_> = cases
         .iter()
         .filter(|case| !caught_by.contains(*case))
+        .filter(|case| !ON_SERVER.iter().any(|part| case.contains(part)))
         .collect();
     if !idle.is_empty() {
         return Err(format!("no fault is planted for {idle:#?}").into());
     }
-    for clause in 1..=16 {
+    // Clause 17 only weakens the others.
+    for clause in (1..=16).chain([18]) {
         let prefix = format!("clause_{clause:02}_");
         if !cases.iter().any(|case| case.starts_with(&prefix)) {
             return Err(format!("clause {clause} has no case").into());
@@ -128,14 +157,31 @@ fn main() -> ExitCode {
     let planted = planted();
     let idle = no_case_catches_nothing(&planted);
     let mut trials = vec![Trial::test("every_case_catches_a_fault", move || idle)];
+
+    let runs_all = std::env::var("SESSION_TEST_TIER").as_deref() != Ok("ci");
+    let mut clauses = BTreeSet::new();
     for fault in planted {
         for case in fault.caught_by {
+            let is_first_of_clause = clause(case).is_some_and(|clause| clauses.insert(clause));
+            if !runs_all && !is_first_of_clause {
+                continue;
+            }
+
             let name = format!("{case}::catches::{}", fault.fault);
-            trials.push(Trial::test(name, move || catches(case, fault.suite)));
+            trials.push(Trial::test(name.clone(), move || {
+                let message = failure(case, fault.suite)?;
+                if arguments.nocapture {
+                    println!("\n{name}\n{message}\n");
+                }
+                check_message(case, &message)
+            }));
         }
     }
-    trials.extend(verdicts::trials());
-    trials.extend(ledger::trials());
+    if runs_all {
+        trials.extend(verdicts::trials());
+        trials.extend(ledger::trials());
+    }
+
     // Their panics are what is wanted: only one that does not come is worth a line.
     std::panic::set_hook(Box::new(|_| {}));
     libtest_mimic::run(&arguments, trials).exit_code()
