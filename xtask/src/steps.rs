@@ -270,7 +270,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "soak",
-        why: "the long runs pass: stores under load while their servers fail, and the suite against planted faults",
+        why: "the long runs pass: stores under load while their servers fail",
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB, IP, IPTABLES],
