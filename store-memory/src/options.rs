@@ -63,7 +63,8 @@ impl MemoryStoreBuilder {
     ///
     /// Beyond the limit, new sessions and edits that make a session larger are refused with
     /// [`ErrorKind::Full`](session_core::ErrorKind::Full); those of visitors from four fifths of
-    /// it. Touches, renewals and ends are never refused.
+    /// it, and one-time links from nine tenths. Touches, ends, revocations and refreshes of tokens
+    /// are never refused, so the last two can take the store beyond the limit.
     ///
     /// Once half of either limit is used, one subject may use a sixteenth of it, but always ten
     /// sessions and 64 KiB. So a single account cannot fill the store.

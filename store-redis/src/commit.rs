@@ -82,11 +82,14 @@ impl Server for Shared {
 
     async fn commit(&self, it: Decision, deadline: Deadline) -> Result<Committed, StoreError> {
         let slot = slot_of_shard(it.id.shard());
-        let is_visitor = it.before.is_none() && it.after.is_visitors();
-        if is_visitor && self.client.is_nearly_full(slot, deadline).await? {
-            return Err(StoreError::new(NAME, ErrorKind::Full)
-                .because("more than four fifths of the server's memory is in use"));
+        if it.before.is_none() {
+            let percent = it.after.share_of(100);
+            if percent < 100 && self.client.percent_used(slot, deadline).await? > percent {
+                let reason = format!("more than {percent} % of the server's memory is in use");
+                return Err(StoreError::new(NAME, ErrorKind::Full).because(reason));
+            }
         }
+
         if let Some(short) = self.plain_set(&it, slot) {
             match self.client.run(short, deadline).await {
                 Ok(Value::Okay) => return Ok(Committed::Done),
@@ -177,7 +180,7 @@ impl Shared {
         }
         let bytes = it.after.as_bytes().len();
         let is_cheaper = || bytes <= MAX_COMPARED || patch(it).is_none();
-        let can_compare = || self.client.has_ifeq(slot) && !keeps_entries(it) && is_cheaper();
+        let can_compare = || self.client.has_ifeq(slot) && !always_fits(it) && is_cheaper();
         if it.before.is_some() && !can_compare() || self.tolerance(it).is_some() {
             return None;
         }
@@ -217,8 +220,8 @@ impl Shared {
     /// The next expiry of a session's key, and the conditions of the write, as its script takes
     /// them.
     fn terms(&self, it: &Decision, tolerance: Option<Duration>) -> String {
-        let keeps_entries = keeps_entries(it);
-        let stays = !keeps_entries && keeps_expiry(it);
+        let always_fits = always_fits(it);
+        let stays = !always_fits && keeps_expiry(it);
         if stays && !it.is_news && tolerance.is_none() {
             return String::new();
         }
@@ -227,7 +230,7 @@ impl Shared {
             false => self.expiry(it).1.to_string(),
         };
         let (written, tolerance) = (it.now.as_millis(), tolerance.map_or(ANY_SKEW, millis));
-        let part = if keeps_entries { "header" } else { "entries" };
+        let part = if always_fits { "header" } else { "entries" };
         let publish = if it.is_news { "publish" } else { "" };
         format!("{expiry} {written} {tolerance} {part} {publish}")
     }
@@ -311,11 +314,11 @@ fn patch(it: &Decision) -> Option<Patch<'_>> {
     (2 * patch.after.len() + MIN_PATCHED <= after.len()).then_some(patch)
 }
 
-/// Returns whether only the header of the record changes. A full server accepts that.
-fn keeps_entries(it: &Decision) -> bool {
+/// Returns whether a full server has to accept the write.
+fn always_fits(it: &Decision) -> bool {
     let entries = it.after.entries_block();
     let before = it.before.as_ref();
-    before.is_some_and(|before| before.entries_block() == entries)
+    !it.needs_room || before.is_some_and(|before| before.entries_block() == entries)
 }
 
 fn keeps_expiry(it: &Decision) -> bool {

@@ -35,7 +35,7 @@ pub fn redis(input: &[u8]) {
             info.check(false),
             info.eviction(&[]),
             info.has_ifeq(),
-            info.is_nearly_full(),
+            info.percent_used(),
         );
     }
     let _ = Message::read(input);

@@ -97,6 +97,8 @@ pub struct Decision {
     /// Whether the store's feed reports the change as a renewal.
     #[doc(alias("notify", "publish"))]
     pub is_news: bool,
+    /// Whether a full server may refuse it.
+    pub needs_room: bool,
     /// The time at which the call began.
     pub(crate) begun: Instant,
 }
@@ -268,6 +270,7 @@ async fn step<S: Server, T>(
             mark: snapshot.mark.clone(),
             leaving: snapshot.ended.drain(..).map(|(id, _)| id).collect(),
             is_news: written.is_news,
+            needs_room: written.needs_room,
             begun,
         };
         let committed = server.commit(decision, deadline).await;

@@ -339,6 +339,7 @@ pub mod sign_in {
             mark: Some(mark.clone()),
             leaving: leaving.clone(),
             is_news: false,
+            needs_room: true,
             begun: now(),
         };
         Ok(match server.commit(decision, deadline).await? {

@@ -60,7 +60,8 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// `TooLarge`, `Unavailable`, `Corrupt`.
+    /// `Full`, if the change [needs room](Change::needs_room); `TooLarge`, `Unavailable`,
+    /// `Corrupt`.
     async fn apply(
         &self,
         id: SessionId,
@@ -91,7 +92,8 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// `Config` if the id is not in its subject's shard; `Full`, `TooLarge`, `Unavailable`.
+    /// `Config` if the id is not in its subject's shard; `Full`, beyond the record's
+    /// [share](Record::share_of) of the store; `TooLarge`, `Unavailable`.
     async fn sign_in(
         &self,
         ticket: &Ticket,

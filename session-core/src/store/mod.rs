@@ -53,6 +53,7 @@ pub mod pem;
 pub mod pool;
 pub mod record;
 mod redact;
+mod room;
 #[doc(hidden)]
 pub mod rules;
 pub mod runtime;

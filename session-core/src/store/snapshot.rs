@@ -69,6 +69,7 @@ pub(crate) struct Written {
     pub(crate) after: Record,
     /// `true` if other servers must be notified.
     pub(crate) is_news: bool,
+    pub(crate) needs_room: bool,
 }
 
 impl Snapshot {
@@ -146,6 +147,7 @@ impl View for Snapshot {
             before: None,
             after: record.clone(),
             is_news: false,
+            needs_room: true,
         });
         Ok(())
     }
@@ -162,6 +164,7 @@ impl View for Snapshot {
             before: Some(before.clone()),
             after: after.clone(),
             is_news: is_news(change, before, after),
+            needs_room: change.needs_room(),
         });
         Ok(())
     }

@@ -226,7 +226,7 @@ impl View for Step<'_> {
     ) -> Result<(), StoreError> {
         let max = match self.state.max_sessions {
             max if record.is_visitors() => max.saturating_mul(4) / 5,
-            max => max.saturating_add(leaving.len()),
+            max => record.share_of(max).saturating_add(leaving.len()),
         };
         let sessions = self.state.sessions.values();
         let live = sessions.filter(|it| it.is_live(self.now));

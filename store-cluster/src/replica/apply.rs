@@ -52,7 +52,7 @@ impl Replica {
         // kept.
         let live = packed.unpack();
         let part = live.part_of(change, &record, self.clock.stamp(now.wall));
-        if change.has_edits() {
+        if change.needs_room() {
             // Names of removed entries stay until all nodes have the removal, and must not pile up.
             let mut changed = live;
             changed.merge(&part);

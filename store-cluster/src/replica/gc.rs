@@ -1,6 +1,6 @@
 //! Garbage collection: removing expired sessions, and the tombstones that every node has.
 
-use session_core::store::{Record, SessionId, Timestamp};
+use session_core::store::{SessionId, Timestamp};
 
 use super::Replica;
 use super::clock::Now;
@@ -109,16 +109,14 @@ impl Replica {
         used.sessions >= of(self.options.max_sessions) || used.bytes >= of(self.options.max_bytes)
     }
 
-    /// Visitors' sessions may use four fifths of the capacity, so that they cannot prevent
-    /// sign-ins.
+    /// Returns whether the session keeps within its [share](session_core::Record::share_of).
     fn has_capacity(&self, live: &Live, leaving: &[SessionId]) -> bool {
         let (max_sessions, max_bytes) = (self.options.max_sessions, self.options.max_bytes);
         if max_sessions == usize::MAX && max_bytes == usize::MAX {
             return true;
         }
         let next = Row::pack(live.clone());
-        let is_visitors = next.record().is_none_or(Record::is_visitors);
-        let share = |max: usize| if is_visitors { max - max / 5 } else { max };
+        let share = |max| next.record().map_or(max, |record| record.share_of(max));
         let used = self.table.usage();
         let leaving = leaving.iter().filter_map(|id| self.table.get(*id));
         let freed = leaving.map(Usage::of).fold(Usage::default(), |sum, it| {

@@ -140,5 +140,5 @@ fn fits(bounds: &Bounds, change: &Change, record: &Record) -> bool {
         };
     }
     let bytes: usize = entries.iter().map(|(name, len)| name.len() + len).sum();
-    entries.len() <= bounds.entries && bytes <= bounds.session_bytes
+    !change.needs_room() || entries.len() <= bounds.entries && bytes <= bounds.session_bytes
 }

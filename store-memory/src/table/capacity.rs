@@ -145,7 +145,7 @@ impl Capacity {
     }
 
     /// Replaces `before` with `after` on behalf of `record`, unless a number grows beyond its
-    /// limit. Sessions of visitors may only use four fifths of the store.
+    /// share of the limit.
     pub(crate) fn replace(
         &self,
         before: Usage,
@@ -158,7 +158,7 @@ impl Capacity {
             return Ok(());
         }
         let is_over = |next: usize, used: usize, max: usize| {
-            next > used && next > max - max / 5 && (next > max || record.is_visitors())
+            next > used && next > max - max / 5 && next > record.share_of(max)
         };
         let mut used = self.used.lock();
         let next = used.minus(before).plus(after);
@@ -173,6 +173,13 @@ impl Capacity {
         *used = next;
         self.update_is_half_full(&used);
         Ok(())
+    }
+
+    /// Replaces `before` with `after`, whatever the limits are.
+    pub(crate) fn overdraw(&self, before: Usage, after: Usage) {
+        let mut used = self.used.lock();
+        *used = used.minus(before).plus(after);
+        self.update_is_half_full(&used);
     }
 
     /// Replaces `before` with `after`, which is less.

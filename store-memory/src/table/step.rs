@@ -79,7 +79,13 @@ impl View for Step<'_> {
         after: &Record,
     ) -> Result<(), StoreError> {
         if change.has_edits() {
-            self.reserve(after, Usage::of(before), Usage::of(after))?;
+            let used = Usage::of(before);
+            let needed = Usage::of(after);
+            if needed.bytes > used.bytes && !change.needs_room() {
+                self.context.capacity.overdraw(used, needed);
+            } else {
+                self.reserve(after, used, needed)?;
+            }
         }
         self.stripe.sessions.replace(id, after.clone());
         self.context.feed.send_change(id, change, before, after);

@@ -14,7 +14,7 @@ use crate::call::{Draft, Edit};
 const NAMES: [&str; 5] = [
     "cart",
     "visits",
-    "session:csrf",
+    "session:code",
     "session:labels",
     "ключ \u{1f388}'\"{}*\r\n",
 ];

@@ -82,8 +82,8 @@ impl Revocation<'_> {
         Ok(change)
     }
 
-    /// Adds the revocation in a form that fits into a full session, so that a thief cannot prevent
-    /// it by filling the session: the generation takes the place of the CSRF token.
+    /// Adds the revocation for a full store that ignores [`Change::needs_room`]: the generation
+    /// takes the place of the CSRF token.
     pub(crate) fn without_growth(&self, mut change: Change) -> Result<Change, SessionError> {
         // Whoever began an impersonation with a copy of the cookie could return to this session.
         for name in [CSRF, CODE, IMPERSONATION] {

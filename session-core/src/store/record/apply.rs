@@ -160,5 +160,8 @@ fn check(change: &Change, entries: &[Run<'_>], bounds: &Bounds) -> Result<(), To
     sets.try_for_each(|value| bounds.check_value(value))?;
     let count = entries.iter().map(|run| run.count()).sum();
     let bytes = entries.iter().map(|run| run.data_len()).sum();
-    bounds.check_session(count, bytes)
+    match bounds.check_session(count, bytes) {
+        Err(_) if !change.needs_room() => Ok(()),
+        checked => checked,
+    }
 }

@@ -224,8 +224,8 @@ pub(crate) struct Connection {
     /// The server's clock. After a fail-over another server may answer, even at the same address.
     pub(crate) clock: ServerClock,
     is_retired: AtomicBool,
-    /// Whether the server was nearly full, and the time until which that reply is used.
-    memory: Mutex<(bool, Deadline)>,
+    /// The used percentage of the memory, and the time until which that reply is used.
+    memory: Mutex<(usize, Deadline)>,
     /// The time from which both sockets are pinged.
     ping_at: Mutex<Deadline>,
     in_use: Arc<InUse>,
@@ -260,7 +260,7 @@ impl Connection {
             ifeq: Mutex::default(),
             clock: ServerClock::new(ClockSource::Server),
             is_retired: AtomicBool::new(false),
-            memory: Mutex::new((false, Deadline::after(Duration::ZERO))),
+            memory: Mutex::new((0, Deadline::after(Duration::ZERO))),
             ping_at: Mutex::new(Deadline::after(MAX_IDLE / 2)),
         }
     }
@@ -348,30 +348,29 @@ impl Connection {
         })
     }
 
-    /// Returns whether more than four fifths of the server's memory is in use. The reply may be a
-    /// second old.
-    pub(crate) async fn is_nearly_full(&self) -> RedisResult<bool> {
-        if let Some(known_nearly_full) = self.known_nearly_full() {
-            return Ok(known_nearly_full);
+    /// Returns the used percentage of the server's memory. The reply may be a second old.
+    pub(crate) async fn percent_used(&self) -> RedisResult<usize> {
+        if let Some(known_percent_used) = self.known_percent_used() {
+            return Ok(known_percent_used);
         }
         let valid_until = Deadline::after(MAX_AGE);
-        // Meanwhile, other calls use the last reply, but only if it admits them: it may be hours
-        // old.
-        if let (false, until) = &mut *self.memory.lock() {
+        // Meanwhile, other calls use the last reply, but only if it admits even visitors: it may be
+        // hours old.
+        if let (..=80, until) = &mut *self.memory.lock() {
             *until = valid_until;
         }
         let info = self.info(Some("memory")).await?;
         let info = ServerInfo::new(&info);
         self.in_use.check_eviction(&self.address, &info);
-        let is_nearly_full = info.is_nearly_full();
-        *self.memory.lock() = (is_nearly_full, valid_until);
-        Ok(is_nearly_full)
+        let percent_used = info.percent_used();
+        *self.memory.lock() = (percent_used, valid_until);
+        Ok(percent_used)
     }
 
     /// The same, without asking the server; `None` if the last reply is older than a second.
-    pub(crate) fn known_nearly_full(&self) -> Option<bool> {
-        let (is_nearly_full, valid_until) = *self.memory.lock();
-        (!valid_until.has_passed()).then_some(is_nearly_full)
+    pub(crate) fn known_percent_used(&self) -> Option<usize> {
+        let (percent_used, valid_until) = *self.memory.lock();
+        (!valid_until.has_passed()).then_some(percent_used)
     }
 
     pub(crate) async fn info(&self, section: Option<&str>) -> RedisResult<String> {

@@ -83,17 +83,17 @@ impl<'a> ServerInfo<'a> {
         Some(StoreStatus::share(number("used_memory")?, max))
     }
 
-    /// Returns whether more than four fifths of `maxmemory` are used. A server that evicts is
-    /// always full, and frees memory on its own.
-    pub(crate) fn is_nearly_full(&self) -> bool {
-        if self.evicts() {
-            return false;
-        }
+    /// The used percentage of `maxmemory`, rounded up. It is 0 on a server that evicts, which frees
+    /// memory on its own.
+    pub(crate) fn percent_used(&self) -> usize {
+        let Some(max) = self
+            .number("maxmemory")
+            .filter(|max| *max > 0 && !self.evicts())
+        else {
+            return 0;
+        };
         let used = self.number("used_memory").unwrap_or(0);
-        match self.number("maxmemory") {
-            None | Some(0) => false,
-            Some(max) => used > max - max / 5,
-        }
+        usize::try_from(used.saturating_mul(100).div_ceil(max)).unwrap_or(usize::MAX)
     }
 
     fn evicts(&self) -> bool {
@@ -226,14 +226,14 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_nearly_full_beyond_four_fifths_of_its_limit() {
-        let is_nearly_full = |used: u64, max: u64| {
-            ServerInfo::new(&format!("used_memory:{used}\r\nmaxmemory:{max}\r\n")).is_nearly_full()
+    fn the_use_of_memory_is_rounded_up_and_needs_a_limit() {
+        let percent_used = |used: u64, max: u64| {
+            ServerInfo::new(&format!("used_memory:{used}\r\nmaxmemory:{max}\r\n")).percent_used()
         };
-        assert!(!is_nearly_full(80, 100));
-        assert!(is_nearly_full(81, 100));
-        assert!(!is_nearly_full(1_000_000, 0));
+        assert_eq!(percent_used(800, 1000), 80);
+        assert_eq!(percent_used(801, 1000), 81);
+        assert_eq!(percent_used(1_000_000, 0), 0);
         let cache = "used_memory:99\r\nmaxmemory:100\r\nmaxmemory_policy:volatile-lru\r\n";
-        assert!(!ServerInfo::new(cache).is_nearly_full());
+        assert_eq!(ServerInfo::new(cache).percent_used(), 0);
     }
 }

@@ -179,24 +179,24 @@ impl Client {
         }
     }
 
-    /// Returns whether the server of a slot is nearly full.
-    pub(crate) async fn is_nearly_full(
+    /// Returns the percentage of its memory that the server of a slot uses.
+    pub(crate) async fn percent_used(
         &self,
         slot: u16,
         deadline: Deadline,
-    ) -> Result<bool, StoreError> {
-        if let Some(is_nearly_full) = self
+    ) -> Result<usize, StoreError> {
+        if let Some(percent_used) = self
             .known_node_for(slot)
-            .and_then(|node| node.open()?.known_nearly_full())
+            .and_then(|node| node.open()?.known_percent_used())
         {
-            return Ok(is_nearly_full);
+            return Ok(percent_used);
         }
         let query = async {
             let connection = self.connection_for(slot).await?;
-            let mut reply = connection.is_nearly_full().await;
+            let mut reply = connection.percent_used().await;
             // The server may have closed the connection while it was idle.
             if reply.is_err() && !connection.is_open() {
-                reply = self.connection_for(slot).await?.is_nearly_full().await;
+                reply = self.connection_for(slot).await?.percent_used().await;
             }
             reply.map_err(of_connecting)
         };

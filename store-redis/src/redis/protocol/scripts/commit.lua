@@ -8,8 +8,8 @@
 --    will be;
 -- 6. nothing for a whole record whose key keeps its expiry, whatever the time is. Otherwise these
 --    words: the key's next expiry, as SET takes it, or 'same'; the time that stands in the record;
---    the milliseconds by which the clock may differ from it; 'entries' if the session's entries
---    change, or 'header' if not; and 'publish' if the change is published. For a part, '@' and its
+--    the milliseconds by which the clock may differ from it; 'entries' if a full server may
+--    refuse, or 'header' if not; and 'publish' if the change is published. For a part, '@' and its
 --    first and last offset follow. It is compared, because the caller's copy may have the same
 --    revision and other bytes: it may be encrypted with another key.
 --
