@@ -1,14 +1,19 @@
 //! A phone opens a page of the shop in a web view: a one-time link signs it in.
 //! `SECRET=$(openssl rand -hex 32) cargo run --bin web_view`
 
+use std::time::Duration;
+
 use axum::response::Redirect;
 use axum::routing::{get, post};
 use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::tokens::{Grant, InvalidTokens, Secret, Tokens};
 use session_tower::{
-    Error, Problem, SameOrigin, Session, SessionLayer, Sessions, SignIn, SignedIn, web_view_page,
+    Error, Problem, SameOrigin, Session, SessionLayer, Sessions, SignIn, SignedIn, Timeouts,
+    web_view_page,
 };
+
+const MONTH: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 #[derive(Deserialize)]
 struct User {
@@ -35,7 +40,9 @@ async fn sign_in(tokens: Tokens, Form(form): Form<User>) -> Result<Grant, Error>
     let phone = tokens.new_session();
     let id = user_id(&form.user).await.ok_or(Problem::NOT_SIGNED_IN)?;
     let ticket = tokens.sessions().begin_sign_in(id).await?;
-    let sign_in = SignIn::new(ticket).label("device", "phone");
+    let sign_in = SignIn::new(ticket)
+        .timeouts(Timeouts::new(MONTH).without_idle())
+        .label("device", "phone");
     phone.sign_in(sign_in).await?;
     Ok(Grant(tokens.issue(&phone).await?))
 }

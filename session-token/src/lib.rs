@@ -65,6 +65,7 @@ mod key;
 mod logout;
 mod options;
 mod refresh;
+mod replace;
 mod tokens;
 mod verifier;
 

@@ -64,7 +64,7 @@ pub struct TokenResponse {
     pub access_token: String,
     /// The type of the access token: `Bearer`.
     pub token_type: &'static str,
-    /// The seconds until the access token expires.
+    /// The seconds until the access token expires, rounded down.
     pub expires_in: u64,
     /// The refresh token, if the client gets one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -184,36 +184,6 @@ impl Tokens {
         }
     }
 
-    /// Revokes all credentials of the request's session, including copies of this client's own
-    /// tokens, and returns their replacements. Its web views end. Call this after
-    /// [`SessionHandle::change_password`] or [`SessionHandle::sign_out_others`] in a request with
-    /// an access token: they leave the client's tokens valid, because they cannot send new ones.
-    ///
-    /// The client sends its refresh token along, so that a stolen access token cannot become a
-    /// session. If the response is lost, it has to sign in again. Ask for the password first: a
-    /// thief with both tokens can call this, too. A replaced refresh token that comes back after a
-    /// minute is treated as the [`ReusePolicy`](session_core::ReusePolicy) says.
-    ///
-    /// # Errors
-    ///
-    /// As [`Tokens::refresh`]; [`TokenError::InvalidGrant`] also for another session's token.
-    #[doc(alias = "reissue")]
-    pub async fn renew(
-        &self,
-        session: &SessionHandle,
-        refresh_token: &str,
-    ) -> Result<TokenResponse, TokenError> {
-        let token = self.read_refresh(refresh_token);
-        if token.map(|token| token.session) != session.id().await? {
-            return Err(TokenError::InvalidGrant);
-        }
-        // This detects a thief who has used the token, and shows that tokens can be made.
-        self.refresh(refresh_token).await?;
-        session.revoke_credentials().await.map_err(refused)?;
-        let (generation, number) = (session.generation().await?, session.number().await?);
-        self.response(session, generation, Some(number)).await
-    }
-
     /// Returns a code with which the client can open a signed-in web view, once and within a
     /// minute: see [`SessionHandle::open_web_view`]. The refresh token stays valid. An access token
     /// is not enough, because a thief could turn it into a session.
@@ -312,7 +282,7 @@ impl Tokens {
         Ok((token, presented))
     }
 
-    fn open(&self, presented: Presented) -> SessionHandle {
+    pub(crate) fn open(&self, presented: Presented) -> SessionHandle {
         self.sessions.open(presented)
     }
 
@@ -324,15 +294,15 @@ impl Tokens {
         Presented::vouched(id)
     }
 
-    fn presenting_refresh(token: RefreshToken) -> Presented {
+    pub(crate) fn presenting_refresh(token: RefreshToken) -> Presented {
         Self::presenting(token.session).with_refresh_number(token.number)
     }
 
-    fn read_refresh(&self, token: &str) -> Option<RefreshToken> {
+    pub(crate) fn read_refresh(&self, token: &str) -> Option<RefreshToken> {
         RefreshToken::decode(token, &self.shared.secrets, &self.shared.client)
     }
 
-    async fn response(
+    pub(crate) async fn response(
         &self,
         session: &SessionHandle,
         generation: u32,
@@ -393,7 +363,7 @@ impl Tokens {
         Ok(TokenResponse {
             access_token,
             token_type: "Bearer",
-            expires_in: claims.exp.saturating_sub(claims.iat),
+            expires_in: claims.exp.saturating_sub(now.as_millis().div_ceil(1000)),
             refresh_token,
         })
     }
@@ -438,7 +408,7 @@ const fn seconds(at: Timestamp) -> u64 {
 }
 
 /// Hides from the client the reason why its session is over.
-fn refused(error: SessionError) -> TokenError {
+pub(crate) fn refused(error: SessionError) -> TokenError {
     match error {
         SessionError::Reused | SessionError::Ended | SessionError::NotSignedIn => {
             TokenError::InvalidGrant

@@ -72,8 +72,7 @@ async fn sign_out_others(
     body::Json(body): body::Json<RenewBody>,
 ) -> Result<Grant, Problem> {
     credentials::verify(phone.subject().as_str(), &body.password)?;
-    phone.sign_out_others().await?;
-    let renewed = tokens.renew(&phone, &body.refresh_token).await;
+    let renewed = tokens.sign_out_others(&phone, &body.refresh_token).await;
     Ok(Grant(renewed.map_err(problem)?))
 }
 

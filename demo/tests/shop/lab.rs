@@ -259,7 +259,7 @@ async fn a_thief_stays_until_the_server_can_refuse_the_copy() {
         .unwrap();
     let granted = json_of(granted).await;
     let token = granted["access_token"].as_str().unwrap();
-    assert!((48..=60).contains(&granted["expires_in"].as_u64().unwrap()));
+    assert!((47..=60).contains(&granted["expires_in"].as_u64().unwrap()));
 
     // One letter less, or another one.
     let session = |place: &str, role: &str| {

@@ -60,7 +60,7 @@ async fn a_phone_signs_in_calls_the_api_refreshes_and_signs_out() {
 
     let tokens = sign_in(&phone).await;
     assert_eq!(tokens["token_type"], "Bearer");
-    assert!((480..=600).contains(&tokens["expires_in"].as_u64().unwrap()));
+    assert!((479..=600).contains(&tokens["expires_in"].as_u64().unwrap()));
     let response = me(&phone, &tokens).await;
     assert!(set_cookies(&response).is_empty());
     let response = json_of(response).await;

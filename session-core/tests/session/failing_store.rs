@@ -16,8 +16,9 @@ async fn a_session_that_cannot_be_loaded_keeps_nobody_from_signing_in_or_out() {
 
         let session = world.request(&jar);
         let sign_in = world.sign_in_as("alice").await;
-        world.store.fail(Verb::Load, fault);
+        world.store.fail_all(&[Verb::Load], fault);
         session.sign_in(sign_in).await.unwrap();
+        world.store.heal();
         assert_eq!(
             session.subject().await.unwrap().as_deref(),
             Some("alice"),

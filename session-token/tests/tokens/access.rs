@@ -49,6 +49,18 @@ async fn a_token_has_the_claims_of_rfc_9068_and_the_chosen_entries_alone() {
 }
 
 #[tokio::test]
+async fn a_token_lives_for_at_least_expires_in() {
+    let world = World::new();
+    world.clock.advance(std::time::Duration::from_millis(900));
+    let issued = world.sign_in().await;
+
+    world.pass(issued.expires_in);
+    assert!(world.tokens.verify(&issued.access_token).is_ok());
+    world.pass(1);
+    assert!(world.tokens.verify(&issued.access_token).is_err());
+}
+
+#[tokio::test]
 async fn no_token_outlives_its_session() {
     let world = World::with(|tokens| tokens.life(std::time::Duration::from_secs(100 * 86_400)));
     let session = world.signed_in().await;

@@ -7,8 +7,9 @@ use session_core::{ManualClock, SessionError, Sessions};
 use session_token::{InvalidTokens, TokenError, TokenResponse, Tokens, TokensBuilder};
 use store_memory::MemoryStore;
 use test_example::{Db, User};
+use test_intercept::{Fault, Intercept, Script, Verb};
 
-use crate::support::{ISSUER, SECRET, refresh_form, refresh_of, request, secret};
+use crate::support::{ISSUER, SECRET, refresh_form, refresh_of, request, secret, tokens_of};
 
 fn builder(db: &Db, clock: &ManualClock) -> TokensBuilder {
     let store = MemoryStore::builder().clock(clock.clone()).build();
@@ -168,4 +169,73 @@ async fn a_factor_that_is_older_than_auth_time_is_dated() {
     let after = claims(&tokens, &tokens.access(&browser).await.unwrap());
     let expected = json!({ "otp": before["auth_time"], "pwd": after["auth_time"] });
     assert_eq!(after["session:factors"], expected);
+}
+
+/// SECURITY 72, 84, 133
+#[tokio::test]
+async fn without_its_newest_refresh_token_a_phone_changes_nothing() {
+    let (tokens, db, _) = set_up();
+    let other = sign_in(&tokens).await.unwrap();
+
+    for changes_password in [false, true] {
+        let used = sign_in(&tokens).await.unwrap();
+        let newest = tokens.refresh(refresh_of(&used)).await.unwrap();
+        for token in ["", refresh_of(&other), refresh_of(&used)] {
+            let phone = request(&tokens, &newest);
+            let refused = if changes_password {
+                let save = db.set_password_hash("alice", "new");
+                tokens.change_password(&phone, token, save).await
+            } else {
+                tokens.sign_out_others(&phone, token).await
+            };
+            assert!(matches!(refused, Err(TokenError::InvalidGrant)));
+        }
+
+        // The reuse has ended the session.
+        tokens.refresh(refresh_of(&newest)).await.unwrap_err();
+    }
+    tokens.refresh(refresh_of(&other)).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_password_that_is_not_saved_leaves_the_phone_its_tokens() {
+    let (tokens, _, clock) = set_up();
+    let issued = sign_in(&tokens).await.unwrap();
+
+    let phone = request(&tokens, &issued);
+    let save = async { Err::<User, _>("the database is down") };
+    tokens
+        .change_password(&phone, refresh_of(&issued), save)
+        .await
+        .unwrap_err();
+
+    clock.advance(Duration::from_secs(600));
+    tokens.refresh(refresh_of(&issued)).await.unwrap();
+}
+
+/// SECURITY 133
+#[tokio::test]
+async fn no_token_outlives_the_old_password_if_the_store_goes_down_during_the_change() {
+    let db = Db::default();
+    let clock = ManualClock::default();
+    let memory = MemoryStore::builder().clock(clock.clone()).build();
+    let store = Intercept::new(memory, Script::default());
+    let tokens = tokens_of(Sessions::builder(store.clone()).users(db.clone()).build());
+    let issued = sign_in(&tokens).await.unwrap();
+
+    let phone = request(&tokens, &issued);
+    let save = async {
+        store.fail_all(&[Verb::Revoke], Fault::Refused);
+        db.set_password_hash("alice", "new").await
+    };
+    tokens
+        .change_password(&phone, refresh_of(&issued), save)
+        .await
+        .unwrap_err();
+
+    store.heal();
+    tokens.refresh(refresh_of(&issued)).await.unwrap_err();
+    clock.advance(Duration::from_secs(30));
+    let refused = tokens.refresh(refresh_of(&issued)).await;
+    assert!(matches!(refused, Err(TokenError::InvalidGrant)));
 }

@@ -110,6 +110,8 @@ pub(crate) enum Move {
     RevokeToken(Device, Token),
     /// `Tokens::renew`.
     RenewTokens(Device),
+    TokensSignOutOthers(Device),
+    TokensChangePassword(Device),
     PageToken(Device),
     /// A route responds with both tokens for the session of its request.
     PageTokens(Device),
@@ -173,7 +175,9 @@ impl Move {
                 | Self::SignOutOthers(_)
                 | Self::ChangePassword(_)
                 | Self::ChangePasswordAndTokens(_)
+                | Self::TokensChangePassword(_)
                 | Self::RenewTokens(_)
+                | Self::TokensSignOutOthers(_)
                 | Self::SignOutEverywhere(_)
                 | Self::SignOutDevice(..)
                 | Self::StopImpersonating(_)
@@ -209,6 +213,7 @@ impl Move {
                 | Self::EnterCode(..)
                 | Self::ChangePassword(_)
                 | Self::ChangePasswordAndTokens(_)
+                | Self::TokensChangePassword(_)
                 | Self::Confirm(..)
                 | Self::MailLink(..)
                 | Self::FollowLink(..)

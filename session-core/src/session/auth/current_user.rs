@@ -83,7 +83,8 @@ impl SessionHandle {
     }
 
     /// Changes the stamp of the signed-in user, usually the password, and keeps them signed in
-    /// here. All their other sessions end, and so do copies of this cookie.
+    /// here. All their other sessions end, and so do copies of this cookie. For a client with
+    /// tokens, call `Tokens::change_password` of `session-token`, which replaces those as well.
     ///
     /// `save` writes to your database, within 30 s, and returns the changed user. Ask for the old
     /// password first, or require a recent sign-in: a thief with the cookie can call this, too.
@@ -107,16 +108,39 @@ impl SessionHandle {
         &self,
         save: impl Future<Output = Result<U, E>>,
     ) -> Result<(), SessionError> {
-        let sessions = self.sessions();
-        sessions.require_users::<U>()?;
+        let before = self.user_before_change::<U>().await?;
+        let (subject, live) = self.signed_in_as_self()?;
+        self.run_uncancellable(|session| async move { session.renew_with(Change::new()).await })
+            .await?;
+        let after = self.save_password(before, save).await?;
+
+        self.run_uncancellable(move |session| async move {
+            let stamp = session.take_changed_user(&subject, after);
+            retry::once_more(|| session.replace_stamp(live.device_id(), &stamp)).await?;
+            retry::once_more(|| session.plan_and_end_others(&subject, &live)).await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Returns the signed-in user as they are now, before a change of their password.
+    pub(super) async fn user_before_change<U: 'static>(&self) -> Result<User, SessionError> {
+        self.sessions().require_users::<U>()?;
         self.refuse_prefetch()?;
         self.reauthenticate().await?;
-        let (subject, live) = self.signed_in_as_self()?;
-        let before = self
-            .current_user()
-            .await?
-            .ok_or(SessionError::NotSignedIn)?;
-        let owner = live.device_id();
+        self.signed_in_as_self()?;
+        self.current_user().await?.ok_or(SessionError::NotSignedIn)
+    }
+
+    /// Runs `save`, and returns the changed user. The session ends soon unless it takes their
+    /// stamp.
+    pub(super) async fn save_password<U: 'static, E: Into<BoxError>>(
+        &self,
+        before: User,
+        save: impl Future<Output = Result<U, E>>,
+    ) -> Result<User, SessionError> {
+        let sessions = self.sessions();
+        let owner = self.signed_in_as_self()?.1.device_id();
 
         // Announced first, so that a concurrent request does not end the session for its new stamp.
         let changing = Stamp {
@@ -124,7 +148,6 @@ impl SessionHandle {
             changing_until: Some(sessions.now() + LONGEST_CHANGE),
         };
         self.run_uncancellable(move |session| async move {
-            session.renew_with(Change::new()).await?;
             session.replace_stamp(owner, &changing).await
         })
         .await?;
@@ -137,14 +160,14 @@ impl SessionHandle {
             let detail = "`change_password` is for the signed-in user, but another one was saved";
             return Err(SessionError::Usage { detail });
         }
-        self.run_uncancellable(move |session| async move {
-            let stamp = Stamp::new(after.digest.clone());
-            session.state(|state| state.users.insert(subject.clone(), Ok(Some(after))));
-            session.replace_stamp(owner, &stamp).await?;
-            let plan = session.sessions().plan_revoke(&subject).await?;
-            session.end_others(plan, &live).await.map(drop)
-        })
-        .await
+        Ok(after)
+    }
+
+    /// Shows the rest of the request the changed user, and returns their stamp.
+    pub(super) fn take_changed_user(&self, subject: &Subject, user: User) -> Stamp {
+        let stamp = Stamp::new(user.digest.clone());
+        self.state(|state| state.users.insert(subject.clone(), Ok(Some(user))));
+        stamp
     }
 
     /// Loads the session, and checks its owner and any impersonated user against the application's

@@ -20,6 +20,7 @@ use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::{self, FACTORS, PENDING, TICKET};
+use crate::session::stored::retry;
 use crate::session::stored::submission::Form;
 use crate::session::stored::timeouts::timeouts;
 use crate::session::users::Digest;
@@ -232,7 +233,7 @@ impl SessionHandle {
     ) -> Result<(), SessionError> {
         // A session whose user is gone must end now, and not later with the entry. One that cannot
         // be loaded must not prevent a sign-in.
-        let _ = self.authenticate().await;
+        let _ = retry::once_more(|| self.authenticate()).await;
         self.run_uncancellable(move |session| async move {
             let keep = |change: Change| change.set(name.clone(), text.clone());
             match session.renew_for(form.clone(), keep(Change::new())).await {
@@ -240,7 +241,10 @@ impl SessionHandle {
                 // There is no cookie to renew, or it was replaced: the ticket gets a session of its
                 // own.
                 Ok(false) | Err(SessionError::Conflict | SessionError::Ended) => {}
-                Err(SessionError::Store(error)) if error.is_capacity_error() => {}
+                Err(SessionError::Store(error)) if error.is_capacity_error() => {
+                    // The entry needs room, but the revocation does not.
+                    let _ = session.renew_with(Change::new()).await;
+                }
                 Err(error) => return Err(error),
             }
             if let Some(form) = form

@@ -15,7 +15,7 @@ use crate::session::stored::gate::{Credential, Validity};
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::{self, AUTHENTICATED, DEFAULTS, FACTORS, PROVIDER, STAMP};
-use crate::session::stored::retry::Attempts;
+use crate::session::stored::retry::{self, Attempts};
 use crate::session::users::{Digest, User};
 use crate::store::record::{NewRecord, Record};
 use crate::store::{Applied, Change, ErrorKind, Freshness, SignInOutcome, StoreError};
@@ -37,8 +37,13 @@ impl SignIn<Verified> {
         let (Verified { session, user }, mut options) = (self.proof, self.options);
         let user = user?;
         session.check_request(&options).await?;
-        let (proof, _) = join(session.sessions().begin_sign_in(&user.id), session.load()).await;
+        let (proof, loaded) =
+            join(session.sessions().begin_sign_in(&user.id), session.load()).await;
         let proof = proof?;
+        if loaded.is_err_and(|error| matches!(error, SessionError::Store(_))) {
+            let _ = session.load().await;
+        }
+
         session.state(|state| state.users.remove(proof.subject()));
         options.digest = Some(user.digest);
         Ok((session, SignIn { proof, options }))
@@ -75,11 +80,11 @@ impl SessionHandle {
     /// It creates a new session, with the entries to [keep](SignIn::keep), and sends its cookie
     /// with the response. The user is loaded once more, so a new user must be committed first.
     ///
-    /// The sign-in does not depend on the previous session: if that cannot be loaded, it is left
-    /// alone. Otherwise the previous session stays live, with its old rights, until the new cookie
-    /// is first presented, so that a lost response loses nothing. A previous session of another
-    /// subject is destroyed immediately. Entries are only copied from a session that still exists,
-    /// or that another sign-in of this client has replaced: after a sign-out they are gone.
+    /// The sign-in does not depend on the previous session: if two attempts to load that fail, it
+    /// is left alone. Otherwise it stays live, with its old rights, until the new cookie is first
+    /// presented, so that a lost response loses nothing. A previous session of another subject is
+    /// destroyed immediately. Entries are only copied from a session that still exists, or that
+    /// another sign-in of this client has replaced: after a sign-out they are gone.
     /// A user who signs in again keeps their labels and "remember me".
     ///
     /// # Errors
@@ -126,7 +131,7 @@ impl SessionHandle {
     /// As [`SessionHandle::sign_in_as`]; also [`SessionError::Revoked`] if the ticket is too old.
     pub async fn sign_in(&self, sign_in: SignIn) -> Result<(), SessionError> {
         self.check_request(&sign_in.options).await?;
-        let _ = self.load().await;
+        let _ = retry::once_more(|| self.load()).await;
         self.sign_in_after_load(sign_in).await
     }
 

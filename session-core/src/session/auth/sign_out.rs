@@ -3,6 +3,7 @@
 use futures_util::future::join;
 
 use super::keep::Keep;
+use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
@@ -120,7 +121,8 @@ impl SessionHandle {
 
     /// Ends all other sessions of the subject immediately, and gives this session a new secret, so
     /// that copies of its cookie are refused from now on. The other web views of this device end,
-    /// too. Returns the number of devices that were signed out.
+    /// too. Returns the number of devices that were signed out. For a client with tokens, call
+    /// `Tokens::sign_out_others` of `session-token`, which replaces those as well.
     ///
     /// A thief with a stolen cookie can call this, too. Ask for the password first, unless the user
     /// entered it a moment ago.
@@ -166,6 +168,16 @@ impl SessionHandle {
         .await
     }
 
+    /// Like [`end_others`](Self::end_others), for a caller that has no plan yet.
+    pub(super) async fn plan_and_end_others(
+        &self,
+        subject: &Subject,
+        live: &Live,
+    ) -> Result<usize, SessionError> {
+        let plan = self.sessions().plan_revoke(subject).await?;
+        self.end_others(plan, live).await
+    }
+
     /// Ends all sessions of a user but `live` and its parent. Returns the number of devices.
     pub(crate) async fn end_others(
         &self,
@@ -176,6 +188,7 @@ impl SessionHandle {
         let devices = sessions.revoke_planned(plan, Some(own));
         let (devices, children) = join(devices, sessions.end_other_children(own, live.id)).await;
         let count = devices?.len();
+        self.state(|state| state.leaves_tokens_valid = live.own.is_none());
         children.map(|()| count)
     }
 

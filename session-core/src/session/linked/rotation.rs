@@ -6,11 +6,13 @@
 use std::time::Duration;
 
 use crate::session::error::SessionError;
+use crate::session::observe::advice;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::entry::decode;
 use crate::session::stored::generation::Generation;
-use crate::session::stored::reserved::{self, REFRESH, REFRESHED};
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved::{self, DEFAULTS, REFRESH, REFRESHED};
 use crate::session::stored::retry::back_off;
 use crate::store::Change;
 use crate::store::record::Record;
@@ -104,6 +106,12 @@ impl SessionHandle {
     pub async fn number(&self) -> Result<u32, SessionError> {
         self.authenticate().await?;
         let (_, live) = self.signed_in_as_self()?;
+        let has_default_timeouts =
+            self.sessions().shared.timeouts.is_none() && live.record.get(DEFAULTS).is_some();
+        if has_default_timeouts && self.state(|state| state.is_new) {
+            advice::tokens_have_default_timeouts();
+        }
+
         let first = live.generation().first_refresh_number();
         let first = first.ok_or(SessionError::NotSignedIn)?;
         Ok(first.max(numbers(&live.record)?.0))
@@ -137,6 +145,28 @@ impl SessionHandle {
         self.authenticate().await?;
         self.run_uncancellable(move |session| session.rotate_now(number, repeats))
             .await
+    }
+
+    /// Judges a number as [`rotate`](Self::rotate) does, but does not spend it. The session must
+    /// have been opened past caches.
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::rotate`].
+    #[doc(hidden)]
+    pub async fn check_number(&self, number: u32, repeats: Repeats) -> Result<(), SessionError> {
+        self.authenticate().await?;
+        self.run_uncancellable(move |session| async move {
+            let (_, live) = session.signed_in_as_self()?;
+            let earlier = reserved::read(&live.record, REFRESHED).unwrap_or_default();
+            let now = session.sessions().now();
+
+            match step(numbers(&live.record)?, earlier, number, now, repeats) {
+                Step::Next(..) | Step::Again(_) => Ok(()),
+                Step::Reused => Err(session.end_on_reuse(&live, number, repeats).await?),
+            }
+        })
+        .await
     }
 
     async fn rotate_now(self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
@@ -178,20 +208,36 @@ impl SessionHandle {
                 // The record may be a stale cached copy, so the source is read first.
                 Step::Again(_) | Step::Reused if !is_from_source => {}
                 Step::Again(current) => return Ok(current),
-                // Nobody can tell the owner from the thief, so the session ends for both.
-                Step::Reused => {
-                    sessions.report_for_record(EventKind::ReuseSuspected, live.id, &live.record);
-                    sessions
-                        .end(live.id, EndCause::ReuseSuspected, Some(&live.record))
-                        .await?;
-                    self.state(|state| state.mark_ended(live.id));
-                    return Err(SessionError::Reused);
-                }
+                Step::Reused => return Err(self.end_on_reuse(&live, presented, repeats).await?),
             }
             live = self.reload().await?;
             is_from_source = true;
         }
         Err(SessionError::Conflict)
+    }
+
+    /// Ends the session for the owner and the thief, because nobody can tell them apart. Returns
+    /// the refusal.
+    async fn end_on_reuse(
+        &self,
+        live: &Live,
+        presented: u32,
+        repeats: Repeats,
+    ) -> Result<SessionError, SessionError> {
+        let sessions = self.sessions();
+        sessions.report_for_record(EventKind::ReuseSuspected, live.id, &live.record);
+
+        // An application without a window has chosen to be strict.
+        let Exchanges(_, last_exchanged, _) = numbers(&live.record)?;
+        if last_exchanged == Some(presented) && !repeats.window.is_zero() {
+            advice::reuse_may_be_a_lost_response();
+        }
+
+        sessions
+            .end(live.id, EndCause::ReuseSuspected, Some(&live.record))
+            .await?;
+        self.state(|state| state.mark_ended(live.id));
+        Ok(SessionError::Reused)
     }
 }
 

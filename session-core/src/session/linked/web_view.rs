@@ -187,7 +187,7 @@ impl SessionHandle {
             return Err(SessionError::CrossOrigin { detail });
         }
         self.require_same_origin(None).await?;
-        let _ = self.load().await;
+        let _ = retry::once_more(|| self.load()).await;
         let code = code.to_owned();
         self.run_uncancellable(|session| async move { session.open_web_view_now(&code).await })
             .await

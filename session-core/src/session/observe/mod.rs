@@ -1,5 +1,6 @@
 //! Observability: events, the log, metrics, and health.
 
+pub(super) mod advice;
 pub(super) mod event;
 pub(super) mod health;
 pub(super) mod instrumented;

@@ -12,6 +12,7 @@ use super::state::{CookieAction, State};
 use super::verdict::Status;
 use crate::id::SessionId;
 use crate::session::error::SessionError;
+use crate::session::observe::advice;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
@@ -150,6 +151,13 @@ impl SessionHandle {
     /// waiting. Returns `None` otherwise, and while an immediate operation is in progress.
     fn commit_now(&self, handler: HandlerOutcome) -> Option<Commit> {
         self.state(|state| {
+            if state.leaves_tokens_valid
+                && handler == HandlerOutcome::Answered
+                && state.live().is_some()
+            {
+                advice::tokens_were_left_valid();
+            }
+
             let is_done = !self.is_operating()
                 && state.live().is_none_or(|live| self.has_nothing_due(live))
                 && (state.pending.is_empty()

@@ -6,6 +6,7 @@ use crate::session::error::SessionError;
 use crate::session::stored::gate::Credential;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
+use crate::session::stored::retry;
 use crate::store::{Freshness, StoreError};
 
 impl SessionHandle {
@@ -62,7 +63,7 @@ impl SessionHandle {
     /// Authenticates a request that is about to end other sessions, unless its own has ended since
     /// it was loaded. The user is not loaded again: the handler may just have changed their row.
     pub(crate) async fn authenticate_for_sign_out(&self) -> Result<(), SessionError> {
-        match self.reload_if_loaded().await {
+        match retry::once_more(|| self.reload_if_loaded()).await {
             // A store that cannot read may still end sessions.
             Ok(_) | Err(SessionError::Store(_)) => self.authenticate().await,
             Err(error) => Err(error),

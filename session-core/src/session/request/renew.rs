@@ -10,8 +10,8 @@ use crate::session::stored::link::{children_of, impersonation_of};
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, SUBMISSION, VIEWS};
 use crate::session::stored::submission::{Form, Submission};
+use crate::store::Change;
 use crate::store::record::Record;
-use crate::store::{Change, ErrorKind};
 use crate::token::{SecretHash, SessionSecret, SessionToken};
 
 /// # Renew the cookie
@@ -112,6 +112,17 @@ impl SessionHandle {
             Some(_) => self.authenticate().await?,
             None => self.reauthenticate().await?,
         }
+        self.loaded_generation()
+    }
+
+    /// Like [`generation`](Self::generation), but without a call to the store, for a request that
+    /// has just begun the generation itself.
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::NotSignedIn`].
+    #[doc(hidden)]
+    pub fn loaded_generation(&self) -> Result<u32, SessionError> {
         Ok(self.signed_in()?.1.generation().0)
     }
 
@@ -127,31 +138,39 @@ impl SessionHandle {
     pub async fn revoke_credentials(&self) -> Result<(), SessionError> {
         self.authenticate().await?;
         self.run_uncancellable(|session| async move {
-            session.signed_in_as_self()?;
-            let live = session.reload().await?;
-            let change = Change::new().remove(EntryName::new(VIEWS)?);
-            // Tokens that this request has issued are replaced, too.
-            session.state(|state| state.has_token = false);
-            if !session.renew_with(change.clone()).await? {
-                // Nobody gets this secret. It makes the store refuse the requests in progress.
-                let secret = SessionSecret::generate().hash();
-                let newest = Live {
-                    ahead: live.ahead,
-                    ..Live::without_cookie(live.id, live.record.clone())
-                };
-                let record = session.revoke(&newest, change, secret).await?;
-                session.state(|state| {
-                    state.status = Status::Live(Live::without_cookie(live.id, record));
-                });
-            }
-            let children = children_of(&live.record);
-            session
-                .sessions()
-                .end_children(children, EndCause::WithOuter)
-                .await;
-            Ok(())
+            session.revoke_credentials_with(Change::new()).await
         })
         .await
+    }
+
+    /// Like [`revoke_credentials`](Self::revoke_credentials), in one step with `change`. Nothing
+    /// fails after that step, so the client does not lose its tokens without getting new ones.
+    pub(crate) async fn revoke_credentials_with(&self, change: Change) -> Result<(), SessionError> {
+        self.signed_in_as_self()?;
+        let live = self.reload().await?;
+        let change = change.remove(EntryName::new(VIEWS)?);
+
+        // Tokens that this request has issued are replaced, too.
+        self.state(|state| state.has_token = false);
+        if !self.renew_with(change.clone()).await? {
+            // Nobody gets this secret. It makes the store refuse the requests in progress.
+            let secret = SessionSecret::generate().hash();
+            let newest = Live {
+                ahead: live.ahead,
+                ..Live::without_cookie(live.id, live.record.clone())
+            };
+            let record = self.revoke(&newest, change, secret).await?;
+            self.state(|state| {
+                state.status = Status::Live(Live::without_cookie(live.id, record));
+                state.leaves_tokens_valid = false;
+            });
+        }
+
+        let children = children_of(&live.record);
+        self.sessions()
+            .end_children(children, EndCause::WithOuter)
+            .await;
+        Ok(())
     }
 
     /// Revokes all credentials of the session in one step with `change`, and adds a secret.
@@ -175,7 +194,7 @@ impl SessionHandle {
         };
         let change = self.with_use(change, live);
         let record = match self.apply(live, revocation.with(change.clone())?).await {
-            Err(SessionError::Store(error)) if error.kind() == ErrorKind::TooLarge => {
+            Err(SessionError::Store(error)) if error.is_capacity_error() => {
                 self.apply(live, revocation.without_growth(change)?).await?
             }
             applied => applied?,

@@ -82,6 +82,8 @@ pub(crate) struct State {
     pub(crate) showed_csrf_token: bool,
     /// `true` if the client gets a signed token for the session.
     pub(crate) has_token: bool,
+    /// `true` if a token has signed out the other devices, and its own copies still work.
+    pub(crate) leaves_tokens_valid: bool,
     /// `true` if this request signs in under a limit that refuses further sign-ins.
     pub(crate) has_refusing_limit: bool,
     /// The kept ticket that the handler has read, until this request itself drops it.

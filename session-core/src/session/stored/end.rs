@@ -121,11 +121,14 @@ impl Sessions {
 
     /// Ends a session that a newer cookie of the same client has replaced, as
     /// [`Sessions::end_chain`] does.
-    pub(crate) async fn end_replaced(&self, id: SessionId) -> Result<(), StoreError> {
-        if let LoadOutcome::Live(record) = self.load_unchecked(id).await? {
-            self.end_chain(id, &record, EndCause::Replaced).await?;
-        }
-        Ok(())
+    pub(crate) async fn end_replaced(&self, id: SessionId) -> Result<(), SessionError> {
+        retry::once_more(|| async {
+            if let LoadOutcome::Live(record) = self.load_unchecked(id).await? {
+                self.end_chain(id, &record, EndCause::Replaced).await?;
+            }
+            Ok(())
+        })
+        .await
     }
 
     /// Ends all sessions of a subject except `except`, and voids the subject's tickets.
@@ -164,7 +167,12 @@ impl Sessions {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         let (subject, mut listed) = (plan.subject, plan.listed);
-        let noted = self.refuse_adoption_of(subject, plan.legacy_lifetime).await;
+        let mut noted = self.refuse_adoption_of(subject, plan.legacy_lifetime).await;
+        if noted.is_err() {
+            // A client that is about to be signed out cannot try again.
+            noted = self.refuse_adoption_of(subject, plan.legacy_lifetime).await;
+        }
+
         listed.retain(|(id, _)| Some(*id) != except);
         let cause = match except {
             _ if self.client().by.is_some() => EndCause::Staff,

@@ -131,6 +131,18 @@ async fn settle(
     }
 }
 
+/// Runs a step, and runs it once more if the store was unavailable. For steps that are safe to
+/// repeat, and that no retry by the client would make up for.
+pub(crate) async fn once_more<T, F>(step: impl Fn() -> F) -> Result<T, SessionError>
+where
+    F: Future<Output = Result<T, SessionError>>,
+{
+    match step().await {
+        Err(SessionError::Store(error)) if error.kind() == ErrorKind::Unavailable => step().await,
+        result => result,
+    }
+}
+
 /// Waits for a random time of up to 64 ms, so that faster requests can finish.
 pub(crate) async fn back_off(attempt: u32) {
     let [random] = crate::random::bytes();

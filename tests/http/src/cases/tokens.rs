@@ -29,6 +29,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_refresh_that_others_have_overtaken_gets_the_newest_token,
         a_client_that_has_only_signed_in_is_listed,
         a_client_with_another_name_is_told_so,
+        a_phone_that_changes_its_password_gets_new_tokens,
     ]
 }
 
@@ -319,4 +320,30 @@ async fn a_client_with_another_name_is_told_so(given: Given) {
             .contains("client_id")
     );
     assert!(refresh(&world, "app", &token).await["access_token"].is_string());
+}
+
+/// SECURITY 133
+async fn a_phone_that_changes_its_password_gets_new_tokens(given: Given) {
+    let world = given.with_users().with_tokens().await;
+    let laptop = world.signed_in("alice").await;
+    let issued = issue(&world).await;
+    let old = format!("Bearer {}", issued.access_token);
+
+    let tokens = world.tokens.clone();
+    let db = world.db.clone();
+    let change = async move |phone| {
+        let refresh_token = issued.refresh_token.unwrap();
+        let save = db.set_password_hash("alice", "new");
+        let new_tokens = tokens.change_password(&phone, &refresh_token, save).await;
+        format!("Bearer {}", new_tokens.unwrap().access_token)
+    };
+    let response = world
+        .play(post("/").header("authorization", &old), change)
+        .await;
+    assert_eq!(set_cookies(&response), [""; 0]);
+
+    let new = text(response).await;
+    assert_eq!(fetch(&world, "/bearer", &new).await.status(), 200);
+    assert_challenge(&fetch(&world, "/bearer", &old).await, INVALID);
+    assert_eq!(world.visit("/current", &laptop).await.status(), 401);
 }

@@ -253,6 +253,8 @@ impl Generator {
                 Move::WebViewLink(device),
                 Move::ChangePassword(device),
                 Move::ChangePasswordAndTokens(device),
+                Move::TokensChangePassword(device),
+                Move::TokensSignOutOthers(device),
             ],
             _ => vec![
                 Move::PageTokens(device),
@@ -274,7 +276,9 @@ impl Generator {
 
     fn point(&mut self, action: Move) -> Point {
         let waits = match action {
-            Move::ChangePassword(_) | Move::ChangePasswordAndTokens(_) => 2,
+            Move::ChangePassword(_)
+            | Move::ChangePasswordAndTokens(_)
+            | Move::TokensChangePassword(_) => 2,
             Move::EnterCode(..) | Move::SecondFactor(_) | Move::RefreshEntry(_) => 1,
             Move::PhoneSignIn(..) | Move::SignInAs(Device::Phone(_), ..) => 1,
             _ => 0,

@@ -44,6 +44,7 @@ use self::deploy::Rollout;
 use self::hold::Resumed;
 use self::pages::Stream;
 use self::request::{Route, Sent};
+use self::users::Calls;
 use crate::coverage::Played;
 use crate::model::{Checked, CredentialNo, Failure, Model, ensure};
 use crate::moves::{Device, Move, Token, name};
@@ -243,11 +244,11 @@ impl<'a> Player<'a> {
             Move::StealBound(nth) => self.steal_bound(nth).await,
 
             Move::EditUser(user, edit) => self.edit_user(user, edit),
-            Move::ChangePassword(device) => self.change_password(device, None).await,
+            Move::ChangePassword(device) => self.change_password(device, Calls::Session).await,
             Move::ChangePasswordAndTokens(phone) => {
-                let token = self.client(phone).refresh_token;
-                self.change_password(phone, token).await
+                self.change_password(phone, Calls::SessionThenRenew).await
             }
+            Move::TokensChangePassword(phone) => self.change_password(phone, Calls::Tokens).await,
             Move::Confirm(device, factor) => self.confirm(device, factor).await,
             Move::Checkout(browser) => self.prove(browser, Route::Checkout).await,
             Move::StepUp(browser) => self.prove(browser, Route::StepUp).await,
@@ -269,6 +270,7 @@ impl<'a> Player<'a> {
             Move::Refresh(phone) => self.refresh(phone).await,
             Move::RefreshTwice(phone, seed) => self.refresh_twice(phone, seed).await,
             Move::RevokeToken(phone, token) => self.revoke_token(phone, token).await,
+            Move::TokensSignOutOthers(phone) => self.sign_out_others_with_tokens(phone).await,
             Move::RenewTokens(phone) => self.renew_tokens(phone).await,
             Move::PageToken(device) => self.page_token(device, Token::Access).await,
             Move::PageTokens(device) => self.page_token(device, Token::Refresh).await,

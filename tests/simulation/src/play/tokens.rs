@@ -160,6 +160,24 @@ impl Player<'_> {
         self.tokens_renewed(phone, token, &reply)
     }
 
+    pub(super) async fn sign_out_others_with_tokens(&mut self, phone: Device) -> Checked {
+        let Some(token) = self.client(phone).refresh_token else {
+            return Ok(());
+        };
+        let cause = "Tokens::sign_out_others";
+        narrate!(self, "{phone} signs out the others, and gets new tokens");
+
+        let text = self.model.credentials[token].text.clone();
+        let handler = async move |session, tokens: Tokens| {
+            tokens.sign_out_others(&session, &text).await.map(Some)
+        };
+        let reply = self.request(phone, Route::Post, handler).await?;
+
+        let happens = reply.expect(cause, &[("not-signed-in", Truth::Maybe)])?;
+        self.others_signed_out(&reply, happens, cause);
+        self.tokens_renewed(phone, token, &reply)
+    }
+
     /// Checks `Tokens::renew`, after which only the tokens of its response open the session.
     pub(super) fn tokens_renewed(
         &mut self,
@@ -180,15 +198,11 @@ impl Player<'_> {
         for view in model.select(|view| view.kind == Kind::WebView(s)) {
             model.end(view, happens, cause);
         }
-        match (happens, &reply.value) {
-            (Truth::Yes, Some(grant)) => {
-                let end = model.end_of(s, None);
-                let is_refreshed = model.credentials[reply.presented.unwrap()].is_refreshed;
-                let delivery = self.grant(s, end, grant, is_refreshed)?;
-                self.deliver(phone, delivery);
-            }
-            (Truth::Maybe, _) => model.rotate(token, None),
-            _ => {}
+        if let (Truth::Yes, Some(grant)) = (happens, &reply.value) {
+            let end = model.end_of(s, None);
+            let is_refreshed = model.credentials[reply.presented.unwrap()].is_refreshed;
+            let delivery = self.grant(s, end, grant, is_refreshed)?;
+            self.deliver(phone, delivery);
         }
         Ok(())
     }
@@ -249,7 +263,8 @@ impl Player<'_> {
         ensure!(is_long_enough, "an access token expires too soon", life);
         let mut issue =
             |form, name: &str, end| Some(model.issue(form, grant[name].as_str()?, s, end));
-        let expiry = End::after(now, life, "its expiry");
+        // `expires_in` is rounded down.
+        let expiry = End::after(now, life, "its expiry").noticed_within(SECOND);
         let access_token = issue(Form::AccessToken, "access_token", expiry);
         let refresh_token = issue(Form::RefreshToken, "refresh_token", End::NEVER);
         model.credentials[access_token.unwrap()].is_refreshed = is_refreshed;

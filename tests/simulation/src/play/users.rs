@@ -9,11 +9,19 @@ use session_token::Tokens;
 use super::Player;
 use super::pages::no_op;
 use super::request::{Outcome, Route};
-use crate::model::{Checked, CredentialNo, Proof, Truth, ensure};
+use crate::model::{Checked, Proof, Truth, ensure};
 use crate::moves::{Device, Edit, Factor, Submitted, User};
 use crate::setup::MINUTE;
 use crate::story::{Point, Trouble};
 use crate::world::Row;
+
+/// The calls with which a handler changes a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Calls {
+    Session,
+    SessionThenRenew,
+    Tokens,
+}
 
 impl Player<'_> {
     pub(super) fn edit_user(&mut self, user: User, edit: Edit) -> Checked {
@@ -22,14 +30,13 @@ impl Player<'_> {
         Ok(())
     }
 
-    /// With a refresh `token`, the handler goes on to `Tokens::renew`.
-    pub(super) async fn change_password(
-        &mut self,
-        device: Device,
-        token: Option<CredentialNo>,
-    ) -> Checked {
+    pub(super) async fn change_password(&mut self, device: Device, calls: Calls) -> Checked {
         let cause = "change_password";
-        narrate!(self, "{device} changes the password");
+        narrate!(self, "{device} changes the password: {calls:?}");
+        let token = self
+            .client(device)
+            .refresh_token
+            .filter(|_| calls != Calls::Session);
         let (database, hold) = (self.world.database.clone(), self.world.hold.clone());
         let saved = Arc::new(OnceLock::new());
         let password = Arc::clone(&saved);
@@ -48,6 +55,9 @@ impl Player<'_> {
                 hold.pass(Point::Handler).await;
                 Ok(row)
             };
+            if let (Calls::Tokens, Some(text)) = (calls, &text) {
+                return Ok(Some(tokens.change_password(&session, text, save).await?));
+            }
             session.change_password(save).await?;
             Ok::<_, Rejection>(match text {
                 Some(text) => Some(tokens.renew(&session, &text).await?),
@@ -56,6 +66,11 @@ impl Player<'_> {
         };
         let reply = self.request(device, Route::Post, handler).await?;
         let saved = saved.get().copied();
+        if let (Calls::Tokens, Some(token), Outcome::Refused(_), None) =
+            (calls, token, &reply.outcome, saved)
+        {
+            return self.tokens_renewed(device, token, &reply);
+        }
         let happens = match (&reply.outcome, saved.and(token)) {
             // The refusal may be that of the token.
             (Outcome::Refused(_), Some(_)) => Truth::Maybe,

@@ -1,0 +1,96 @@
+//! Warnings about the use of tokens. Each appears once per process, so this is a test binary of its
+//! own.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use session_core::adapter::HandlerOutcome;
+use session_core::{ManualClock, SessionHandle, Sessions, Timeouts};
+use session_token::{Secret, Tokens};
+use store_memory::MemoryStore;
+use test_example::{Db, User};
+
+const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+
+#[derive(Default)]
+struct Log(Mutex<String>);
+
+impl io::Write for &Log {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0
+            .lock()
+            .unwrap()
+            .push_str(&String::from_utf8_lossy(bytes));
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Returns a request of a phone that has just signed in, and its refresh token.
+async fn phone(tokens: &Tokens, timeouts: Option<Timeouts>) -> (SessionHandle, String) {
+    let session = tokens.new_session();
+    let mut sign_in = session.sign_in_as(&User::new("alice"));
+    if let Some(timeouts) = timeouts {
+        sign_in = sign_in.timeouts(timeouts);
+    }
+    sign_in.await.unwrap();
+
+    let issued = tokens.issue(&session).await.unwrap();
+    let (_, presented) = tokens.read(&issued.access_token).unwrap();
+    (
+        tokens.sessions().open(presented),
+        issued.refresh_token.unwrap(),
+    )
+}
+
+#[tokio::test]
+async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() {
+    let log = Arc::new(Log::default());
+    let subscriber = tracing_subscriber::fmt()
+        .with_max_level(tracing::Level::WARN)
+        .with_writer(Arc::clone(&log));
+    let _guard = tracing::subscriber::set_default(subscriber.finish());
+
+    let clock = ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let sessions = Sessions::builder(store).users(Db::default()).build();
+    let secret = Secret::parse(SECRET).unwrap();
+    let tokens = Tokens::builder(sessions, "https://example.com", secret)
+        .build()
+        .unwrap();
+
+    let (request, token) = phone(&tokens, Some(Timeouts::default())).await;
+    tokens.sign_out_others(&request, &token).await.unwrap();
+    request.commit(HandlerOutcome::Answered).await;
+
+    let (request, token) = phone(&tokens, Some(Timeouts::default())).await;
+    request.sign_out_others().await.unwrap();
+    tokens.renew(&request, &token).await.unwrap();
+    request.commit(HandlerOutcome::Answered).await;
+    assert_eq!(*log.0.lock().unwrap(), "");
+
+    for _ in 0..2 {
+        let (request, token) = phone(&tokens, None).await;
+        request.sign_out_others().await.unwrap();
+        request.commit(HandlerOutcome::Answered).await;
+
+        tokens.refresh(&token).await.unwrap();
+        clock.advance(Duration::from_secs(60));
+        tokens.refresh(&token).await.unwrap_err();
+    }
+
+    let log = log.0.lock().unwrap();
+    for remedy in [
+        ".timeouts(",
+        "Tokens::sign_out_others",
+        "forgive_lost_answers",
+    ] {
+        assert_eq!(log.matches(remedy).count(), 1, "{remedy} in {log}");
+    }
+}
