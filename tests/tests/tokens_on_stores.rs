@@ -1,5 +1,5 @@
 //! Tokens on two servers: each store is opened twice, with connections of its own. The cases are 1
-//! to 5 of the table in `docs/tokens-reference.md`.
+//! to 5 of the table in `docs/tokens-reference.md`. Then tokens and links in a full store.
 
 #![allow(
     clippy::expect_used,
@@ -15,12 +15,15 @@ mod support;
 use std::time::Duration;
 
 use session_core::adapter::{HandlerOutcome, Presented};
-use session_core::store::SessionStore;
-use session_core::{ManualClock, Sessions, SignIn, Subject};
+use session_core::store::record::SessionSecret;
+use session_core::store::{ErrorKind, NewRecord, SessionId, SessionStore, Shard};
+use session_core::{ManualClock, SessionHandle, Sessions, SignIn, Subject, Timeouts};
 use session_token::{Secret, TokenError, TokenResponse, Tokens};
 use store_cluster::{ClusterStoreBuilder, WriteAck};
+use store_layers::{Encrypted, EncryptionKey};
 use store_memory::MemoryStore;
 use store_redis::RedisStore;
+use test_servers::RedisServer;
 
 use crate::support::authority::Authority;
 use crate::support::postgres::Schema;
@@ -64,6 +67,12 @@ impl Site {
         let ticket = sessions.begin_sign_in(&alice).await.unwrap();
         session.sign_in(SignIn::new(ticket)).await.unwrap();
         self.servers[0].issue(&session).await.unwrap()
+    }
+
+    fn request(&self, held: &TokenResponse) -> SessionHandle {
+        let tokens = &self.servers[0];
+        let (_, presented) = tokens.read(&held.access_token).unwrap();
+        tokens.sessions().open(presented)
     }
 
     async fn is_taken(&self, server: usize, access_token: &str) -> bool {
@@ -170,9 +179,35 @@ async fn lost_answers_and_thieves(site: &Site) {
     }
 }
 
+/// SECURITY 130
+async fn the_owner_ends(site: &Site, copy: &TokenResponse) {
+    let tokens = &site.servers[0];
+    let owner = trade(tokens, copy).await.unwrap();
+    let owner = tokens
+        .sign_out_others(&site.request(&owner), refresh_of(&owner))
+        .await
+        .unwrap();
+
+    assert!(!site.is_taken(1, &copy.access_token).await);
+    assert!(site.is_taken(1, &owner.access_token).await);
+}
+
+async fn a_full_session_gets_new_tokens(site: &Site) {
+    let copy = site.sign_in().await;
+    let thief = site.request(&copy);
+    let used = thief.record().await.unwrap().unwrap().entries().count();
+    for name in used..thief.sessions().store().facts().bounds.entries {
+        thief.insert(&name.to_string(), &0).await.unwrap();
+    }
+    thief.save().await.unwrap();
+
+    the_owner_ends(site, &copy).await;
+}
+
 async fn hold(site: Site) {
     fifty_refreshes_give_one_successor(&site).await;
     lost_answers_and_thieves(&site).await;
+    a_full_session_gets_new_tokens(&site).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -205,4 +240,103 @@ async fn in_a_cluster() {
     };
     let nodes = cluster::nodes(&Authority::new(), choose).await;
     hold(Site::new(nodes, clock)).await;
+}
+
+#[tokio::test]
+async fn a_full_encrypted_session_gets_new_tokens() {
+    let clock = ManualClock::default();
+    let memory = MemoryStore::builder().clock(clock.clone()).build();
+    let store = Encrypted::builder(memory, EncryptionKey::parse(SECRET).unwrap()).build();
+    a_full_session_gets_new_tokens(&Site::new([store.clone(), store], clock)).await;
+}
+
+#[tokio::test]
+async fn a_full_redis_replaces_tokens() {
+    let server = RedisServer::start(&[]);
+    let stores = redis::two(RedisStore::builder(&server.url())).await;
+    let site = Site::new(stores, ManualClock::default());
+    let copy = site.sign_in().await;
+
+    assert_eq!(server.ask(&["CONFIG", "SET", "maxmemory", "1"]), "OK");
+    the_owner_ends(&site, &copy).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_cluster_replaces_tokens() {
+    let choose =
+        |builder: ClusterStoreBuilder| builder.max_bytes(1 << 16).acknowledge(WriteAck::AllAlive);
+    let nodes = cluster::nodes(&Authority::new(), choose).await;
+    let site = Site::new(nodes, ManualClock::default());
+    let copy = site.sign_in().await;
+
+    let mut len = 0;
+    for bit in (0..16).rev() {
+        let thief = site.request(&copy);
+        thief
+            .insert("ballast", &"x".repeat(len + (1 << bit)))
+            .await
+            .unwrap();
+        if thief.save().await.is_ok() {
+            len += 1 << bit;
+        }
+    }
+    the_owner_ends(&site, &copy).await;
+}
+
+/// Returns how many visitors, then one-time links, then users a store takes, of `tries` each.
+async fn admitted(store: &impl SessionStore, tries: usize) -> [usize; 3] {
+    let mut counts = [0; 3];
+    for (kind, prefix) in [None, Some("session:link:"), Some("user ")]
+        .iter()
+        .enumerate()
+    {
+        for number in 0..tries {
+            let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
+            let inserted = if let Some(prefix) = prefix {
+                let subject = Subject::new(format!("{prefix}{number}")).unwrap();
+                let id = SessionId::generate(store.facts().sharding.shard_of(&subject));
+                let ticket = store.ticket(&subject).await.unwrap();
+                store.sign_in(&ticket, id, &record, None).await.map(drop)
+            } else {
+                store
+                    .create(SessionId::generate(Shard::random()), &record)
+                    .await
+                    .map(drop)
+            };
+
+            match inserted {
+                Ok(()) => counts[kind] += 1,
+                Err(error) => assert_eq!(error.kind(), ErrorKind::Full),
+            }
+        }
+    }
+    counts
+}
+
+/// SECURITY 131
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn visitors_leave_room_for_links_and_links_for_sign_ins() {
+    let memory = MemoryStore::builder().max_sessions(20).build();
+    let [node] = cluster::nodes(&Authority::new(), |builder| builder.max_sessions(20)).await;
+    let counts = [admitted(&memory, 20).await, admitted(&node, 20).await];
+    assert_eq!(counts, [[16, 2, 2]; 2]);
+}
+
+/// SECURITY 131
+#[tokio::test]
+async fn redis_refuses_visitors_first_and_links_next() {
+    let server = RedisServer::start(&[]);
+    let _ = server.ask(&["SETRANGE", "ballast", "64000000", "x"]);
+    let info = server.ask(&["INFO", "memory"]);
+    let used = info
+        .lines()
+        .find_map(|line| line.strip_prefix("used_memory:"));
+    let used: u64 = used.unwrap().trim().parse().unwrap();
+
+    for (percent, expected) in [(85, [0, 1, 1]), (95, [0, 0, 1])] {
+        let max = (used * 100 / percent).to_string();
+        assert_eq!(server.ask(&["CONFIG", "SET", "maxmemory", &max]), "OK");
+        let [store, _] = redis::two(RedisStore::builder(&server.url())).await;
+        assert_eq!(admitted(&store, 1).await, expected);
+    }
 }

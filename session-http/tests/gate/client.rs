@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use http::{Request, Response};
 use session_core::{SessionError, SessionHandle, Sessions};
 use session_http::{Problem, RequestHead, Transport};
+use session_token::{TokenError, TokenResponse, Tokens};
 
+#[derive(Clone)]
 pub(crate) struct Server {
     pub(crate) sessions: Sessions,
     pub(crate) transport: Transport,
@@ -64,5 +66,46 @@ impl Client {
     /// Returns who is signed in.
     pub(crate) async fn user(&mut self, server: &Server) -> Option<String> {
         self.post(server, SessionHandle::subject).await.flatten()
+    }
+}
+
+/// A client that keeps both tokens.
+#[derive(Clone, Default)]
+pub(crate) struct Phone {
+    pub(crate) client: Client,
+    pub(crate) refresh_token: String,
+}
+
+impl Phone {
+    pub(crate) fn new(issued: TokenResponse) -> Self {
+        Self {
+            client: Client::with_token(issued.access_token),
+            refresh_token: issued.refresh_token.unwrap(),
+        }
+    }
+
+    pub(crate) async fn refresh(&mut self, tokens: &Tokens) -> Option<()> {
+        *self = Self::new(tokens.refresh(&self.refresh_token).await.ok()?);
+        Some(())
+    }
+
+    /// Posts a request with the refresh token, and keeps the tokens of its response.
+    pub(crate) async fn replace(
+        &mut self,
+        server: &Server,
+        handler: impl AsyncFnOnce(&SessionHandle, &str) -> Result<TokenResponse, TokenError>,
+    ) -> Option<()> {
+        let issued = self.client.post(server, async |session| {
+            handler(session, &self.refresh_token).await.map_err(refusal)
+        });
+        *self = Self::new(issued.await?);
+        Some(())
+    }
+}
+
+pub(crate) fn refusal(error: TokenError) -> SessionError {
+    match error {
+        TokenError::Session(error) => error,
+        _ => SessionError::NotSignedIn,
     }
 }

@@ -8,6 +8,9 @@
 )]
 
 mod client;
+mod endings;
+mod failed_calls;
+mod no_room;
 mod scene;
 mod table;
 

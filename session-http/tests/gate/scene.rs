@@ -1,14 +1,14 @@
 //! One cell: Alice's session, the copy of one of its credentials, and what has happened since.
 
-use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::adapter::bridge::{Expiry, Mirror, Settings};
 use session_core::adapter::{HandlerOutcome, Proved};
+use session_core::store::Bounds;
 use session_core::{
-    Adopted, Adoption, LimitPolicy, LinkPurpose, ManualClock, ProviderSession, SessionError,
-    SessionHandle, SessionId, Sessions, SignInLimit, Timeouts,
+    Adopted, Adoption, LinkPurpose, ManualClock, ProviderSession, SessionError, SessionHandle,
+    SessionId, Sessions, Timeouts,
 };
 use session_http::{Binding, CookieOptions, PreviousCookie, Transport};
 use session_token::{Secret, TokenResponse, Tokens};
@@ -17,15 +17,22 @@ use test_example::{Db, User};
 use test_intercept::{Intercept, Script};
 use tokio::time::timeout;
 
-use crate::client::{Client, Server};
+use crate::client::{Client, Phone, Server};
 use crate::table::{Credential, Ending};
 
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
-const MINUTE: Duration = Duration::from_secs(60);
+pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 /// A timeout that passes before any credential expires by itself.
-const SHORT: Duration = Duration::from_secs(20);
-const BY_MAIL: LinkPurpose<User> =
+pub(crate) const SHORT: Duration = Duration::from_secs(20);
+pub(crate) const BY_MAIL: LinkPurpose<User> =
     LinkPurpose::new("sign-in", MINUTE.saturating_mul(10), |user| &user.email);
+
+/// Small, so that a session is quickly filled.
+pub(crate) const BOUNDS: Bounds = Bounds {
+    value_bytes: 8 << 10,
+    session_bytes: 8 << 10,
+    entries: 32,
+};
 
 /// The copy of a credential.
 enum Held {
@@ -39,17 +46,27 @@ enum Held {
 
 pub(crate) struct Scene {
     credential: Credential,
-    clock: ManualClock,
-    db: Db,
-    server: Server,
-    tokens: Tokens,
-    owner: Client,
+    pub(crate) clock: ManualClock,
+    pub(crate) db: Db,
+    pub(crate) store: Intercept<MemoryStore, Script>,
+    pub(crate) server: Server,
+    pub(crate) tokens: Tokens,
+    /// Alice's session.
+    pub(crate) id: SessionId,
+    /// Her browser.
+    pub(crate) owner: Client,
+    /// Her own tokens for the same session.
+    pub(crate) phone: Phone,
+    /// Another device or a web view, if the ending needs one.
+    pub(crate) elsewhere: Client,
+    /// A one-time link, if the ending needs one.
+    pub(crate) link: String,
     held: Held,
     /// The session that the copy opens.
     target: SessionId,
 }
 
-fn provider() -> ProviderSession {
+pub(crate) fn provider() -> ProviderSession {
     ProviderSession::new("https://id.example.com", Some("alice"), None)
 }
 
@@ -106,13 +123,30 @@ async fn bridge(session: &SessionHandle) -> Result<Mirror, SessionError> {
 
 impl Scene {
     pub(crate) async fn after(credential: Credential, ending: Ending, has_shortcuts: bool) -> Self {
+        let mut scene = Box::pin(Self::before(credential, ending, has_shortcuts)).await;
+        let ended = Box::pin(scene.end(ending)).await;
+        assert!(ended.is_some(), "{ending:?} fails beside {credential:?}");
+        scene.follow_redirect(ending).await;
+        scene
+    }
+
+    /// The copy is made, and everything is ready for the ending.
+    pub(crate) async fn before(
+        credential: Credential,
+        ending: Ending,
+        has_shortcuts: bool,
+    ) -> Self {
         let (clock, db) = (ManualClock::default(), Db::default());
         let script = if has_shortcuts {
             Script::default()
         } else {
             Script::yielding_once()
         };
-        let store = Intercept::new(MemoryStore::builder().clock(clock.clone()).build(), script);
+        let memory = MemoryStore::builder()
+            .clock(clock.clone())
+            .bounds(BOUNDS)
+            .max_bytes(16 << 10);
+        let store = Intercept::new(memory.build(), script);
         let deploy = |timeouts| {
             let sessions = Sessions::builder(store.clone()).users(db.clone());
             let sessions = sessions.timeouts(timeouts).upkeep(None).build();
@@ -162,14 +196,18 @@ impl Scene {
             held: Held::Client(owner.clone()),
             owner,
             target: id,
+            store,
+            id,
+            phone: Phone::default(),
+            elsewhere: Client::default(),
+            link: String::new(),
         };
         scene.held = Box::pin(scene.copy()).await.unwrap();
-        let ended = Box::pin(scene.end(ending, id)).await;
-        assert!(ended.is_some(), "{ending:?} fails beside {credential:?}");
+        Box::pin(scene.prepare(ending)).await.unwrap();
         scene
     }
 
-    async fn issue(&self) -> Option<TokenResponse> {
+    pub(crate) async fn issue(&self) -> Option<TokenResponse> {
         let issue = async |session: &SessionHandle| Ok(self.tokens.issue(session).await.unwrap());
         self.owner.clone().post(&self.server, issue).await
     }
@@ -197,6 +235,7 @@ impl Scene {
             }
             Credential::PendingSignIn => {
                 self.first_factor("alice").await?;
+                self.owner.user(&self.server).await?;
                 Held::PendingSignIn(self.owner.clone())
             }
             Credential::Stream => {
@@ -218,134 +257,18 @@ impl Scene {
         })
     }
 
-    async fn first_factor(&mut self, user: &str) -> Option<()> {
+    pub(crate) async fn first_factor(&mut self, user: &str) -> Option<()> {
         let begin = async |session: &SessionHandle| {
             session
                 .sign_in_as(&User::new(user))
                 .require_second_factor("/")
                 .await
         };
-        self.owner.post(&self.server, begin).await?;
-        self.owner.user(&self.server).await.map(drop)
-    }
-
-    async fn end(&mut self, ending: Ending, id: SessionId) -> Option<()> {
-        let issued = self.issue().await?;
-        let (mut phone, refresh_token) = (
-            Client::with_token(issued.access_token),
-            issued.refresh_token?,
-        );
-        let Self {
-            server,
-            owner,
-            tokens,
-            db,
-            clock,
-            ..
-        } = self;
-        let (alice, elsewhere) = (User::new("alice"), tokens.new_session());
-        let change_password = async |session: &SessionHandle| {
-            session
-                .change_password(db.set_password_hash("alice", "new"))
-                .await
-        };
-        match ending {
-            Ending::Nothing => {}
-            Ending::ElevenMinutes => clock.advance(11 * MINUTE),
-            Ending::AutomaticRenewal => {
-                clock.advance(SHORT);
-                owner.user(server).await?;
-                owner.user(server).await?;
-                clock.advance(MINUTE / 2);
-            }
-            Ending::Renew => owner.post(server, SessionHandle::renew).await?,
-            Ending::Confirm => {
-                owner
-                    .post(server, async |session| session.confirm(&alice, "pwd").await)
-                    .await?;
-            }
-            Ending::FirstFactor => self.first_factor("bob").await?,
-            Ending::StopImpersonation => {
-                owner
-                    .post(server, async |session| session.act_as("dave").await)
-                    .await?;
-                owner.post(server, SessionHandle::stop_acting).await?;
-            }
-            Ending::SignOutOthersByToken => {
-                _ = phone.post(server, SessionHandle::sign_out_others).await?;
-            }
-            Ending::ChangePasswordByToken => phone.post(server, change_password).await?,
-            Ending::ChangePasswordInWebView => {
-                let code = tokens.web_view_code(&refresh_token).await.ok()?;
-                elsewhere.open_web_view(&code).await.ok()?;
-                change_password(&elsewhere).await.ok()?;
-            }
-            Ending::SignOutOthers => _ = owner.post(server, SessionHandle::sign_out_others).await?,
-            Ending::ChangePassword => owner.post(server, change_password).await?,
-            Ending::RenewTokens => {
-                let renew = async |session: &SessionHandle| {
-                    Ok(tokens.renew(session, &refresh_token).await.unwrap())
-                };
-                let renewed = phone.post(server, renew).await?;
-                Client::with_token(renewed.access_token)
-                    .user(server)
-                    .await?;
-                tokens.refresh(&renewed.refresh_token?).await.ok()?;
-            }
-            Ending::ProviderLogout => {
-                _ = server
-                    .sessions
-                    .sign_out_by_provider(&provider())
-                    .await
-                    .ok()?;
-            }
-            Ending::SignOut => owner.post(server, SessionHandle::sign_out).await?,
-            Ending::SignOutDevice => {
-                elsewhere.sign_in_as(&alice).await.ok()?;
-                elsewhere.sign_out_device(id).await.ok()?;
-            }
-            Ending::SignOutOthersElsewhere => {
-                elsewhere.sign_in_as(&alice).await.ok()?;
-                elsewhere.sign_out_others().await.ok()?;
-            }
-            Ending::SignOutEverywhere => {
-                _ = owner
-                    .post(server, SessionHandle::sign_out_everywhere)
-                    .await?;
-            }
-            Ending::EndSession => _ = server.sessions.end_session(id).await.ok()?,
-            Ending::RevokeToken => tokens.revoke(&refresh_token).await.ok()?,
-            Ending::NewSignIn => {
-                owner
-                    .post(server, async |session| session.sign_in_as(&alice).await)
-                    .await?;
-                owner.user(server).await?;
-            }
-            Ending::Eviction => {
-                let (max, policy) = (NonZeroUsize::MIN, LimitPolicy::EndOldest);
-                let limit = Some(SignInLimit { max, policy });
-                elsewhere.sign_in_as(&alice).limit(limit).await.ok()?;
-            }
-            Ending::Reuse => {
-                tokens.refresh(&refresh_token).await.ok()?;
-                tokens.refresh(&refresh_token).await.err()?;
-            }
-            Ending::IdleTimeout | Ending::AbsoluteTimeout | Ending::ShorterTimeouts => {
-                clock.advance(SHORT);
-            }
-            Ending::Ban => _ = db.change("alice", |user| user.is_banned = true),
-            Ending::Reset => _ = db.change("alice", |user| user.password_hash.clear()),
-            Ending::NewAddress => _ = db.change("alice", |user| user.email.push_str(".au")),
-            Ending::SpendLink => {
-                let link = server.sessions.issue_link(BY_MAIL, &alice).await.ok()?;
-                elsewhere.spend_link(BY_MAIL, &link).await.ok()?;
-            }
-        }
-        Some(())
+        self.owner.post(&self.server, begin).await
     }
 
     /// Exchanges the copy for something that requests can present, if it has to be.
-    async fn client(&mut self) -> Option<Client> {
+    pub(crate) async fn exchange(&self) -> Option<Client> {
         let (server, mut client) = (&self.server, Client::default());
         match &self.held {
             Held::Client(client) => return Some(client.clone()),
@@ -377,9 +300,16 @@ impl Scene {
                 client.post(server, finish).await?;
             }
         }
-        // An exchange that reports a success has to be worth something.
-        client.user(server).await.unwrap();
-        self.target = client.post(server, SessionHandle::id).await??;
+        Some(client)
+    }
+
+    async fn client(&mut self) -> Option<Client> {
+        let mut client = self.exchange().await?;
+        if !matches!(self.held, Held::Client(_)) {
+            // An exchange that reports a success has to be worth something.
+            client.user(&self.server).await.unwrap();
+            self.target = client.post(&self.server, SessionHandle::id).await??;
+        }
         Some(client)
     }
 

@@ -43,6 +43,7 @@ listed!(Ending {
     SignOut => "`sign_out`",
     SignOutOthers => "`sign_out_others`",
     RenewTokens => "`Tokens::renew`",
+    TokensSignOutOthers => "`Tokens::sign_out_others`",
     SignOutDevice => "`sign_out_device`",
     SignOutOthersElsewhere => "`sign_out_others` elsewhere",
     SignOutEverywhere => "`sign_out_everywhere`",
@@ -55,6 +56,7 @@ listed!(Ending {
     AbsoluteTimeout => "the absolute timeout",
     ShorterTimeouts => "shortened timeouts",
     ChangePassword => "`change_password`",
+    TokensChangePassword => "`Tokens::change_password`",
     Ban => "a ban",
     Reset => "a new stamp",
     NewAddress => "a new address",
@@ -97,11 +99,11 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
         }
         // No provider knows an adopted session.
         E::ProviderLogout => matches!(credential, C::LegacyCookie | C::Link),
-        E::SignOutOthers | E::RenewTokens => is_link,
+        E::SignOutOthers | E::RenewTokens | E::TokensSignOutOthers => is_link,
         E::SignOut | E::SignOutDevice | E::SignOutOthersElsewhere | E::SignOutEverywhere => is_link,
         E::EndSession | E::RevokeToken | E::NewSignIn | E::Eviction | E::Reuse => is_link,
         E::IdleTimeout | E::AbsoluteTimeout | E::ShorterTimeouts => is_link,
-        E::ChangePassword | E::Ban | E::Reset => false,
+        E::ChangePassword | E::TokensChangePassword | E::Ban | E::Reset => false,
         E::NewAddress | E::SpendLink => !is_link,
     }
 }

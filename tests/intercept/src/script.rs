@@ -35,6 +35,8 @@ pub struct Script(Mutex<State>);
 struct State {
     calls: Vec<Verb>,
     faults: Vec<Planned>,
+    /// A fault, and the number of calls that pass before it.
+    countdown: Option<(usize, Fault)>,
     pauses: Vec<(Vec<Verb>, Arc<Gate>)>,
     yields: Yields,
     /// The share of calls that fail at random, in thousandths.
@@ -115,6 +117,11 @@ impl Script {
         self.plan(&Verb::ALL, fault, false);
     }
 
+    /// Lets so many calls pass, and fails the one after them.
+    pub fn fail_after(&self, calls: usize, fault: Fault) {
+        self.0.lock().countdown = Some((calls, fault));
+    }
+
     /// Fails all calls of these operations until [`Script::heal`].
     pub fn fail_all(&self, verbs: &[Verb], fault: Fault) {
         self.plan(verbs, fault, true);
@@ -128,7 +135,9 @@ impl Script {
 
     /// Clears all planned faults.
     pub fn heal(&self) {
-        self.0.lock().faults.clear();
+        let mut state = self.0.lock();
+        state.faults.clear();
+        state.countdown = None;
     }
 
     fn plan(&self, verbs: &[Verb], fault: Fault, stays: bool) {
@@ -163,6 +172,7 @@ impl Script {
     fn shortcut(&self, verb: Verb, call: impl FnOnce() -> Option<Record>) -> Option<Record> {
         let mut state = self.0.lock();
         let is_passive = state.faults.is_empty()
+            && state.countdown.is_none()
             && state.pauses.is_empty()
             && matches!(state.yields, Yields::Never);
         let record = is_passive.then(call)??;
@@ -194,6 +204,12 @@ impl Script {
 
     fn fault(&self, verb: Verb) -> Option<Fault> {
         let state = &mut *self.0.lock();
+        match state.countdown.take() {
+            Some((0, fault)) => return Some(fault),
+            Some((calls, fault)) => state.countdown = Some((calls - 1, fault)),
+            None => {}
+        }
+
         let mut faults = state.faults.iter();
         if let Some(at) = faults.position(|planned| planned.verbs.contains(&verb)) {
             return Some(match state.faults[at].stays {
