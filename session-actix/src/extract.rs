@@ -47,6 +47,8 @@ pub(crate) fn transport_of(request: &HttpRequest) -> Arc<Transport> {
 /// The session of the request, with all methods of a [`SessionHandle`]. Extracting it loads
 /// nothing. It is rejected, with 500, only outside a
 /// [`SessionMiddleware`](crate::SessionMiddleware).
+///
+#[doc = include_str!("methods.md")]
 #[derive(Clone, Debug, Deref)]
 pub struct Session(pub SessionHandle);
 

@@ -30,6 +30,9 @@
 //! All names are those of `session-tower`, except for [`SessionMiddleware`], which is called
 //! `SessionLayer` there. Only actix-web needs [`LocalError`] and [`catch_rejections`].
 //!
+//! This page lists what nearly every application uses, and the [modules](#modules) have the rest by
+//! topic. Except for `bridge` and `tokens`, their names can also be imported from the root.
+//!
 //! [`session_http`] describes how a request can end, and what then happens to its session. An error
 //! is a response like any other: edits are committed if its status is below 500. Middleware further
 //! out finds it unchanged, or as an [`AnsweredError`] if its response has headers of the session.
@@ -52,12 +55,50 @@ mod rejection;
 mod require_sign_in;
 pub mod tokens;
 
-pub use answered::AnsweredError;
-pub use extract::{Current, InPerson, RecentlySignedIn, Session, SignInQuery, SignedIn};
-pub use handlers::{Answer, healthz, livez, web_view_page};
-pub use interrupt::catch_rejections;
+pub use extract::{Current, Session, SignInQuery, SignedIn};
 pub use middleware::{SessionMiddleware, SessionService};
-pub use rejection::{Error, LocalError, SessionRejection};
+pub use rejection::Error;
 pub use require_sign_in::require_sign_in;
 #[doc(inline)]
+pub use session_http::topics::{adoption, cookies, origins, policies, records, root::*};
+
+// Programs can import every name from the root, but the reference shows these under their topics.
+#[doc(hidden)]
+pub use answered::AnsweredError;
+#[doc(hidden)]
+pub use extract::{InPerson, RecentlySignedIn};
+#[doc(hidden)]
+pub use handlers::{Answer, healthz, livez, web_view_page};
+#[doc(hidden)]
+pub use interrupt::catch_rejections;
+#[doc(hidden)]
+pub use rejection::{LocalError, SessionRejection};
+#[doc(hidden)]
 pub use session_http::application::*;
+
+/// Signing in and out: options, second factors, one-time links, devices and identity providers.
+pub mod authentication {
+    #[doc(inline)]
+    pub use session_http::topics::authentication::*;
+
+    pub use crate::extract::{InPerson, RecentlySignedIn};
+    pub use crate::handlers::{Answer, web_view_page};
+}
+
+/// Events and health checks.
+pub mod monitoring {
+    #[doc(inline)]
+    pub use session_http::topics::monitoring::*;
+
+    pub use crate::handlers::{healthz, livez};
+}
+
+/// Errors, and the responses and error pages that they become.
+pub mod rejections {
+    #[doc(inline)]
+    pub use session_http::topics::rejections::*;
+
+    pub use crate::answered::AnsweredError;
+    pub use crate::interrupt::catch_rejections;
+    pub use crate::rejection::{LocalError, SessionRejection};
+}

@@ -81,6 +81,8 @@ mod signed_in;
 mod sticky;
 mod syntax;
 pub mod tokens;
+#[doc(hidden)]
+pub mod topics;
 mod transport;
 mod warning;
 

@@ -2,6 +2,55 @@
 //!
 //! Their handlers are written for axum. [The guide to actix-web](self::actix_web) says what
 //! differs there.
+//!
+//! # Set up
+//!
+//! - [Start with actix-web](self::actix_web)
+//! - [Use Loco, Leptos or Dioxus](self::other_frameworks)
+//! - [Use poem, salvo, warp, rocket or tonic](self::without_axum)
+//! - [Choose a store](self::choose_a_store)
+//! - [Keep data in a session](self::session_data)
+//! - [Protect against CSRF](self::csrf)
+//! - [Handle errors](self::errors)
+//! - [Test your application](self::testing)
+//! - [Generate OpenAPI](self::openapi)
+//! - [Fix a cookie that is not set](self::cookie_not_set)
+//!
+//! # Users
+//!
+//! - [Sign in](self::signing_in)
+//! - [Protect a route](self::protected_routes)
+//! - [Sign out](self::signing_out)
+//! - [Reset a password](self::password_reset)
+//! - [Change a password](self::change_password)
+//! - [Require a second factor](self::mfa)
+//! - [React to session expiry](self::session_expiry)
+//! - [Impersonate a user](self::acting_as_a_user)
+//! - [Bind cookies to a device](self::bound_cookies)
+//!
+//! # Mobile apps, APIs and single sign-on
+//!
+//! - [Issue tokens](self::tokens)
+//! - [Sign a web view in](self::web_views)
+//! - [Accept an identity provider's logout](self::identity_providers)
+//! - [Refresh a provider's OAuth token](self::provider_tokens)
+//!
+//! # Migrate
+//!
+//! - [From tower-sessions and axum-login](self::from_tower_sessions)
+//! - [From actix-session and actix-identity](self::from_actix_session)
+//! - [From a legacy application](self::moving_in)
+//!
+//! # Operate
+//!
+//! - [Encrypt sessions at rest](self::encryption)
+//!
+//! # Reference
+//!
+//! - [Configuration](self::settings)
+//! - [CSRF](self::csrf_reference)
+//! - [Tokens](self::tokens_reference)
+//! - [The bridges](self::bridge_differences)
 
 /// Defines the labels of links to files of the repository.
 macro_rules! files {

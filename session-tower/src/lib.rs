@@ -50,6 +50,10 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
+//! This page lists what nearly every application uses, and the [modules](#modules) have the rest by
+//! topic. Except for `bridge`, `service`, `testing` and `tokens`, their names can also be
+//! imported from the root.
+//!
 //! [`session_http`] describes how a request can end, and what then happens to its session. If the
 //! inner service fails with an error instead of a response, edits are dropped, and the error is
 //! passed on.
@@ -75,12 +79,47 @@ pub mod testing;
 pub mod tokens;
 
 #[cfg(feature = "axum")]
-pub use extract::{
-    Current, Error, InPerson, RecentlySignedIn, Session, SessionRejection, SignInQuery, SignedIn,
-};
-#[cfg(feature = "axum")]
-pub use handlers::{Answer, healthz, livez, web_view_page};
+pub use extract::{Current, Error, Session, SignInQuery, SignedIn};
 pub use layer::SessionLayer;
 pub use require_sign_in::require_sign_in;
 #[doc(inline)]
+pub use session_http::topics::{adoption, cookies, origins, policies, records, root::*};
+
+// Programs can import every name from the root, but the reference shows these under their topics.
+#[cfg(feature = "axum")]
+#[doc(hidden)]
+pub use extract::{InPerson, RecentlySignedIn, SessionRejection};
+#[cfg(feature = "axum")]
+#[doc(hidden)]
+pub use handlers::{Answer, healthz, livez, web_view_page};
+#[doc(hidden)]
 pub use session_http::application::*;
+
+/// Signing in and out: options, second factors, one-time links, devices and identity providers.
+pub mod authentication {
+    #[doc(inline)]
+    pub use session_http::topics::authentication::*;
+
+    #[cfg(feature = "axum")]
+    pub use crate::extract::{InPerson, RecentlySignedIn};
+    #[cfg(feature = "axum")]
+    pub use crate::handlers::{Answer, web_view_page};
+}
+
+/// Events and health checks.
+pub mod monitoring {
+    #[doc(inline)]
+    pub use session_http::topics::monitoring::*;
+
+    #[cfg(feature = "axum")]
+    pub use crate::handlers::{healthz, livez};
+}
+
+/// Errors, and the responses and error pages that they become.
+pub mod rejections {
+    #[doc(inline)]
+    pub use session_http::topics::rejections::*;
+
+    #[cfg(feature = "axum")]
+    pub use crate::extract::SessionRejection;
+}

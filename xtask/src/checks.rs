@@ -7,6 +7,7 @@ use cargo_metadata::Package;
 use crate::comments;
 use crate::links;
 use crate::process;
+use crate::reference;
 use crate::steps::{Context, Report};
 use crate::workspace::Workspace;
 
@@ -67,7 +68,12 @@ pub(crate) fn docs(context: &Context) -> Report {
     let mut command = documentation(&context.workspace);
     // Only rustdoc reads them: nothing is compiled anew.
     let built = run(command.env("RUSTDOCFLAGS", "-Dwarnings"));
-    Report::check(built.and_then(|()| links::in_guides(&context.workspace.target)))
+
+    let target = &context.workspace.target;
+    let checked = built
+        .and_then(|()| links::in_guides(target))
+        .and_then(|()| reference::check(target));
+    Report::check(checked)
 }
 
 fn run(command: &mut Command) -> Result<(), String> {

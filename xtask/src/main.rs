@@ -18,6 +18,7 @@ mod links;
 mod mutants;
 mod process;
 mod programs;
+mod reference;
 mod releases;
 mod runner;
 mod rust_version;

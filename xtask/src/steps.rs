@@ -318,7 +318,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "docs",
-        why: "the documentation builds without a warning, and the links of its guides work",
+        why: "the documentation builds without a warning, its links work, and its first pages are short",
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],

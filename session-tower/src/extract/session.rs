@@ -22,6 +22,8 @@ use crate::response;
 ///
 /// Extracting it loads nothing. It is rejected, with 500, only if the route has no
 /// [`SessionLayer`](crate::SessionLayer).
+///
+#[doc = include_str!("methods.md")]
 #[derive(Clone, Debug)]
 pub struct Session(pub SessionHandle);
 
