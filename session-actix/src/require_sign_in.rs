@@ -8,7 +8,7 @@ use actix_web::middleware::{Next, from_fn};
 use actix_web::{Error, FromRequest, HttpRequest};
 use session_http::{Problem, Rejection, SignInPage, WayToSignIn};
 
-use crate::extract::transport_of;
+use crate::extract::{opened, transport_of};
 use crate::{AnsweredError, Session, SessionRejection, head};
 
 /// Admits only signed-in users. All others are sent to the sign-in page at `path`, which reads the
@@ -50,6 +50,10 @@ async fn admit<B: MessageBody + 'static>(
     request: ServiceRequest,
     next: Next<B>,
 ) -> Result<ServiceResponse, Error> {
+    if opened(request.request()).is_none() {
+        return Ok(request.error_response(SessionRejection::from(outside_middleware())));
+    }
+
     let session = match Session::extract(request.request()).await {
         Ok(session) => session,
         Err(rejection) => return Ok(request.error_response(rejection)),
@@ -87,6 +91,15 @@ fn redirect<B: MessageBody + 'static>(
         Ok(response) => Ok(response.into_response(head::response(refusal))),
         Err(error) => Err(AnsweredError::wrap(error, head::response(refusal))),
     }
+}
+
+/// Returns the problem of a request that has no session yet, and logs it.
+fn outside_middleware() -> Problem {
+    const REASON: &str = "`require_sign_in` is not inside a `SessionMiddleware`. Call \
+        `.wrap(require_sign_in(…))` first and wrap the `SessionMiddleware` after it: the last one \
+        is the outermost";
+    tracing::error!("a request needs its session, but {REASON}");
+    Problem::INTERNAL.with_detail(REASON)
 }
 
 /// Prepares a request's redirect to the sign-in page.

@@ -15,9 +15,11 @@ use actix_web::middleware::{Next, from_fn};
 use actix_web::test::TestRequest;
 use actix_web::{App, Error, HttpResponse, ResponseError, web};
 use session_actix::{
-    AnsweredError, LocalError, Session, SessionError, SessionMiddleware, Sessions,
+    AnsweredError, Current, LocalError, Session, SessionError, SessionMiddleware, Sessions,
+    require_sign_in,
 };
 use store_memory::MemoryStore;
+use test_example::{Db, User};
 
 /// The application's own error.
 #[derive(Debug)]
@@ -119,4 +121,61 @@ async fn a_handler_uses_the_question_mark_on_our_errors_and_on_those_of_actix_we
         let body = format!("{:?}", actix_web::test::read_body(response).await);
         assert!(body.contains(text) && !body.contains("secret"), "{body}");
     }
+}
+
+#[derive(Clone)]
+struct Other;
+
+async fn other(_: Current<Other>) -> &'static str {
+    ""
+}
+
+async fn optional(session: Session) -> Result<&'static str, LocalError> {
+    session.sign_in_as(&Some(User::new("alice"))).await?;
+    Ok("")
+}
+
+async fn wrapped(session: Session) -> Result<&'static str, LocalError> {
+    session.sign_in_as(&Current(User::new("alice"))).await?;
+    Ok("")
+}
+
+async fn failure(response: ServiceResponse<impl MessageBody>) -> String {
+    assert_eq!(response.status(), 500);
+    String::from_utf8(actix_web::test::read_body(response).await.into()).unwrap()
+}
+
+#[actix_web::test]
+#[cfg_attr(not(debug_assertions), ignore = "only debug builds show the remedy")]
+async fn a_wrong_type_of_user_is_named_beside_the_right_one() {
+    let sessions = Sessions::builder(MemoryStore::new()).users(Db::default());
+    let app = App::new()
+        .route("/other", web::to(other))
+        .route("/optional", web::to(optional))
+        .route("/wrapped", web::to(wrapped))
+        .wrap(SessionMiddleware::new(sessions.build()));
+    let app = actix_web::test::init_service(app).await;
+
+    for (path, given, remedy) in [
+        ("/other", "::Other`", "Use that type"),
+        ("/optional", "::Option<", "`Option<Current<User>>`"),
+        ("/wrapped", "::Current<", "`Current(user)`"),
+    ] {
+        let text = failure(TestRequest::with_uri(path).send_request(&app).await).await;
+        for part in [given, "`test_example::users::User`", remedy] {
+            assert!(text.contains(part), "{text}");
+        }
+    }
+}
+
+#[actix_web::test]
+#[cfg_attr(not(debug_assertions), ignore = "only debug builds show the remedy")]
+async fn require_sign_in_outside_the_middleware_is_named() {
+    let app = App::new()
+        .wrap(SessionMiddleware::new(Sessions::new(MemoryStore::new())))
+        .wrap(require_sign_in("/sign-in"));
+    let app = actix_web::test::init_service(app).await;
+
+    let text = failure(TestRequest::get().send_request(&app).await).await;
+    assert!(text.contains("`require_sign_in` is not inside"), "{text}");
 }

@@ -92,7 +92,7 @@ where
         let page = self.page.clone();
         Box::pin(async move {
             let Some(session) = request.extensions().get::<SessionHandle>().cloned() else {
-                return Ok(response::of(response::without_layer().response()));
+                return Ok(response::of(outside_layer().response()));
             };
             let refused = match session.subject().await {
                 Ok(Some(_)) => {
@@ -111,6 +111,15 @@ where
             Ok(response::of(refused))
         })
     }
+}
+
+/// Returns the problem of a request that has no session yet, and logs it.
+fn outside_layer() -> Problem {
+    const REASON: &str = "`require_sign_in` is not inside a `SessionLayer`. On a `Router`, add \
+        `require_sign_in` first and the `SessionLayer` after it: the last layer is the outermost. \
+        In a `ServiceBuilder`, the `SessionLayer` comes first";
+    tracing::error!("a request needs its session, but {REASON}");
+    Problem::INTERNAL.with_detail(REASON)
 }
 
 /// Prepares a request's redirect to the sign-in page.

@@ -1,6 +1,6 @@
 //! The hook through which sessions learn about the application's users.
 
-use std::any::{Any, TypeId};
+use std::any::{Any, TypeId, type_name};
 use std::fmt;
 use std::sync::Arc;
 
@@ -114,6 +114,7 @@ impl User {
         }
     }
 
+    /// Callers check `U` first, with `Sessions::require_users`, whose error names both types.
     pub(crate) fn row<U: Clone + 'static>(&self) -> Result<U, SessionError> {
         self.row.downcast_ref().cloned().ok_or(WRONG_TYPE)
     }
@@ -125,6 +126,7 @@ pub(crate) trait AnyUsers: Send + Sync {
     async fn find(&self, id: &Subject) -> Result<Option<User>, BoxError>;
     fn user_from_row(&self, row: &dyn Any) -> Option<User>;
     fn row_type(&self) -> TypeId;
+    fn row_type_name(&self) -> &'static str;
 }
 
 #[async_trait]
@@ -140,6 +142,10 @@ impl<T: Users> AnyUsers for T {
     fn row_type(&self) -> TypeId {
         TypeId::of::<T::User>()
     }
+
+    fn row_type_name(&self) -> &'static str {
+        type_name::<T::User>()
+    }
 }
 
 impl fmt::Debug for dyn AnyUsers {
@@ -148,6 +154,6 @@ impl fmt::Debug for dyn AnyUsers {
     }
 }
 
-pub(crate) const WRONG_TYPE: SessionError = SessionError::Usage {
+const WRONG_TYPE: SessionError = SessionError::Usage {
     detail: "this type is not the `Users::User` of these sessions",
 };

@@ -10,6 +10,8 @@ mod csrf;
 #[cfg(all(feature = "anyhow", feature = "testing"))]
 mod errors;
 mod layering;
+#[cfg(all(feature = "testing", debug_assertions))]
+mod mistakes;
 #[cfg(feature = "aide")]
 mod openapi;
 mod service;

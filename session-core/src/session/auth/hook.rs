@@ -1,13 +1,16 @@
 //! Calls of the application's [`Users`](crate::Users).
 
-use std::any::{Any, TypeId};
+use std::any::{TypeId, type_name};
+use std::collections::BTreeSet;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::log::TARGET;
 use crate::session::sessions::Sessions;
-use crate::session::users::{AnyUsers, BoxError, User, WRONG_TYPE};
+use crate::session::users::{AnyUsers, BoxError, User};
 
 /// The timeout of `Users::load`.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -25,13 +28,19 @@ impl Sessions {
     /// [`SessionError::Usage`] if they have not.
     #[doc(hidden)]
     pub fn require_users<U: 'static>(&self) -> Result<(), SessionError> {
-        let is_same = self.users()?.row_type() == TypeId::of::<U>();
-        is_same.then_some(()).ok_or(WRONG_TYPE)
+        let users = self.users()?;
+        if users.row_type() != TypeId::of::<U>() {
+            return Err(wrong_type(type_name::<U>(), users));
+        }
+        Ok(())
     }
 
     /// Takes a row that the application has loaded itself.
-    pub(crate) fn user_from_row(&self, row: &dyn Any) -> Result<User, SessionError> {
-        self.users()?.user_from_row(row).ok_or(WRONG_TYPE)
+    pub(crate) fn user_from_row<U: 'static>(&self, row: &U) -> Result<User, SessionError> {
+        let users = self.users()?;
+        users
+            .user_from_row(row)
+            .ok_or_else(|| wrong_type(type_name::<U>(), users))
     }
 
     /// Calls the hook.
@@ -44,6 +53,33 @@ impl Sessions {
     fn users(&self) -> Result<&dyn AnyUsers, SessionError> {
         self.shared.users.as_deref().ok_or(NO_USERS)
     }
+}
+
+/// The error for a type that was given, or asked for, in place of the application's user.
+fn wrong_type(given: &str, users: &dyn AnyUsers) -> SessionError {
+    // `detail` must be static. Each text is leaked once, and a program has only so many types.
+    static DETAILS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+
+    let remedy = match given.split_once('<') {
+        Some((outer, _)) if outer.ends_with("::Option") => {
+            "Take the user out of the `Option` first; as an extractor, write \
+             `Option<Current<User>>`"
+        }
+        Some((outer, _)) if outer.ends_with("::Current") => {
+            "Pass the user inside it: `&current.0`, or take the argument as `Current(user)`"
+        }
+        _ => "Use that type here, or change `type User` in your `impl Users`",
+    };
+    let expected = users.row_type_name();
+    let text = format!(
+        "`{given}` is not the `Users::User` of these sessions, which is `{expected}`. {remedy}"
+    );
+
+    let mut details = DETAILS.lock();
+    let known = details.get(text.as_str()).copied();
+    let detail = known.unwrap_or_else(|| text.leak());
+    details.insert(detail);
+    SessionError::Usage { detail }
 }
 
 /// Logs a failure of the application's database.
