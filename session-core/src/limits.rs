@@ -25,8 +25,21 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     absolute: Duration,
-    idle: Option<Duration>,
+    idle: Idle,
     renewal: Option<Duration>,
+}
+
+/// An idle timeout. Whether the application chose it matters only to the log, not to equality.
+#[derive(Clone, Copy, Debug, Eq)]
+struct Idle {
+    timeout: Option<Duration>,
+    is_chosen: bool,
+}
+
+impl PartialEq for Idle {
+    fn eq(&self, other: &Self) -> bool {
+        self.timeout == other.timeout
+    }
 }
 
 impl Timeouts {
@@ -35,7 +48,8 @@ impl Timeouts {
     pub const MAX_ABSOLUTE: Duration = DAY.saturating_mul(400);
 
     /// Timeouts for sessions that live for `absolute`, at most [`Timeouts::MAX_ABSOLUTE`]. The
-    /// other two have their defaults.
+    /// other two have their defaults, so a session still ends after **30 idle minutes**, unless
+    /// you call [`with_idle`](Self::with_idle) or [`without_idle`](Self::without_idle).
     #[must_use]
     pub fn new(absolute: Duration) -> Self {
         Self {
@@ -52,14 +66,16 @@ impl Timeouts {
         alias = "sliding expiration"
     )]
     pub const fn with_idle(mut self, idle: Duration) -> Self {
-        self.idle = Some(idle);
+        self.idle.timeout = Some(idle);
+        self.idle.is_chosen = true;
         self
     }
 
     /// Keeps an unused session until its deadline.
     #[must_use]
     pub const fn without_idle(mut self) -> Self {
-        self.idle = None;
+        self.idle.timeout = None;
+        self.idle.is_chosen = true;
         self
     }
 
@@ -87,7 +103,7 @@ impl Timeouts {
     /// The idle timeout: the time after which an unused session expires.
     #[must_use]
     pub const fn idle(&self) -> Option<Duration> {
-        self.idle
+        self.idle.timeout
     }
 
     /// The age at which the secret of a signed-in session is renewed.
@@ -95,13 +111,22 @@ impl Timeouts {
     pub const fn renewal(&self) -> Option<Duration> {
         self.renewal
     }
+
+    /// Returns `true` if sessions are meant to last for days, but the default idle timeout ends
+    /// them in their first night.
+    pub(crate) fn is_idle_overlooked(&self) -> bool {
+        self.absolute > DAY && !self.idle.is_chosen
+    }
 }
 
 impl Default for Timeouts {
     fn default() -> Self {
         Self {
             absolute: DAY / 2,
-            idle: Some(Duration::from_secs(30 * 60)),
+            idle: Idle {
+                timeout: Some(Duration::from_secs(30 * 60)),
+                is_chosen: false,
+            },
             renewal: Some(Duration::from_secs(15 * 60)),
         }
     }

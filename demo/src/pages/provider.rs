@@ -58,7 +58,11 @@ pub(crate) async fn submit(
                 ..ProviderForm::default()
             };
             let names = Provider::names(&alice.name, &known.sid);
-            credentials::labelled(session.sign_in_as(alice).provider(names), &session).await?;
+            let sign_in = session
+                .sign_in_as(alice)
+                .provider(names)
+                .authenticated_at(app.sessions().now());
+            credentials::labelled(sign_in, &session).await?;
         }
         Action::SignOut => {
             let claims = Provider::logout_claims(&alice.name, &known.sid, app.sessions().now());

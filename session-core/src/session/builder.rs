@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::client::Client;
 use super::clock::StoreClock;
+use super::observe::advice;
 use super::observe::event::{Observer, Observers};
 use super::observe::instrumented::Instrumented;
 use super::observe::log::TARGET;
@@ -131,6 +132,7 @@ impl SessionsBuilder {
     #[must_use]
     #[doc(alias = "idle timeout", alias = "absolute timeout")]
     pub fn timeouts(mut self, timeouts: Timeouts) -> Self {
+        advice::check_timeouts("SessionsBuilder::timeouts", timeouts);
         self.shared.timeouts = Some(timeouts);
         self
     }
@@ -149,6 +151,7 @@ impl SessionsBuilder {
     #[must_use]
     #[doc(alias = "anonymous_timeouts", alias = "guest")]
     pub fn visitor_timeouts(mut self, timeouts: Timeouts) -> Self {
+        advice::check_timeouts("SessionsBuilder::visitor_timeouts", timeouts);
         self.shared.visitor_timeouts = timeouts;
         self
     }

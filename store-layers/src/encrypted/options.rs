@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use session_core::store::SessionStore;
+use session_core::store::{SessionStore, Sharding};
 
 use super::cipher::{Cipher, Plain};
 use super::key::EncryptionKey;
@@ -67,7 +67,7 @@ impl<S: SessionStore> EncryptedBuilder<S> {
 
     /// Also hides users' names. It can be added and removed while people are signed in.
     ///
-    /// Give the store a [keyed sharding](session_core::store::Sharding::keyed) as well. Otherwise
+    /// Give the store a [keyed sharding](Sharding::keyed) as well. Otherwise
     /// the id of each session begins with 16 bits of a hash of the name, which is enough to tell
     /// who is signed in.
     #[must_use]
@@ -81,6 +81,15 @@ impl<S: SessionStore> EncryptedBuilder<S> {
     pub fn build(self) -> Encrypted<S> {
         let mut facts = self.source.facts().clone();
         facts.bounds = size::plain(&facts.bounds);
+
+        if self.cipher.hides_users && facts.sharding == Sharding::default() {
+            tracing::warn!(
+                target: "sessions",
+                "session ids reveal their users despite `hide_users`: give the store a \
+                 `Sharding::keyed`. That takes a new store, so everybody signs in again"
+            );
+        }
+
         Encrypted(Arc::new(Shared {
             source: self.source,
             cipher: self.cipher,

@@ -9,6 +9,7 @@ use crate::id::SessionId;
 use crate::limits::LimitPolicy;
 use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
+use crate::session::observe::advice;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::gate::{Credential, Validity};
@@ -336,6 +337,11 @@ impl SessionHandle {
         let mut entries = Vec::new();
         if let Some(names) = &options.provider {
             entries.push(reserved::entry(PROVIDER, names)?);
+
+            // A second factor makes the sign-in recent in any case.
+            if options.authenticated_at.is_none() && !options.is_pending {
+                advice::auth_time_is_missing();
+            }
         }
         if options.timeouts.is_none() {
             let defaults = sessions.defaults(&self.opened().presented);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::keep::Keep;
 use crate::limits::{SignInLimit, Timeouts};
 use crate::session::linked::provider::ProviderSession;
+use crate::session::observe::advice;
 use crate::session::observe::log::TARGET;
 use crate::session::users::Digest;
 use crate::ticket::Ticket;
@@ -233,20 +234,23 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn timeouts(mut self, timeouts: Timeouts) -> Self {
+        advice::check_timeouts("SignIn::timeouts", timeouts);
         self.options.timeouts = Some(timeouts);
         self
     }
 
     /// Lets the identity provider end the session later, by the claims of its ID token: see
-    /// [`Sessions::sign_out_by_provider`](crate::Sessions::sign_out_by_provider).
+    /// [`Sessions::sign_out_by_provider`](crate::Sessions::sign_out_by_provider). Set
+    /// [`authenticated_at`](Self::authenticated_at) as well.
     ///
     /// ```
     /// # use session_core::ProviderSession;
     /// # test_example::visitor(async |session| {
     /// # let user = test_example::User::new("alice");
+    /// # let auth_time = session.sessions().now();
     /// // The claims of the ID token:
     /// let names = ProviderSession::new("https://login.example", Some("2482897"), Some("08a5"));
-    /// session.sign_in_as(&user).provider(names).await?;
+    /// session.sign_in_as(&user).provider(names).authenticated_at(auth_time).await?;
     /// # Ok(()) });
     /// ```
     pub fn provider(mut self, session: ProviderSession) -> Self {

@@ -191,6 +191,11 @@ impl Mirror {
             self.peer.lock().snapshot = Some(after.into());
             return signed_out;
         }
+
+        if session.state(|state| state.subject().is_none()) {
+            self.settings.check_anonymous(&after);
+        }
+
         self.set_visitor_expiry(expiry);
         match (
             self.settings.user_of(&before),

@@ -7,12 +7,21 @@ use sha2::{Digest as _, Sha256};
 
 use super::entries::Entries;
 use crate::limits::Timeouts;
+use crate::session::observe::advice;
 use crate::session::observe::log::TARGET;
 use crate::session::sessions::{self, Sessions};
 use crate::time::Timestamp;
 
 /// The beginning of the subject of a user whose id cannot be one.
 const HASHED: &str = "bridge-sha256:";
+
+/// The entries in which sign-in libraries, and most applications, keep the user.
+const USUAL_USER_ENTRIES: [&str; 4] = [
+    "axum-login.data",
+    "actix_identity.user_id",
+    "user",
+    "user_id",
+];
 
 /// The life of a session, in the terms of the peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +104,16 @@ impl Settings {
     #[must_use]
     pub fn user_entry(&self) -> Option<&'static str> {
         self.user.as_ref().map(|(entry, _)| *entry)
+    }
+
+    /// Warns if an anonymous session's entries name a user, and `user_at` was never called.
+    pub(super) fn check_anonymous(&self, entries: &Entries) {
+        let is_present = |entry: &&str| entries.contains_key(*entry);
+        if self.user.is_none()
+            && let Some(entry) = USUAL_USER_ENTRIES.into_iter().find(is_present)
+        {
+            advice::user_at_is_missing(entry);
+        }
     }
 
     /// Returns the user whom these entries name: a string as it is, any other id as its JSON. An

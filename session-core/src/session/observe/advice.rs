@@ -1,6 +1,12 @@
-//! Warnings about the way in which an application uses tokens. Each is logged once per process.
+//! Warnings about a call that an application lacks. Each is logged once per process.
 
+use std::collections::BTreeSet;
 use std::sync::Once;
+
+use parking_lot::Mutex;
+
+use super::log::TARGET;
+use crate::limits::Timeouts;
 
 pub(crate) fn tokens_were_left_valid() {
     static ONCE: Once = Once::new();
@@ -29,6 +35,43 @@ pub(crate) fn reuse_may_be_a_lost_response() {
         tracing::warn!(
             "a session ends for a reused refresh token whose successor was never used, as after a \
              lost response: `TokensBuilder::forgive_lost_answers` keeps such clients signed in"
+        );
+    });
+}
+
+/// Checks the timeouts that were passed to the method `setting`.
+pub(crate) fn check_timeouts(setting: &'static str, timeouts: Timeouts) {
+    static REPORTED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    if timeouts.is_idle_overlooked() && REPORTED.lock().insert(setting) {
+        tracing::warn!(
+            target: TARGET,
+            setting,
+            "sessions that may last for more than a day still end after 30 idle minutes: add \
+             `with_idle` or `without_idle` to `Timeouts::new`"
+        );
+    }
+}
+
+pub(crate) fn auth_time_is_missing() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            target: TARGET,
+            "a single sign-on counts as a recent sign-in, although the provider may have asked for \
+             nothing: pass the ID token's `auth_time` to `authenticated_at`. The token has it if \
+             the authorization request has `max_age`"
+        );
+    });
+}
+
+pub(crate) fn user_at_is_missing(entry: &str) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            target: TARGET,
+            entry,
+            "the bridge does not know that this entry names the user, so signing out everywhere \
+             misses the session: call `user_at`, `axum_login` or `actix_identity` on the bridge"
         );
     });
 }

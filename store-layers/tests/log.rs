@@ -1,0 +1,33 @@
+//! Warnings about the set-up. Other tests would write them too, so this is a program of its own.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::io;
+use std::sync::Mutex;
+
+use session_core::store::Sharding;
+use store_layers::{Encrypted, EncryptedBuilder, EncryptionKey};
+use store_memory::MemoryStore;
+
+const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+
+fn builder(sharding: Sharding) -> EncryptedBuilder<MemoryStore> {
+    let store = MemoryStore::builder().sharding(sharding).build();
+    Encrypted::builder(store, EncryptionKey::parse(KEY).unwrap())
+}
+
+fn log_of(builder: EncryptedBuilder<MemoryStore>) -> String {
+    let (reader, writer) = io::pipe().unwrap();
+    let subscriber = tracing_subscriber::fmt().with_writer(Mutex::new(writer));
+    tracing::subscriber::with_default(subscriber.finish(), || drop(builder.build()));
+    io::read_to_string(reader).unwrap()
+}
+
+#[test]
+fn hidden_users_whom_session_ids_reveal_are_reported() {
+    assert_eq!(log_of(builder(Sharding::default())), "");
+    assert_eq!(log_of(builder(Sharding::keyed(&[7; 32])).hide_users()), "");
+
+    let log = log_of(builder(Sharding::default()).hide_users());
+    assert_eq!(log.matches("`Sharding::keyed`").count(), 1, "{log}");
+}
