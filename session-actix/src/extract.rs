@@ -44,8 +44,9 @@ pub(crate) fn transport_of(request: &HttpRequest) -> Arc<Transport> {
     opened(request).map_or_else(Arc::default, |opened| Arc::clone(&opened.transport))
 }
 
-/// The session of the request, with all methods of a [`SessionHandle`]. Extracting it loads
-/// nothing. It is rejected, with 500, only outside a
+/// The session of the request, with all methods of a [`SessionHandle`].
+///
+/// Extracting it loads nothing. It is rejected, with 500, only outside a
 /// [`SessionMiddleware`](crate::SessionMiddleware).
 ///
 #[doc = include_str!("methods.md")]
@@ -66,9 +67,10 @@ impl FromRequest for Session {
     }
 }
 
-/// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is
-/// also for anonymous visitors takes an `Option<SignedIn>`. If the store is unreachable, the
-/// response is 503 in both cases.
+/// The session of a signed-in user.
+///
+/// Rejected with 401 if nobody is signed in; a handler that is also for anonymous visitors takes an
+/// `Option<SignedIn>`. If the store is unreachable, the response is 503 in both cases.
 ///
 /// ```
 /// use session_actix::SignedIn;
@@ -97,9 +99,10 @@ impl FromRequest for SignedIn {
     }
 }
 
-/// The signed-in user, as your [`Users`](crate::Users) load them. Rejected with 401 if nobody is
-/// signed in, and with 503 if the store or your database fails. A handler that is also for
-/// anonymous visitors takes an `Option<Current<User>>`.
+/// The signed-in user, as your [`Users`](crate::Users) load them.
+///
+/// Rejected with 401 if nobody is signed in, and with 503 if the store or your database fails. A
+/// handler that is also for anonymous visitors takes an `Option<Current<User>>`.
 ///
 /// ```
 /// use session_actix::Current;
@@ -177,8 +180,9 @@ impl FromRequest for InPerson {
     }
 }
 
-/// The query of the sign-in page: the page to return to, and what the user has to confirm. A form
-/// without an `action` posts to the address of its page, so both handlers can take this.
+/// The query of the sign-in page: the page to return to, and what the user has to confirm.
+///
+/// A form without an `action` posts to the address of its page, so both handlers can take this.
 ///
 /// ```
 /// use session_actix::SignInQuery;

@@ -8,8 +8,10 @@ use session_http::{HandlerError, Problem, Rejection};
 
 use crate::head;
 
-/// The error type for handlers. `?` converts any error that is `Send` and `Sync` into it.
-/// `actix_web::Error` is neither: a handler that also has those returns [`LocalError`].
+/// The error type for handlers.
+///
+/// `?` converts any error that is `Send` and `Sync` into it. `actix_web::Error` is neither: a
+/// handler that also has those returns [`LocalError`].
 ///
 /// An error of a session or of its tokens becomes its own response: a problem document (RFC 9457),
 /// an error page, or the redirect of [`require_sign_in`](crate::require_sign_in). That also holds

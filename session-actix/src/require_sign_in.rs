@@ -11,9 +11,11 @@ use session_http::{Problem, Rejection, SignInPage, WayToSignIn};
 use crate::extract::{opened, transport_of};
 use crate::{AnsweredError, Session, SessionRejection, head};
 
-/// Admits only signed-in users. All others are sent to the sign-in page at `path`, which reads the
-/// page to return to with [`SignInQuery`](crate::SignInQuery). Scripts find that address as
-/// `sign_in` in the body of a 401, and API clients get only the 401.
+/// Admits only signed-in users.
+///
+/// All others are sent to the sign-in page at `path`, which reads the page to return to with
+/// [`SignInQuery`](crate::SignInQuery). Scripts find that address as `sign_in` in the body of a
+/// 401, and API clients get only the 401.
 ///
 /// The same happens to users who have to confirm who they are, because a handler takes
 /// [`RecentlySignedIn`](crate::RecentlySignedIn), or calls [`within`](session_http::Member::within)

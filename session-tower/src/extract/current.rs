@@ -9,9 +9,10 @@ use session_core::SessionError;
 use super::rejection::SessionRejection;
 use super::session::Session;
 
-/// The signed-in user, as your [`Users`](crate::Users) load them. Rejected with 401 if nobody is
-/// signed in, and with 503 if the store or your database fails. A handler that is also for
-/// anonymous visitors takes an `Option<Current<User>>`.
+/// The signed-in user, as your [`Users`](crate::Users) load them.
+///
+/// Rejected with 401 if nobody is signed in, and with 503 if the store or your database fails. A
+/// handler that is also for anonymous visitors takes an `Option<Current<User>>`.
 ///
 /// ```
 /// use session_tower::Current;

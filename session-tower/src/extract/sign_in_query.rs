@@ -8,8 +8,9 @@ use axum::extract::FromRequestParts;
 use http::request::Parts;
 use session_http::Transport;
 
-/// The query of the sign-in page: the page to return to, and what the user has to confirm. A form
-/// without an `action` posts to the address of its page, so both handlers can take this.
+/// The query of the sign-in page: the page to return to, and what the user has to confirm.
+///
+/// A form without an `action` posts to the address of its page, so both handlers can take this.
 ///
 /// ```
 /// use session_tower::SignInQuery;

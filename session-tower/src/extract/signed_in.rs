@@ -10,8 +10,10 @@ use session_http::Member;
 use super::rejection::SessionRejection;
 use super::session::Session;
 
-/// The session of a signed-in user. Rejected with 401 if nobody is signed in; a handler that is
-/// also for anonymous visitors takes an `Option<SignedIn>`.
+/// The session of a signed-in user.
+///
+/// Rejected with 401 if nobody is signed in; a handler that is also for anonymous visitors takes an
+/// `Option<SignedIn>`.
 ///
 /// ```
 /// use session_tower::SignedIn;

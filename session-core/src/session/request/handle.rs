@@ -18,8 +18,9 @@ use crate::store::record::Record;
 use crate::time::Timestamp;
 use crate::value::JsonText;
 
-/// The session of one request. Clones are cheap and share the session. The type is the same for
-/// every store.
+/// The session of one request.
+///
+/// Clones are cheap and share the session. The type is the same for every store.
 ///
 /// The session is loaded on first use: a request that does not use it costs nothing, and a request
 /// that writes nothing stores nothing and sets no cookie. Edits are stored in one commit before the
