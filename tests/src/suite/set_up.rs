@@ -82,7 +82,7 @@ impl Suite {
         Self::on_backend(Backend::new(Kind::File, temporary_path, open))
     }
 
-    /// As [`Suite::neighbour`], where `open` gets the address of the server or the path of the file.
+    /// As [`Suite::neighbour`], where `open` gets the server's address or the file's path.
     ///
     /// # Panics
     ///
