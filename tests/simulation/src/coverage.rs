@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::generate::move_names;
+use crate::moves::name;
+use crate::story::Story;
 use crate::world::LAYERS;
 
 /// A move that applied, and the [`LAYERS`] of the server that it reached.
@@ -43,6 +45,27 @@ impl Coverage {
             self.on_layers.extend(layers.map(|layer| (kind, layer)));
             earlier.insert(kind);
         }
+    }
+
+    pub(crate) fn has_all_pairs(&self) -> bool {
+        self.pairs.len() == self.names.len().pow(2)
+    }
+
+    /// Returns whether a story would add a pair if all its moves applied.
+    pub(crate) fn may_gain_from(&self, story: &Story) -> bool {
+        let mut earlier = BTreeSet::new();
+        for step in &story.steps {
+            let name = name(&step.action);
+            let kind = self.names.iter().position(|known| *known == name).unwrap();
+            if earlier
+                .iter()
+                .any(|first| !self.pairs.contains(&(*first, kind)))
+            {
+                return true;
+            }
+            earlier.insert(kind);
+        }
+        false
     }
 
     pub(crate) fn assert_complete(&self) {

@@ -24,6 +24,8 @@ use std::ops::Range;
 use std::time::Duration;
 use std::{env, fs};
 
+use crate::coverage::Coverage;
+use crate::generate::generate;
 use crate::play::play;
 use crate::search::{Findings, search};
 use crate::story::Story;
@@ -31,8 +33,8 @@ use crate::world::Backend;
 
 /// The seeds of an ordinary run. They are fixed, so that a change is judged by the same stories.
 const MEMORY_SEEDS: Range<u64> = 0..1_200;
-/// Stories with the pairs of moves that those lack.
-const RARE_SEEDS: [u64; 2] = [1_355, 1_952];
+/// Of these, only the stories with a pair of moves that those lack are played.
+const SPARE_SEEDS: Range<u64> = 1_225..20_000;
 const SQLITE_SEEDS: Range<u64> = 1_200..1_225;
 /// The part of the seeds in memory that the quick tier plays: too few for every pair of moves.
 const QUICK_SEEDS: Range<u64> = 0..100;
@@ -43,8 +45,9 @@ fn random_stories_keep_the_promises() {
         return findings.assert_none();
     }
     if env::var("SESSION_TEST_TIER").is_ok_and(|tier| tier != "quick") {
-        let findings = search("memory", MEMORY_SEEDS.chain(RARE_SEEDS), Duration::MAX);
+        let mut findings = search("memory", MEMORY_SEEDS, Duration::MAX);
         findings.assert_none();
+        play_missing_pairs(&mut findings.coverage);
         findings.coverage.assert_complete();
     } else {
         search("memory", QUICK_SEEDS, Duration::MAX).assert_none();
@@ -65,6 +68,22 @@ fn recorded_stories_keep_the_promises() {
         }
     }
     assert!(failures.is_empty(), "{failures}");
+}
+
+fn play_missing_pairs(coverage: &mut Coverage) {
+    let backend = Backend::open("memory");
+    for seed in SPARE_SEEDS {
+        if coverage.has_all_pairs() {
+            return;
+        }
+
+        let story = generate(seed);
+        if coverage.may_gain_from(&story) {
+            let report = play(&story, &backend);
+            assert!(report.failure.is_none(), "seed {seed}\n{report}");
+            coverage.add(&report.played);
+        }
+    }
 }
 
 /// Runs the search that the environment asks for, if it asks for one.
