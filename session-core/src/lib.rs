@@ -47,6 +47,9 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 pub mod adapter;
+// For `session-token`.
+#[doc(hidden)]
+pub mod hex_key;
 mod id;
 mod limits;
 mod name;
@@ -70,5 +73,5 @@ pub use session::{
 pub use store::{ErrorKind, Record, StoreError};
 pub use ticket::Ticket;
 pub use time::{Clock, ManualClock, SystemClock, Timestamp};
-pub use token::TokenFormat;
+pub use token::{InvalidCookieKey, TokenFormat};
 pub use value::JsonText;

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use subtle::{Choice, ConstantTimeEq};
 
 use crate::id::SessionId;
-use crate::random;
+use crate::{hex_key, random};
 
 /// The secret of a session, which only the client's cookie holds: 64 random bits that stay the same
 /// for the life of the session, and 128 that change with each renewal.
@@ -113,6 +113,10 @@ pub struct SessionToken {
 const PLAIN: usize = 16 + SECRET;
 const MAC: usize = 8;
 
+/// The lengths of a token's text, without a MAC and with one.
+const PLAIN_TEXT: usize = (PLAIN * 4).div_ceil(3);
+const MAC_TEXT: usize = ((PLAIN + MAC) * 4).div_ceil(3);
+
 /// The text format of tokens: base64url without padding. With a key, tokens also carry eight bytes
 /// of HMAC-SHA-256, so that forged ones are refused without a call to the store.
 ///
@@ -136,19 +140,91 @@ const MAC: usize = 8;
 pub struct TokenFormat {
     /// The first makes MACs; all check them.
     keys: Vec<[u8; 32]>,
+    plain: Plain,
+}
+
+/// The place of tokens without a MAC in a format that has keys.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Plain {
+    #[default]
+    Refused,
+    Read,
+    Written,
 }
 
 impl TokenFormat {
-    /// Tokens with a MAC under `key`.
+    /// Reads the cookie key from an environment variable, as [`parse`](Self::parse) does.
+    ///
+    /// ```no_run
+    /// # use session_core::{Sessions, TokenFormat};
+    /// let sessions = Sessions::builder(store_memory::MemoryStore::new())
+    ///     .token_format(TokenFormat::from_env("COOKIE_KEY")?)
+    ///     .build();
+    /// # Ok::<(), session_core::InvalidCookieKey>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If the variable is not set, or as `parse`.
+    #[doc(alias = "cookie key")]
+    pub fn from_env(variable: &str) -> Result<Self, InvalidCookieKey> {
+        let Some(text) = std::env::var_os(variable) else {
+            return Err(InvalidCookieKey::Unset(variable.to_owned()));
+        };
+        Self::parse(&text.to_string_lossy())
+    }
+
+    /// Reads a key that `openssl rand -hex 32` made, or several with commas between them. The first
+    /// makes new tokens, and all are accepted. The word `plain` stands for tokens without a MAC.
+    ///
+    /// So a live site gets its first key in three deployments: `plain,KEY`, then `KEY,plain` and,
+    /// once the old sessions and links have ended, `KEY`.
+    ///
+    /// ```
+    /// # use session_core::TokenFormat;
+    /// let key = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+    /// let second_step = TokenFormat::parse(&format!("{key},plain"))?;
+    /// # Ok::<(), session_core::InvalidCookieKey>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If a key is not 64 hexadecimal digits, or is too repetitive to be random.
+    pub fn parse(text: &str) -> Result<Self, InvalidCookieKey> {
+        let mut format = Self::default();
+
+        for item in text.split(',').map(hex_key::trim) {
+            if item != "plain" {
+                let key = hex_key::parse(item).ok_or(InvalidCookieKey::Malformed)?;
+                if hex_key::is_weak(&key) {
+                    return Err(InvalidCookieKey::Weak);
+                }
+                format.keys.push(key);
+            } else if format.keys.is_empty() {
+                format.plain = Plain::Written;
+            } else if format.plain == Plain::Refused {
+                format.plain = Plain::Read;
+            }
+        }
+
+        Ok(format)
+    }
+
+    /// Tokens with a MAC under `key`. Tokens without one are refused.
     #[must_use]
     pub fn with_mac(key: &[u8; 32]) -> Self {
-        Self { keys: vec![*key] }
+        Self::default().accept_mac(key)
     }
 
     /// Also accepts MACs under `key`: the previous key; or the next one, which every server must
     /// accept before any server uses it.
     #[must_use]
     pub fn accept_mac(mut self, key: &[u8; 32]) -> Self {
+        // Laxer than for a text, because these bytes may be 32 random digits.
+        if hex_key::distinct_bytes(key) < 8 {
+            tracing::warn!("{}", InvalidCookieKey::Weak);
+        }
+
         self.keys.push(*key);
         self
     }
@@ -157,7 +233,9 @@ impl TokenFormat {
     #[must_use]
     pub fn encode(&self, token: &SessionToken) -> String {
         let mut bytes = [token.id.as_bytes().as_slice(), &token.secret.0].concat();
-        if let Some(mac) = self.keys.first().and_then(|key| mac(key, &bytes)) {
+        if self.plain != Plain::Written
+            && let Some(mac) = self.keys.first().and_then(|key| mac(key, &bytes))
+        {
             bytes.extend_from_slice(&mac);
         }
         URL_SAFE_NO_PAD.encode(bytes)
@@ -169,28 +247,35 @@ impl TokenFormat {
     /// Takes the same short time for any input, however long.
     #[must_use]
     pub fn decode(&self, text: &[u8]) -> Option<SessionToken> {
-        let len = if self.keys.is_empty() {
-            PLAIN
-        } else {
-            PLAIN + MAC
+        let has_mac = match text.len() {
+            MAC_TEXT => true,
+            PLAIN_TEXT if self.keys.is_empty() || self.plain != Plain::Refused => false,
+            _ => return None,
         };
-        if text.len() != (len * 4).div_ceil(3) {
-            return None;
-        }
+
         // The decoder wants room for whole groups of three bytes.
         let mut bytes = [0; PLAIN + MAC + 3];
         let decoded = URL_SAFE_NO_PAD.decode_slice(text, &mut bytes).ok()?;
         let (plain, given) = bytes.get(..decoded)?.split_at_checked(PLAIN)?;
+
         let is_made_by =
             |key| mac(key, plain).is_some_and(|made| made.as_slice().ct_eq(given).into());
-        if !self.keys.is_empty() && !self.keys.iter().any(is_made_by) {
+        if has_mac && !self.keys.iter().any(is_made_by) {
             return None;
         }
+
         let (id, secret) = plain.split_at_checked(16)?;
         Some(SessionToken {
             id: SessionId::from_bytes(id.try_into().ok()?),
             secret: SessionSecret(secret.try_into().ok()?),
         })
+    }
+
+    /// Returns `true` if `text` could be a token under some key, or under none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_well_formed(text: &[u8]) -> bool {
+        matches!(text.len(), PLAIN_TEXT | MAC_TEXT) && URL_SAFE_NO_PAD.decode(text).is_ok()
     }
 }
 
@@ -209,6 +294,28 @@ impl fmt::Debug for TokenFormat {
         f.debug_struct("TokenFormat")
             .field("mac", &!self.keys.is_empty())
             .finish()
+    }
+}
+
+/// The error for a text that is not a [cookie key](TokenFormat::parse). It never repeats the text.
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidCookieKey {
+    /// This environment variable is not set.
+    #[error("set {0} to the cookie key: make one for all servers with `openssl rand -hex 32`")]
+    Unset(String),
+    /// A key is not 64 hexadecimal digits.
+    #[error("a cookie key has 64 hexadecimal digits: make one with `openssl rand -hex 32`")]
+    Malformed,
+    /// A key is too repetitive to be random.
+    #[error("the cookie key can be guessed: make one with `openssl rand -hex 32`")]
+    Weak,
+}
+
+/// Shows the message, because `main` prints its error with `Debug`.
+impl fmt::Debug for InvalidCookieKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 

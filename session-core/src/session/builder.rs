@@ -206,14 +206,14 @@ impl SessionsBuilder {
         self
     }
 
-    /// Sets the format of tokens.
+    /// Sets the cookie key, which keeps forged cookies from the store.
     ///
-    /// ```
+    /// ```no_run
     /// # use session_core::{Sessions, TokenFormat};
-    /// # let (new, old) = (&[1; 32], &[2; 32]);
     /// let sessions = Sessions::builder(store_memory::MemoryStore::new())
-    ///     .token_format(TokenFormat::with_mac(new).accept_mac(old)) // 32 secret bytes each
+    ///     .token_format(TokenFormat::from_env("COOKIE_KEY")?)
     ///     .build();
+    /// # Ok::<(), session_core::InvalidCookieKey>(())
     /// ```
     #[must_use]
     pub fn token_format(mut self, format: TokenFormat) -> Self {

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use hmac::{Hmac, KeyInit, Mac};
+use session_core::hex_key;
 use sha2::Sha256;
 
 use crate::error::InvalidKey;
@@ -21,9 +22,6 @@ use crate::error::InvalidKey;
 #[derive(Clone)]
 pub struct Secret(Hmac<Sha256>);
 
-/// The minimum number of different bytes in a secret. One in 10^14 random secrets has fewer.
-const MIN_DISTINCT_BYTES: usize = 16;
-
 impl Secret {
     /// Reads 64 hexadecimal digits, as `openssl rand -hex 32` prints them. Spaces,
     /// quotes and a byte-order mark around them, which files and settings add, are ignored.
@@ -32,18 +30,8 @@ impl Secret {
     ///
     /// If the text is anything else, or is too repetitive to be random.
     pub fn parse(text: &str) -> Result<Self, InvalidKey> {
-        let is_padding = |c: char| c.is_whitespace() || "\u{feff}\"'".contains(c);
-        let digits = text.trim_matches(is_padding);
-        if digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-            return Err(InvalidKey::Secret);
-        }
-        let mut bytes = [0; 32];
-        for (at, byte) in bytes.iter_mut().enumerate() {
-            let pair = &digits[2 * at..2 * at + 2];
-            *byte = u8::from_str_radix(pair, 16).map_err(|_| InvalidKey::Secret)?;
-        }
-        let different: std::collections::BTreeSet<_> = bytes.iter().collect();
-        if different.len() < MIN_DISTINCT_BYTES {
+        let bytes = hex_key::parse(text).ok_or(InvalidKey::Secret)?;
+        if hex_key::is_weak(&bytes) {
             return Err(InvalidKey::Weak);
         }
         Self::from_bytes(&bytes)
