@@ -3,17 +3,17 @@
 pub use session_core::store::{Applied, SessionStore};
 pub use session_core::{
     Adopted, Adoption, BoxError, Client, Clock, CorruptPolicy, Device, EndCause, ErrorKind, Event,
-    EventKind, FlashLevel, FlashMessage, Health, Identity, JsonText, Keep, Key, LimitPolicy,
-    LinkPurpose, ManualClock, Observer, PendingSignIn, ProviderSession, Record, ReusePolicy,
-    SecondFactor, SessionError, SessionHandle, SessionId, Sessions, SessionsBuilder, SignIn,
-    SignInLimit, StoreError, Subject, Ticket, Timeouts, Timestamp, TokenFormat, Users, Verdict,
-    Verified,
+    EventKind, FlashLevel, FlashMessage, Health, Identity, InvalidCookieKey, JsonText, Keep, Key,
+    LimitPolicy, LinkPurpose, ManualClock, Observer, PendingSignIn, ProviderSession, Record,
+    ReusePolicy, SecondFactor, SessionError, SessionHandle, SessionId, Sessions, SessionsBuilder,
+    SignIn, SignInLimit, StoreError, Subject, Ticket, Timeouts, Timestamp, TokenFormat, Users,
+    Verdict, Verified,
 };
 
 #[cfg(feature = "bound-cookies")]
 pub use crate::{Binding, InvalidBinding};
 pub use crate::{
     CookieLifetime, CookieOptions, ErrorPage, HeaderCarrier, InvalidCookie, InvalidHeader,
-    InvalidOrigin, PreviousCookie, Problem, Rejection, SameOrigin, SameSite, SessionCookie, Sticky,
-    WhenEnded, return_path, return_path_or,
+    InvalidOrigin, InvalidSite, PreviousCookie, Problem, Rejection, SameOrigin, SameSite,
+    SessionCookie, Site, Sticky, WhenEnded, return_path, return_path_or,
 };

@@ -72,9 +72,16 @@ impl<'t> Exchange<'t> {
     /// The problem to respond with, instead of calling a handler.
     #[doc(alias = "CSRF", alias = "check_csrf")]
     pub async fn guard(&self, session: &SessionHandle) -> Result<(), Problem> {
+        if let Some(site) = self.transport.site()
+            && site.refuses(&self.request.head)
+        {
+            warning::of_deployed_development_site(site);
+            return Err(Problem::INTERNAL.with_detail(warning::DEVELOPMENT_SITE));
+        }
+
         #[cfg(feature = "bound-cookies")]
         if let Some(binding) = &self.transport.binding {
-            Box::pin(binding.guard(&self.request.head, session)).await?;
+            Box::pin(binding.guard(self.transport, &self.request.head, session)).await?;
         }
         let (head, by_default) = (&self.request.head, self.transport.cookie.is_for_all_sites());
         let token = head.text(Name::XCsrfToken).filter(|_| self.is_by_cookie());
@@ -259,8 +266,8 @@ impl<'t> Exchange<'t> {
         if !head.shows_errors() || !is_document {
             return None;
         }
-        let base_path = self.transport.base_path(head);
-        let page = self.transport.error_page(problem, &base_path, None)?;
+        let home = self.transport.home(head);
+        let page = self.transport.error_page(problem, &home, None)?;
         error_page::describe(headers);
         Some(page)
     }
@@ -338,6 +345,11 @@ impl<'t> Exchange<'t> {
                             warning::of_dropped_cookie(reason);
                         }
                         let cookie = &self.transport.cookie;
+                        if !cookie.is_secure()
+                            && self.transport.is_served_over_https(&self.request.head)
+                        {
+                            warning::of_insecure_cookie();
+                        }
                         for value in cookie.set(&token, *outlives_browser, *max_age, sessions.now())
                         {
                             headers.append(SET_COOKIE, value);

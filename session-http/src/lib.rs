@@ -5,12 +5,12 @@
 //! ```
 //! use http::{Request, Response};
 //! use session_core::Sessions;
-//! use session_http::{RequestHead, Transport};
+//! use session_http::{RequestHead, Site, Transport};
 //! use store_memory::MemoryStore;
 //!
 //! # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
 //! let sessions = Sessions::new(MemoryStore::new());
-//! let transport = Transport::new();
+//! let transport = Transport::for_site(&Site::new("https://example.com")?);
 //!
 //! let request = Request::get("https://example.com/").body(())?;
 //! let (exchange, session) = transport.read(&sessions, RequestHead::from(&request));
@@ -78,6 +78,7 @@ mod request;
 mod response;
 mod settings;
 mod signed_in;
+mod site;
 mod sticky;
 mod syntax;
 pub mod tokens;
@@ -105,5 +106,6 @@ pub use response::sign_in_page::{
 };
 pub use response::web_view::web_view_page;
 pub use signed_in::Member;
+pub use site::{InvalidSite, Site};
 pub use sticky::Sticky;
 pub use transport::{Inside, Transport, WhenEnded};

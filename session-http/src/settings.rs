@@ -10,10 +10,18 @@ use std::sync::Arc;
 macro_rules! middleware_settings {
     ($middleware:ident) => {
         impl $middleware {
-            /// Creates the middleware with the default cookie,
-            /// `__Host-id=…; Path=/; Secure; HttpOnly;
-            /// SameSite=Lax`, which browsers keep for HTTPS and, except for Safari, for
-            /// `localhost`.
+            /// Creates the middleware for the site at this public address, with CSRF protection on
+            /// all routes. [`Site`](session_http::Site) lists what follows from the address.
+            #[must_use]
+            pub fn for_site(sessions: ::session_core::Sessions, site: &$crate::Site) -> Self {
+                Self {
+                    sessions,
+                    transport: ::std::sync::Arc::new($crate::Transport::for_site(site)),
+                }
+            }
+
+            /// Prefer [`for_site`](Self::for_site). This has the same cookie as an `https://` site,
+            /// but protects only sign-ins against CSRF.
             #[must_use]
             pub fn new(sessions: ::session_core::Sessions) -> Self {
                 Self {
@@ -22,8 +30,8 @@ macro_rules! middleware_settings {
                 }
             }
 
-            /// Creates the middleware for an application that is served over plain HTTP: on a
-            /// developer's machine, or in a network that nobody else can read.
+            /// Prefer [`for_site`](Self::for_site). This is [`new`](Self::new) with the cookie of
+            /// an `http://` site, which is not `Secure`.
             #[must_use]
             pub fn for_plain_http(sessions: ::session_core::Sessions) -> Self {
                 Self::new(sessions).with_cookie($crate::SessionCookie::for_plain_http())
@@ -41,6 +49,7 @@ macro_rules! middleware_settings {
             }
 
             /// Sets the cookie: [`CookieOptions`](session_http::CookieOptions) makes one.
+            /// On an `http://` site, it loses `Secure` and a prefix such as `__Host-`.
             #[must_use]
             pub fn with_cookie(self, cookie: $crate::SessionCookie) -> Self {
                 self.with(|transport| transport.with_cookie(cookie))

@@ -12,3 +12,10 @@ pub(crate) fn is_made_of(text: &str, symbols: &[u8]) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || symbols.contains(&byte);
     !text.is_empty() && text.bytes().all(is_allowed)
 }
+
+/// Splits a URL into its scheme, its authority, and the rest.
+pub(crate) fn split_url(url: &str) -> Option<(&str, &str, &str)> {
+    let (scheme, rest) = url.split_once("://")?;
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    Some((scheme, authority, path))
+}

@@ -87,16 +87,23 @@ pub struct Transport {
 type OwnPage = dyn Fn(&ErrorPage<'_>) -> Option<String> + Send + Sync;
 
 impl Transport {
-    /// Creates the default settings: the default cookie, no header, and CSRF protection for
-    /// sign-ins.
+    /// Prefer [`for_site`](Self::for_site). This has the default cookie, and protects only sign-ins
+    /// against CSRF.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Replaces the whole cookie, that for plain HTTP too.
+    /// Replaces the whole cookie, that for plain HTTP too. On an `http://`
+    /// [`Site`](crate::Site), it loses `Secure` and a prefix such as `__Host-`, unless it is
+    /// `SameSite=None`, which browsers only keep with `Secure`.
     #[must_use]
     pub fn with_cookie(mut self, cookie: SessionCookie) -> Self {
+        if let Some(site) = self.site() {
+            self.cookie = site.adapt(cookie);
+            return self;
+        }
+
         if cookie.is_secure() && !self.cookie.is_secure() {
             tracing::warn!(
                 "`with_cookie` undoes `for_plain_http`: give the cookie `with_name(\"id\")` and \
@@ -111,7 +118,9 @@ impl Transport {
     #[must_use]
     pub fn replacing(self, earlier: &Self) -> Self {
         if *earlier != self && *earlier != Self::new() {
-            tracing::warn!("`with_transport` undoes all earlier settings, `for_plain_http` too");
+            tracing::warn!(
+                "`with_transport` undoes all earlier settings, `for_site` and `for_plain_http` too"
+            );
         }
         self
     }
@@ -123,11 +132,15 @@ impl Transport {
         self
     }
 
-    /// Configures CSRF protection.
+    /// Configures CSRF protection. On a [`Site`](crate::Site), it stays on for all routes unless
+    /// [`SameOrigin::with_unsafe_methods`] turns it off.
     #[must_use]
     #[doc(alias = "CSRF", alias = "with_csrf_protection")]
     pub fn with_same_origin(mut self, same_origin: SameOrigin) -> Self {
-        self.same_origin = same_origin;
+        self.same_origin = match self.site() {
+            Some(site) => same_origin.on_site(site),
+            None => same_origin,
+        };
         self
     }
 
@@ -169,7 +182,8 @@ impl Transport {
     /// it from the requests. All addresses for browsers then begin with it: that of the sign-in
     /// page, and the return URL. The path of the cookie stays as it is chosen. A proxy that names
     /// the path itself, in `X-Forwarded-Prefix`, makes this needless: see
-    /// [`SameOrigin::with_forwarded`].
+    /// [`SameOrigin::with_forwarded`]. So does a [`Site`](crate::Site) with that path, unless some
+    /// routes begin with it a second time.
     #[must_use]
     pub fn with_base_path(mut self, path: &str) -> Self {
         self.base_path = base_path::normal(path);
@@ -269,8 +283,6 @@ impl Transport {
 
     /// Returns `true` if the request is for a path for which browsers do not send the cookie.
     pub(crate) fn is_outside_cookie(&self, head: &Head) -> bool {
-        !self
-            .cookie
-            .covers(&base_path::in_browser(&self.base_path(head), head.path()))
+        !self.cookie.covers(&self.in_browser(head, head.path()))
     }
 }

@@ -4,15 +4,22 @@
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use tracing::Level;
 use tracing::level_filters::LevelFilter;
 
 use crate::cookie::SessionCookie;
 use crate::request::head::DropReason;
+use crate::site::Site;
 
 /// The hint for a developer who opened the application from another machine, such as a phone.
-pub(crate) const FROM_ANOTHER_MACHINE: &str = "it is `Secure`, and the page came over plain HTTP from another machine. While \
-     you develop, make the session layer with `for_plain_http(sessions)` instead of `new(sessions)`, or open the page as \
-     `localhost`. In production, serve HTTPS";
+pub(crate) const FROM_ANOTHER_MACHINE: &str = "it is `Secure`, and the page came over plain HTTP \
+    from another machine. While you develop, make the session layer with `for_site` and \
+    `Site::allowing_http`, or open the page as `localhost`. In production, serve HTTPS";
+
+/// The hint for somebody who has deployed an application with its development address.
+pub(crate) const DEVELOPMENT_SITE: &str = "the site's address is for development, but the request \
+    came for another host, or over HTTPS. Set SITE_URL to the public address, such as \
+    https://example.com. For plain HTTP from another machine, use `Site::allowing_http`";
 
 /// The hint for a developer whose page is on another site than the application.
 pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site made the request. \
@@ -35,8 +42,8 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
     static SAFARI: Once = Once::new();
     static DOMAIN: Once = Once::new();
     static THIRD_PARTY: Once = Once::new();
-    const SECURE: &str = "a browser will drop the session's cookie, because it is `Secure`: serve HTTPS, or use \
-                          `for_plain_http` while you develop";
+    const SECURE: &str = "a browser will drop the session's cookie, because it is `Secure`: serve \
+                          HTTPS, or use `for_site` with an http:// address while you develop";
     let (once, reason, message) = match reason {
         DropReason::PlainHttp => (&PLAIN_HTTP, "the page came over plain HTTP", SECURE),
         DropReason::Safari => (
@@ -135,6 +142,88 @@ pub(crate) fn of_inner_cors() {
             "CORS headers are set inside the session middleware, so scripts on other origins \
              cannot read its refusals. Put CORS around it: by a later `Router::layer` in axum, or \
              a later `wrap` in actix-web"
+        );
+    });
+}
+
+/// Says that the cookie is not `Secure`. Behind some proxies, no request shows that this matters.
+pub(crate) fn of_development_site(site: &Site) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        let message = format!(
+            "sessions are set up for development at {}, so their cookie is not `Secure`: in \
+             production, set SITE_URL to the site's https:// address",
+            site.url("/")
+        );
+
+        if !cfg!(debug_assertions) && tracing::enabled!(Level::WARN) {
+            tracing::warn!("{message}");
+        } else if tracing::enabled!(Level::INFO) {
+            tracing::info!("{message}");
+        } else {
+            eprintln!("{message}");
+        }
+    });
+}
+
+pub(crate) fn of_deployed_development_site(site: &Site) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::error!(site = site.origin(), "requests get 500: {DEVELOPMENT_SITE}");
+    });
+}
+
+pub(crate) fn of_insecure_cookie() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            "the site is served over HTTPS, but its session cookie is not `Secure`, so browsers \
+             also send it unencrypted: make the layer with `for_site` and the https:// address, \
+             without `for_plain_http` or `with_secure(false)`"
+        );
+    });
+}
+
+pub(crate) fn of_another_cookie_key() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            "a cookie was refused because it does not fit this server's cookie key. If users are \
+             being signed out, give all servers the same key (`token_format`), and change it in \
+             three steps: `OLD,NEW`, `NEW,OLD`, `NEW`, where OLD is `plain` if there was none"
+        );
+    });
+}
+
+pub(crate) fn of_unknown_proxy() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            "requests come through a proxy, so the log lacks the clients' addresses: tell the \
+             session layer the number of proxies with `with_proxies`"
+        );
+    });
+}
+
+pub(crate) fn of_missing_forwarded_for(proxies: usize) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            proxies,
+            "a browser's request has fewer addresses in `X-Forwarded-For` than `with_proxies` \
+             expects, so clients can forge theirs: correct the number, or make each proxy add to \
+             the header. In nginx: `proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for`"
+        );
+    });
+}
+
+pub(crate) fn of_replaced_host(host: &str) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            host,
+            "a front end was sent to sign in at an internal host, probably because a proxy \
+             replaced `Host`: make the layer with `for_site`, or let the proxy pass `Host` on"
         );
     });
 }

@@ -10,8 +10,8 @@ use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, Mutex};
 
 use http::{HeaderMap, Request, Response, StatusCode, request};
-use session_core::{SessionHandle, Sessions, SignIn};
-use session_http::{CookieOptions, RequestHead, SameOrigin, Transport};
+use session_core::{SessionHandle, Sessions, SignIn, TokenFormat};
+use session_http::{CookieOptions, RequestHead, SameOrigin, Site, Transport};
 use store_memory::MemoryStore;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
@@ -267,4 +267,111 @@ async fn a_sign_in_form_behind_require_sign_in_is_refused_with_a_warning() {
         assert_eq!(response.status(), 401);
     });
     assert!(log.await.contains("before that scope"));
+}
+
+/// Returns the log of a sign-in with these headers.
+async fn log_of_sign_in(transport: &Transport, headers: &[(&str, &str)]) -> String {
+    let sessions = Sessions::new(MemoryStore::new());
+    let mut form = Request::post("/");
+    for (name, value) in headers {
+        form = form.header(*name, *value);
+    }
+    logged(async { drop(play(&sessions, transport, form, sign_in).await) }).await
+}
+
+fn for_site(address: &str) -> Transport {
+    Transport::for_site(&Site::new(address).unwrap())
+}
+
+const OWN_PAGE: (&str, &str) = ("sec-fetch-site", "same-origin");
+
+#[tokio::test]
+async fn a_development_site_is_announced_and_needs_no_proxy_but_production_does() {
+    let log = logged(async { drop(for_site("https://example.com")) }).await;
+    assert_eq!(log, "");
+    let log = logged(async { drop(for_site("http://localhost")) }).await;
+    assert!(
+        log.contains("not `Secure`") && log.contains("SITE_URL"),
+        "{log}"
+    );
+
+    let forwarded = [OWN_PAGE, ("x-forwarded-for", "192.0.2.7")];
+    for (address, proxies, headers, is_told) in [
+        ("http://localhost", 1, &forwarded[..1], false),
+        ("https://example.com", 1, &forwarded, false),
+        ("https://example.com", 1, &forwarded[..1], true),
+        ("https://example.com", 0, &forwarded, true),
+    ] {
+        let log = log_of_sign_in(&for_site(address).with_proxies(proxies), headers).await;
+        assert_eq!(log.contains("with_proxies"), is_told, "{address}: {log}");
+    }
+}
+
+#[tokio::test]
+async fn the_cookie_for_plain_http_behind_https_is_named() {
+    let transport = Transport::new().with_cookie(session_http::SessionCookie::for_plain_http());
+    for (origin, is_told) in [("http://localhost", false), ("https://example.com", true)] {
+        let log = log_of_sign_in(&transport, &[OWN_PAGE, ("origin", origin)]).await;
+        assert_eq!(log.contains("for_site"), is_told, "{log}");
+    }
+}
+
+#[tokio::test]
+async fn a_front_end_that_is_not_listed_is_named() {
+    let headers = [
+        ("sec-fetch-site", "same-site"),
+        ("origin", "https://app.example.com"),
+    ];
+    let log = log_of_sign_in(&for_site("https://example.com"), &headers).await;
+    assert!(
+        log.contains("https://app.example.com") && log.contains("with_origins"),
+        "{log}"
+    );
+}
+
+#[tokio::test]
+async fn a_redirect_to_the_name_of_an_upstream_is_named() {
+    let csrf = SameOrigin::new()
+        .with_origins(["https://app.example.com"])
+        .unwrap();
+    let transport = Arc::new(Transport::new().with_same_origin(csrf));
+
+    for (host, is_told) in [("example.com", false), ("two", true)] {
+        let script = Request::get("/")
+            .header("host", host)
+            .header("origin", "https://app.example.com");
+        let script = script.body(()).unwrap();
+        let page = session_http::SignInPage::new("/sign-in");
+        let log = logged(async { drop(page.way(&transport, (&script).into(), "/")) }).await;
+        assert_eq!(log.contains("`Host`"), is_told, "{log}");
+    }
+}
+
+#[tokio::test]
+async fn a_weak_cookie_key_and_that_of_another_server_are_named() {
+    let log = logged(async { drop(TokenFormat::with_mac(&[0; 32])) }).await;
+    assert!(log.contains("openssl rand"), "{log}");
+
+    let transport = Transport::new();
+    let page = || Request::get("https://example.com/").header(OWN_PAGE.0, OWN_PAGE.1);
+    let [one, other] = [
+        b"b5c8f1d7e60294a3385de1c97a4f0b26",
+        b"cc13798ed4520f6ab1e83d75940a2f6c",
+    ]
+    .map(|key| {
+        Sessions::builder(MemoryStore::new())
+            .token_format(TokenFormat::with_mac(key))
+            .build()
+    });
+    let cookie = play(&one, &transport, page(), write).await;
+
+    for (server, cookie, is_told) in [
+        (&one, &*cookie, false),
+        (&other, "__Host-id=nonsense", false),
+        (&other, &cookie, true),
+    ] {
+        let visit = play(server, &transport, page().header("cookie", cookie), write);
+        let log = logged(async { drop(visit.await) }).await;
+        assert_eq!(log.contains("cookie key"), is_told, "{log}");
+    }
 }

@@ -31,13 +31,14 @@ fn string(head: &Head, name: Name) -> Option<&str> {
 }
 
 impl Binding {
-    pub(crate) fn is_endpoint(&self, head: &Head) -> bool {
-        head.method == Method::POST && head.path() == self.path
+    pub(crate) fn is_endpoint(&self, transport: &Transport, head: &Head) -> bool {
+        head.method == Method::POST
+            && transport.in_browser(head, head.path()) == self.url(transport, head)
     }
 
     /// Returns the endpoint's path as browsers see it.
     pub(super) fn url(&self, transport: &Transport, head: &Head) -> String {
-        format!("{}{}", transport.base_path(head), self.path)
+        transport.in_browser(head, &self.path).into_owned()
     }
 
     pub(super) async fn respond(

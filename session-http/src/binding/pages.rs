@@ -88,8 +88,13 @@ impl Binding {
     }
 
     /// Keeps a request from the handler if [`finish`](Self::finish) is going to answer it.
-    pub(crate) async fn guard(&self, head: &Head, session: &SessionHandle) -> Result<(), Problem> {
-        if self.is_endpoint(head) {
+    pub(crate) async fn guard(
+        &self,
+        transport: &Transport,
+        head: &Head,
+        session: &SessionHandle,
+    ) -> Result<(), Problem> {
+        if self.is_endpoint(transport, head) {
             return Err(Problem::NOT_BOUND);
         }
         // Now, because a streamed page may first read its session when it is too late for a reload.
@@ -113,7 +118,7 @@ impl Binding {
         // The reload is no link, and has the marker, so this cannot loop.
         let may_heal = || is_link(head) || (is_page(head) && has_bound() && !is_reload);
         let reloads = commit.is_unproven && may_heal();
-        let replacement = match self.is_endpoint(head) {
+        let replacement = match self.is_endpoint(transport, head) {
             true => Some(self.respond(transport, session.sessions(), head).await),
             false => reloads.then(reloading),
         };

@@ -77,6 +77,14 @@ impl SessionCookie {
         Self::unchecked(CookieOptions::new().with_name("id").with_secure(false))
     }
 
+    /// Returns this cookie for a site without HTTPS, or unchanged if browsers would drop it then.
+    pub(crate) fn without_secure(self) -> Self {
+        let name = rules::without_prefix(self.name());
+        let mut options = self.options.clone().with_name(name).with_secure(false);
+        options.former.retain(|former| former.name != name);
+        options.build().unwrap_or(self)
+    }
+
     /// Returns the name.
     #[must_use]
     pub fn name(&self) -> &str {

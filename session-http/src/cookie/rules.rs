@@ -72,6 +72,16 @@ fn check_prefix(options: &CookieOptions) -> Result<(), InvalidCookie> {
     Ok(())
 }
 
+/// Returns a name without the prefix that requires `Secure`.
+pub(super) fn without_prefix(name: &str) -> &str {
+    let strip = |prefix: &str| {
+        let (start, rest) = name.split_at_checked(prefix.len())?;
+        start.eq_ignore_ascii_case(prefix).then_some(rest)
+    };
+    let prefixes = ["__Host-Http-", "__Host-", "__Http-", "__Secure-"];
+    prefixes.into_iter().find_map(strip).unwrap_or(name)
+}
+
 /// Returns `true` if browsers keep a cookie for `domain` that comes from `host`: one that is the
 /// domain itself or below it, unless the domain is a public suffix, below which anybody can have
 /// hosts of their own (RFC 6265bis, 5.7).

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use crate::request::head::Head;
+use crate::site::Site;
 use crate::transport::Transport;
 
 /// Brings a base path into its normal form: empty, or with a slash at its beginning and none at its
@@ -15,7 +16,7 @@ pub(crate) fn normal(path: &str) -> String {
 }
 
 /// Returns the path under which a browser finds what the application's routes call `path`.
-pub(crate) fn in_browser<'a>(base_path: &str, path: &'a str) -> Cow<'a, str> {
+fn in_browser<'a>(base_path: &str, path: &'a str) -> Cow<'a, str> {
     if base_path.is_empty() {
         Cow::Borrowed(path)
     } else {
@@ -25,7 +26,7 @@ pub(crate) fn in_browser<'a>(base_path: &str, path: &'a str) -> Cow<'a, str> {
 
 /// Returns the address in a browser of a page that the application names. One on another host stays
 /// as it is, and so does one that has the base path already.
-pub(crate) fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
+fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
     let rest = page.strip_prefix(base_path);
     let has_base = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
     let is_path = page.starts_with('/') && !page.starts_with("//");
@@ -37,13 +38,43 @@ pub(crate) fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
 }
 
 impl Transport {
-    /// Returns what proxies have removed from the beginning of a request's path: what they say
-    /// themselves, if they are trusted, or else the setting.
-    pub(crate) fn base_path(&self, head: &Head) -> Cow<'_, str> {
-        match self.same_origin.removed_path(head) {
-            Some(path) => Cow::Owned(path),
-            None => Cow::Borrowed(&self.base_path),
+    /// Returns the address in a browser of a page that the application names.
+    pub(crate) fn page_in_browser<'a>(&self, head: &Head, page: &'a str) -> Cow<'a, str> {
+        match self.stripped_path(head) {
+            Some(stripped) => of_page(&stripped, page),
+            None => of_page(self.site_path(), page),
         }
+    }
+
+    /// Returns what a browser has requested if `target` arrives here.
+    pub(crate) fn in_browser<'a>(&self, head: &Head, target: &'a str) -> Cow<'a, str> {
+        match self.stripped_path(head) {
+            Some(stripped) => in_browser(&stripped, target),
+            // The site's path is still there if the router nests it, and gone if a proxy strips it.
+            None => of_page(self.site_path(), target),
+        }
+    }
+
+    /// Returns the path of the start page.
+    pub(crate) fn home(&self, head: &Head) -> String {
+        match self.stripped_path(head) {
+            Some(stripped) => format!("{stripped}/"),
+            None => self.site().map_or("/", Site::home).to_owned(),
+        }
+    }
+
+    /// Returns what proxies are known to have removed from the beginning of a request's path: what
+    /// they say themselves, if they are trusted, or else the setting.
+    fn stripped_path(&self, head: &Head) -> Option<Cow<'_, str>> {
+        match self.same_origin.removed_path(head) {
+            Some(path) => Some(Cow::Owned(path)),
+            None if self.base_path.is_empty() => None,
+            None => Some(Cow::Borrowed(&self.base_path)),
+        }
+    }
+
+    fn site_path(&self) -> &str {
+        self.site().map_or("", Site::base_path)
     }
 }
 

@@ -1,12 +1,12 @@
 //! The client of a request: its address and its browser, for the log.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Once;
 
 use session_core::Client;
 
-use crate::request::head::{Head, Name};
+use crate::request::head::{Head, Name, is_loopback};
 use crate::transport::Transport;
+use crate::warning;
 
 impl Transport {
     /// Sets the number of proxies between the application and its clients, 0 by default. Each adds
@@ -24,14 +24,30 @@ impl Transport {
     /// Returns the client of a request. `peer` is the address of its connection.
     pub(crate) fn client(&self, peer: Option<IpAddr>, head: &Head) -> Client {
         let address = if self.proxies > 0 {
-            forwarded(head, self.proxies).or(peer)
+            let address = forwarded(head, self.proxies);
+            // Health checks, and a developer's browser, bypass the proxy.
+            if address.is_none() && head.is_browser() && !self.is_direct(head) {
+                warning::of_missing_forwarded_for(self.proxies);
+            }
+            address.or(peer)
         } else {
-            if peer.is_some_and(is_internal) && head.has(Name::XForwardedFor) {
-                warn_of_unknown_proxy();
+            if head.has(Name::XForwardedFor)
+                && peer.is_none_or(is_internal)
+                && !self.is_development()
+            {
+                warning::of_unknown_proxy();
             }
             peer
         };
         Client::new(address, head.only(Name::UserAgent))
+    }
+
+    /// Returns `true` if the request may come from a browser on this machine.
+    fn is_direct(&self, head: &Head) -> bool {
+        match self.site() {
+            Some(site) => site.is_development(),
+            None => head.host().is_some_and(is_loopback) && !self.is_served_over_https(head),
+        }
     }
 }
 
@@ -52,17 +68,6 @@ fn is_internal(address: IpAddr) -> bool {
         IpAddr::V4(address) => address.is_private() || address.is_loopback(),
         IpAddr::V6(address) => address.is_unique_local() || address.is_loopback(),
     }
-}
-
-/// Logs, once per process, that events name a proxy in place of the client.
-fn warn_of_unknown_proxy() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
-        tracing::warn!(
-            "requests come through a proxy, so the log names its address instead of the \
-             client's: tell the session layer the number of proxies with `with_proxies`"
-        );
-    });
 }
 
 #[cfg(test)]

@@ -110,7 +110,7 @@ names! {
 /// The headers that a proxy adds.
 const PROXIED: [Name; 3] = [Name::Forwarded, Name::XForwardedFor, Name::XForwardedProto];
 
-fn without_port(host: &str) -> &str {
+pub(crate) fn without_port(host: &str) -> &str {
     match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
@@ -118,7 +118,7 @@ fn without_port(host: &str) -> &str {
 }
 
 /// Returns `true` if a host, with or without its port, is this machine.
-fn is_loopback(host: &str) -> bool {
+pub(crate) fn is_loopback(host: &str) -> bool {
     let name = without_port(host);
     let address = name.trim_start_matches('[').trim_end_matches(']');
     name == "localhost"
@@ -223,6 +223,20 @@ impl Head {
         self.text(Name::Authority).or_else(|| self.text(Name::Host))
     }
 
+    /// Returns the page that sent the request, if the browser says that it is on the same origin.
+    pub(crate) fn own_page(&self) -> Option<&str> {
+        if self.only(Name::SecFetchSite) != Some(b"same-origin") {
+            return None;
+        }
+        self.text(Name::Origin).or_else(|| self.text(Name::Referer))
+    }
+
+    /// Returns `true` if `X-Forwarded-Proto` says HTTPS. Any client can send that header.
+    pub(crate) fn is_forwarded_https(&self) -> bool {
+        self.first(Name::XForwardedProto)
+            .is_some_and(|scheme| scheme.eq_ignore_ascii_case("https"))
+    }
+
     /// Returns `true` if the response is prefetched, and may be thrown away.
     pub(crate) fn is_prefetch(&self) -> bool {
         let is_purpose = |word: &[u8]| {
@@ -261,7 +275,7 @@ impl Head {
         std::str::from_utf8(self.only(header)?).ok()
     }
 
-    fn is_browser(&self) -> bool {
+    pub(crate) fn is_browser(&self) -> bool {
         self.text(Name::UserAgent)
             .is_some_and(|agent| agent.starts_with("Mozilla/"))
     }

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use http::Method;
 use session_core::adapter::Presented;
 use session_core::store::record::Revision;
-use session_core::{Client, SessionHandle, Sessions};
+use session_core::{Client, SessionHandle, Sessions, TokenFormat};
 
 use crate::cookie::{self, Marker};
 use crate::exchange::Exchange;
 use crate::request::head::{Head, Name, RequestHead};
-use crate::request::verdict::{CrossOrigin, OriginVerdict};
-use crate::tokens;
+use crate::request::verdict::OriginVerdict;
 use crate::transport::Transport;
+use crate::{tokens, warning};
 
 /// The part of a request that carries the session token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ impl Transport {
         };
         #[cfg(feature = "bound-cookies")]
         let verdict = match self.binding.is_some() && crate::Binding::is_reload(self, &head) {
-            true => OriginVerdict::Refused(CrossOrigin::FetchSite),
+            true => OriginVerdict::Refused(crate::CrossOrigin::FetchSite),
             false => verdict,
         };
         let request = Arc::new(Request {
@@ -135,7 +135,7 @@ impl Transport {
             .as_prefetch(head.is_prefetch() || head.method == Method::HEAD)
             .with_origin(origin, detail);
         match request.verdict {
-            OriginVerdict::Refused(CrossOrigin::Origin) => {
+            OriginVerdict::Refused(_) if head.has(Name::Origin) => {
                 presented.with_compared(self.same_origin.compared(head))
             }
             _ => presented,
@@ -144,6 +144,10 @@ impl Transport {
 
     fn in_cookies(&self, sessions: &Sessions, head: &Head) -> Presented {
         let presented = sessions.read(cookie::values(head, self.cookie.name()));
+        if presented.is_malformed() && self.has_cookie_of_another_key(sessions, head) {
+            warning::of_another_cookie_key();
+        }
+
         let presented = sessions.read_former(presented, self.cookie.former_values(head));
         // The browser may have a cookie that it did not send, which a new one would replace. A
         // browser that sends the cookie is inside its path, whatever the path looks like here.
@@ -158,5 +162,13 @@ impl Transport {
             .past_copies(marker.is_some())
             .with_last_revision(bits.map(Revision::from_u64))
             .without_answer(may_be_withheld)
+    }
+
+    fn has_cookie_of_another_key(&self, sessions: &Sessions, head: &Head) -> bool {
+        cookie::values(head, self.cookie.name())
+            .filter(|text| TokenFormat::is_well_formed(text))
+            // A former system's cookie may have our name, and any form.
+            .filter(|text| self.adoptable(head).all(|former| former != *text))
+            .any(|text| sessions.read([text]).is_malformed())
     }
 }

@@ -6,6 +6,7 @@ use crate::request::base_path;
 use crate::request::head::{Head, Name, RequestHead};
 use crate::request::verdict::{CrossOrigin, OriginVerdict};
 use crate::settings::Function;
+use crate::site::Site;
 use crate::syntax::is_made_of;
 
 /// The error for a text that is not an origin.
@@ -26,8 +27,8 @@ type Predicate = dyn Fn(&str) -> bool + Send + Sync;
 /// CSRF protection, which tells the application's own requests from those of other sites. It uses
 /// `Sec-Fetch-Site`, else `Origin` (OWASP Cross-Site Request Forgery Prevention, "Fetch Metadata").
 ///
-/// Use [`SameOrigin::for_browsers`]. By default only sign-ins are checked, and other requests rely
-/// on the cookie's `SameSite`.
+/// A layer that was made for a [`Site`] has [`SameOrigin::for_browsers`]. You need this type only to
+/// add origins or exemptions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "CSRF", alias = "XSRF", alias = "CsrfProtection")]
 pub struct SameOrigin {
@@ -41,6 +42,7 @@ pub struct SameOrigin {
     /// `true` if a request that no browser sent needs no CSRF token.
     browsers_only: bool,
     exemptions: Vec<Function<Predicate>>,
+    pub(crate) site: Option<Site>,
 }
 
 impl SameOrigin {
@@ -64,8 +66,8 @@ impl SameOrigin {
         }
     }
 
-    /// Creates CSRF protection for sign-in only. The application's own origin is the request's
-    /// `Host`.
+    /// Creates the layer's default: [`for_browsers`](Self::for_browsers) on a [`Site`], and
+    /// otherwise CSRF protection for sign-ins only.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -175,6 +177,16 @@ impl SameOrigin {
         self
     }
 
+    /// Adds the site's origin, and checks all routes unless the application has chosen.
+    pub(crate) fn on_site(mut self, site: &Site) -> Self {
+        if self.unsafe_methods.is_none() {
+            self.unsafe_methods = Some(true);
+            self.browsers_only = true;
+        }
+        self.site = Some(site.clone());
+        self
+    }
+
     /// Returns `true` if this request must be shown to come from the application before any handler
     /// sees it. With [`SameOrigin::for_browsers`] or [`SameOrigin::with_unsafe_methods`], that
     /// applies to unsafe methods and to requests that open a WebSocket.
@@ -262,9 +274,7 @@ impl SameOrigin {
     /// `Sec-Fetch-Site`: a proxy passes on its own name for this server, such as `127.0.0.1:3000`
     /// or `app`, as nginx does by default.
     fn was_host_replaced(&self, head: &Head) -> bool {
-        let host = self.host(head).unwrap_or_default();
-        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
-        !name.contains('.') || name.starts_with("127.")
+        is_internal_host(self.host(head).unwrap_or_default())
     }
 
     fn is_listed(&self, head: &Head) -> bool {
@@ -285,16 +295,27 @@ impl SameOrigin {
         normal_authority("", self.host(head)?)
     }
 
+    fn is_site(&self, origin: &str) -> bool {
+        self.site
+            .as_ref()
+            .is_some_and(|site| site.origin() == origin)
+    }
+
     fn is_own(&self, head: &Head) -> bool {
         if self.is_listed(head) {
             return true;
         }
         let origin = head.only(Name::Origin).and_then(normal).unwrap_or_default();
+        if self.is_site(&origin) {
+            return true;
+        }
+
         // Over plain HTTP, somebody who controls a name can point it at this server (DNS
-        // rebinding), which a list of origins prevents.
+        // rebinding). A list of origins prevents that, and a development site refuses such names.
         let has_list = !self.origins.is_empty() || self.predicate.is_some();
+        let allows_http = !has_list || self.site.as_ref().is_some_and(Site::is_development);
         origin.split_once("://").is_some_and(|(scheme, authority)| {
-            (scheme == "https" || !has_list) && self.is_requested(head, scheme, authority)
+            (scheme == "https" || allows_http) && self.is_requested(head, scheme, authority)
         })
     }
 
@@ -302,6 +323,7 @@ impl SameOrigin {
     /// browser says so itself, a proxy may have replaced `Host`.
     pub(crate) fn is_of_requested_host(&self, head: &Head, scheme: &str, authority: &str) -> bool {
         head.only(Name::SecFetchSite) == Some(b"same-origin")
+            || (!head.has(Name::SecFetchSite) && self.is_site(&format!("{scheme}://{authority}")))
             || normal_authority(scheme, authority)
                 .is_some_and(|authority| self.is_requested(head, scheme, &authority))
     }
@@ -309,8 +331,8 @@ impl SameOrigin {
     /// Returns `true` for a page on the requested host. One that came over plain HTTP is another
     /// site's if the request came over HTTPS: a network attacker could have written it.
     fn is_requested(&self, head: &Head, scheme: &str, authority: &str) -> bool {
-        let proto = head.first(Name::XForwardedProto).unwrap_or_default();
-        let is_https = self.behind_proxy && proto.eq_ignore_ascii_case("https");
+        let is_https = self.site.as_ref().is_some_and(Site::is_https)
+            || (self.behind_proxy && head.is_forwarded_https());
         let is_page = scheme == "https" || (scheme == "http" && !is_https);
         let host = self.host(head).unwrap_or_default();
         is_page && normal_authority(scheme, host).is_some_and(|host| host == authority)
@@ -340,6 +362,12 @@ impl SameOrigin {
     }
 }
 
+/// Returns `true` for a host that names no public site, such as `127.0.0.1:3000` or `app`.
+pub(crate) fn is_internal_host(host: &str) -> bool {
+    let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+    !name.contains('.') || name.starts_with("127.")
+}
+
 /// Returns `true` for a request that may change something: by its method, or over a WebSocket.
 fn is_unsafe(head: &Head) -> bool {
     let is_socket = |protocol: &[u8]| protocol.eq_ignore_ascii_case(b"websocket");
@@ -360,7 +388,7 @@ fn is_json(head: &Head) -> bool {
 
 /// Returns the normal form of an origin (RFC 6454, 6.2): lower case, without the default port of
 /// its scheme.
-fn normal(origin: &[u8]) -> Option<String> {
+pub(crate) fn normal(origin: &[u8]) -> Option<String> {
     let origin = std::str::from_utf8(origin).ok()?.to_ascii_lowercase();
     let (scheme, authority) = origin.split_once("://")?;
     let authority = normal_authority(scheme, authority)?;

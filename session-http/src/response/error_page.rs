@@ -178,14 +178,13 @@ impl Transport {
     pub(crate) fn error_page(
         &self,
         problem: Problem,
-        base_path: &str,
+        home: &str,
         sign_in: Option<&str>,
     ) -> Option<String> {
-        let home = format!("{base_path}/");
         let page = ErrorPage {
             problem,
             sign_in,
-            home: &home,
+            home,
         };
         match &self.error_page {
             Some(own) => own.0(&page),

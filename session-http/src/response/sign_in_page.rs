@@ -11,13 +11,12 @@ use http::{Response, StatusCode};
 use session_core::SessionHandle;
 
 use crate::cookie::Marker;
-use crate::request::base_path;
 use crate::request::head::{Head, Name, RequestHead};
-use crate::request::origin::SameOrigin;
+use crate::request::origin::{SameOrigin, is_internal_host};
 use crate::request::sender::Sender;
 use crate::response::error_page;
 use crate::response::problem::Problem;
-use crate::syntax::is_made_of;
+use crate::syntax::{is_made_of, split_url};
 use crate::transport::Transport;
 use crate::warning::{self, PROTECTED_SIGN_IN};
 
@@ -81,16 +80,18 @@ impl SignInPage {
         target: &str,
     ) -> WayToSignIn {
         let head = &Head::from(head);
-        let base_path = transport.base_path(head);
-        let return_to = return_url(transport, &base_path, head, target);
-        let page = base_path::of_page(&base_path, &self.0);
-        let is_own_page = base_path::in_browser(&base_path, head.path()) == page;
+        let return_to = return_url(transport, head, target);
+        let page = transport.page_in_browser(head, &self.0);
+        let is_own_page = transport.in_browser(head, head.path()) == page;
+
         // A script of another origin would look for a path on its own host.
-        let is_elsewhere = return_to.as_ref().is_some_and(|url| !is_local(url));
-        let page = match transport.same_origin.requested_host(head) {
-            Some(host) if is_elsewhere && is_local(&page) => format!("//{host}{page}"),
+        let page = match &return_to {
+            Some(front_end) if !is_local(front_end) && is_local(&page) => {
+                own_origin(transport, head, front_end) + &page
+            }
             _ => page.into_owned(),
         };
+
         let urls = return_to.as_deref().into_iter();
         let urls = urls.flat_map(|url| [url, url.split('?').next().unwrap_or(url)]);
         let mut addresses = urls.map(|url| with_parameter(page.clone(), "return_to", url));
@@ -102,10 +103,34 @@ impl SignInPage {
             is_safe: head.method.is_safe(),
             address: address.unwrap_or(page),
             was_redirected: transport.cookie.has_marker(Marker::SentToSignIn, head),
-            base_path: base_path.into_owned(),
+            home: transport.home(head),
             transport: Arc::clone(transport),
         }
     }
+}
+
+/// Returns the origin at which the page `front_end` finds this application: without a scheme if
+/// only the host is known, and empty if nothing is.
+fn own_origin(transport: &Transport, head: &Head, front_end: &str) -> String {
+    let origins = &transport.same_origin;
+    let host = origins.requested_host(head);
+
+    if let Some(site) = transport.site().filter(|site| !site.is_development()) {
+        let scheme = if site.is_https() { "https" } else { "http" };
+        let tenant = host
+            .map(|host| format!("{scheme}://{host}"))
+            .filter(|origin| origins.lists(origin.as_bytes()));
+        return tenant.unwrap_or_else(|| site.origin().to_owned());
+    }
+
+    let Some(host) = host else {
+        return String::new();
+    };
+    let is_public = split_url(front_end).is_some_and(|(_, host, _)| !is_internal_host(host));
+    if is_public && is_internal_host(&host) && !transport.is_development() {
+        warning::of_replaced_host(&host);
+    }
+    format!("//{host}")
 }
 
 /// Adds a parameter to an address.
@@ -126,14 +151,9 @@ fn with_parameter(mut address: String, name: &str, value: &str) -> String {
 
 /// Returns the return URL: the requested page, or the one that the user was on, if the
 /// request was a form, which no redirect can repeat, or if it was for a part of a page.
-fn return_url<'a>(
-    transport: &Transport,
-    base_path: &str,
-    head: &'a Head,
-    target: &'a str,
-) -> Option<Cow<'a, str>> {
+fn return_url<'a>(transport: &Transport, head: &'a Head, target: &'a str) -> Option<Cow<'a, str>> {
     if head.is_for_page() && head.method.is_safe() {
-        return Some(base_path::in_browser(base_path, target));
+        return Some(transport.in_browser(head, target));
     }
     let sources = [Name::HxCurrentUrl, Name::Referer, Name::Origin];
     let page = sources.into_iter().find_map(|name| head.text(name))?;
@@ -144,13 +164,6 @@ fn return_url<'a>(
         return Some(Cow::Borrowed(if path.is_empty() { "/" } else { path }));
     }
     is_listed_page(origins, page).then_some(Cow::Borrowed(page))
-}
-
-/// Splits a URL into its scheme, its authority, and the rest.
-fn split_url(url: &str) -> Option<(&str, &str, &str)> {
-    let (scheme, rest) = url.split_once("://")?;
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    Some((scheme, authority, path))
 }
 
 /// Returns `true` for the URL of a page on one of the application's other origins.
@@ -202,7 +215,7 @@ impl SignInQuery {
             pairs.find_map(|(key, value)| (key == name).then(|| value.into_owned()))
         };
         let is_own = |page: &String| is_local(page) || is_listed_page(&transport.same_origin, page);
-        let home = || format!("{}/", transport.base_path(&head.into()));
+        let home = || transport.home(&head.into());
         Self {
             return_to: find("return_to").filter(is_own).unwrap_or_else(home),
             again: find("again").is_some_and(|again| again == "true"),
@@ -225,7 +238,7 @@ pub struct WayToSignIn {
     address: String,
     /// `true` if the client was sent to sign in again a moment ago.
     was_redirected: bool,
-    base_path: String,
+    home: String,
     transport: Arc<Transport>,
 }
 
@@ -304,7 +317,7 @@ impl WayToSignIn {
              its form if it is requested with `again=true`, even to users who are signed in",
         );
         let address = Some(&*self.address);
-        if let Some(html) = self.transport.error_page(problem, &self.base_path, address) {
+        if let Some(html) = self.transport.error_page(problem, &self.home, address) {
             error_page::describe(response.headers_mut());
             *response.body_mut() = html;
         }

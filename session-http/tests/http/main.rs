@@ -8,6 +8,7 @@
     reason = "a test stops where something is not as it must be"
 )]
 
+mod cookie_key;
 mod cookies;
 mod csrf;
 mod header;
@@ -15,5 +16,6 @@ mod previous_cookie;
 mod problems;
 mod requests;
 mod responses;
+mod site;
 mod sticky;
 mod world;

@@ -90,6 +90,7 @@ impl Setup {
                 hides_users: self.has(Feature::HiddenUsers),
                 stores: Stores::Old,
             },
+            cookie_keys: Keys::None,
             is_cached: self.has(Feature::Cached),
             has_users: self.has(Feature::Users),
             lifetime: Lifetime {
@@ -104,6 +105,7 @@ impl Setup {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) storage: Storage,
+    pub(crate) cookie_keys: Keys,
     pub(crate) is_cached: bool,
     /// Set if it has the `Users` hook.
     pub(crate) has_users: bool,
@@ -119,7 +121,7 @@ pub(crate) struct Storage {
     pub(crate) stores: Stores,
 }
 
-/// The stages of `docs/encryption.md`. Keys are numbered.
+/// The stages of `docs/rotate-keys.md`. Keys are numbered.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Keys {
     None,
@@ -132,6 +134,17 @@ pub(crate) enum Keys {
 impl Keys {
     pub(crate) const fn is_changing(self) -> bool {
         !matches!(self, Self::None | Self::One(_))
+    }
+
+    /// The three steps to the first key, or to the next one.
+    fn stages(self) -> [Self; 3] {
+        let Self::One(old) = self else {
+            return [Self::WritePlain, Self::ReadPlain, Self::One(0)];
+        };
+
+        let new = old + 1;
+        let two = |writes, accepts| Self::Two { writes, accepts };
+        [two(old, new), two(new, old), Self::One(new)]
     }
 }
 
@@ -169,6 +182,8 @@ pub(crate) enum Procedure {
     Restart,
     /// Switches encryption on, or replaces the key.
     NewKey,
+    /// Adds a cookie key, or replaces it.
+    NewCookieKey,
     ToggleHiddenUsers,
     MoveStore,
     ToggleCache,
@@ -188,18 +203,11 @@ impl Procedure {
         };
         let with_keys = |keys| change(&|to| to.storage.keys = keys);
         let with_stores = |stores| change(&|to| to.storage.stores = stores);
-        let two = |writes, accepts| Keys::Two { writes, accepts };
+        let with_cookie_keys = |keys| change(&|to| to.cookie_keys = keys);
         match (self, from.storage.keys) {
             (Self::Restart, _) => vec![from],
-            (Self::NewKey, Keys::One(old)) => {
-                let new = old + 1;
-                let stages = [two(old, new), two(new, old), Keys::One(new)];
-                stages.map(with_keys).into()
-            }
-            (Self::NewKey, _) => {
-                let stages = [Keys::WritePlain, Keys::ReadPlain, Keys::One(0)];
-                stages.map(with_keys).into()
-            }
+            (Self::NewKey, keys) => keys.stages().map(with_keys).into(),
+            (Self::NewCookieKey, _) => from.cookie_keys.stages().map(with_cookie_keys).into(),
             (Self::ToggleHiddenUsers, Keys::One(_)) => {
                 vec![change(&|to| to.storage.hides_users ^= true)]
             }

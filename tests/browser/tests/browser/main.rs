@@ -150,7 +150,7 @@ async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
             assert_eq!(warnings(), 0);
         } else {
             // Tests are debug builds, in which the response says it, too.
-            tab.says("for_plain_http").await;
+            tab.says("Site::allowing_http").await;
             assert!(tab.cookies(&base).await.is_empty());
             assert_eq!(warnings(), 1);
         }

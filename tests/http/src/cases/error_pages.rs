@@ -105,7 +105,7 @@ async fn a_sign_in_from_another_machine_over_plain_http_gets_a_hint(given: Given
     let refused = enter("http://my-laptop:3000").await;
     assert_eq!(refused.status(), 400);
     let detail = detail(refused).await;
-    assert!(detail.contains("`for_plain_http(sessions)`"), "{detail}");
+    assert!(detail.contains("`Site::allowing_http`"), "{detail}");
     for fine in ["http://localhost:3000", "https://my-laptop:3000"] {
         assert_eq!(enter(fine).await.status(), 200, "{fine}");
     }

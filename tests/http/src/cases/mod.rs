@@ -24,6 +24,7 @@ mod return_to;
 mod same_site;
 mod scripts;
 mod signed_in;
+mod site;
 mod streams;
 mod tokens;
 mod transient;
@@ -37,6 +38,7 @@ pub(crate) fn all() -> Vec<Case> {
         cookies::cases(),
         caching::cases(),
         csrf::cases(),
+        site::cases(),
         same_site::cases(),
         origins::cases(),
         signed_in::cases(),

@@ -139,6 +139,7 @@ pub(super) const PROCEDURES: &[Procedure] = &[
     Procedure::Restart,
     Procedure::NewKey,
     Procedure::NewKey,
+    Procedure::NewCookieKey,
     Procedure::ToggleHiddenUsers,
     Procedure::MoveStore,
     Procedure::MoveStore,

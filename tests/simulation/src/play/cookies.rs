@@ -59,10 +59,16 @@ impl Player<'_> {
         let model = &mut self.model;
         let is_exchanged = |c: &CredentialNo| model.credentials[*c].former.is_some();
         let exchanged = presented.filter(is_exchanged);
-        if let Some(c) = exchanged.filter(|c| model.credentials[*c].text == text) {
+        if let Some(c) =
+            exchanged.filter(|c| without_mac(&model.credentials[*c].text) == without_mac(text))
+        {
+            model.credentials[c].text = text.to_owned();
             return c;
         }
-        let id = TokenFormat::default().decode(text.as_bytes()).unwrap().id;
+        let id = TokenFormat::default()
+            .decode(without_mac(text).as_bytes())
+            .unwrap()
+            .id;
         let s = model.find(id).unwrap_or_else(|| {
             let s = model.create(Some(id));
             let is_old = |c: &CredentialNo| model.is_newest(*c) != Truth::Yes;
@@ -73,4 +79,10 @@ impl Player<'_> {
         model.add_secret(s, presented);
         model.issue(Form::Cookie, text, s, End::NEVER)
     }
+}
+
+/// Returns a plain token that is the same under every cookie key. The last character of the secret
+/// shares its bits with the MAC.
+fn without_mac(token: &str) -> String {
+    format!("{}A", &token[..53])
 }

@@ -111,6 +111,13 @@ impl Player<'_> {
 
     /// Waits before a step of a procedure: as long as its page says, and no longer.
     async fn wait_as_documented(&mut self, from: Settings, to: Settings) -> Checked {
+        if from.cookie_keys.is_changing() && !to.cookie_keys.is_changing() {
+            // This operator also waits for the visitors, so nobody at all may lose a session.
+            let waited = self.model.now.latest - self.rollout.since;
+            self.wait(Lifetime::VISITOR.absolute.saturating_sub(waited))
+                .await?;
+        }
+
         let (from, to, since) = (from.storage, to.storage, self.rollout.since);
         let waited = self.model.now.latest - since;
         if from.keys.is_changing() && to.keys.is_changing() && to.hides_users {
@@ -172,6 +179,8 @@ fn change(from: Settings, to: Settings) -> String {
     let (before, after) = (from.storage, to.storage);
     if before.keys != after.keys {
         format!("with the keys {:?}", after.keys)
+    } else if from.cookie_keys != to.cookie_keys {
+        format!("with the cookie keys {:?}", to.cookie_keys)
     } else if before.stores != after.stores {
         format!("with the stores {:?}", after.stores)
     } else if before.hides_users != after.hides_users {

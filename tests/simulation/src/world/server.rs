@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use serde_json::json;
 use session_core::store::SharedStore;
-use session_core::{Event, LimitPolicy, Sessions, SignInLimit, Timeouts};
-use session_http::{Binding, Transport};
+use session_core::{Event, LimitPolicy, Sessions, SignInLimit, Timeouts, TokenFormat};
+use session_http::{Binding, Site, Transport};
 use session_token::{Secret, Tokens};
 use store_layers::{Cached, Draining, Encrypted, EncryptionKey, Sharded};
 
@@ -78,9 +78,10 @@ impl World<'_> {
             .timeouts(self.timeouts(settings.lifetime))
             .visitor_timeouts(self.timeouts(Lifetime::VISITOR))
             .limit(self.limit())
+            .token_format(token_format(settings.cookie_keys))
             .build();
         let tokens = self.tokens(&sessions, settings);
-        let transport = self.transport(&tokens);
+        let transport = self.transport(machine, &tokens);
         let app = match self.setup.has(Feature::Actix) {
             true => App::actix(&tokens, transport).await,
             false => App::axum(&tokens, transport),
@@ -137,8 +138,14 @@ impl World<'_> {
         }
     }
 
-    fn transport(&self, tokens: &Tokens) -> Transport {
-        let mut transport = Transport::new().with_tokens(tokens.clone());
+    fn transport(&self, machine: usize, tokens: &Tokens) -> Transport {
+        // The second server is still set up without the site's address.
+        let transport = match machine {
+            1 => Transport::new(),
+            _ => Transport::for_site(&Site::new("https://shop.example").unwrap()),
+        };
+
+        let mut transport = transport.with_tokens(tokens.clone());
         if let Some(adoption) = self.adoption() {
             transport = transport.with_adoption(tokens.sessions(), former::COOKIE, adoption);
         }
@@ -189,4 +196,15 @@ fn encrypted(store: SharedStore, storage: Storage) -> SharedStore {
 
 fn secret(number: u8) -> String {
     format!("b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f{number:02x}")
+}
+
+fn token_format(keys: Keys) -> TokenFormat {
+    let text = match keys {
+        Keys::None => "plain".to_owned(),
+        Keys::WritePlain => format!("plain,{}", secret(0)),
+        Keys::ReadPlain => format!("{},plain", secret(0)),
+        Keys::One(number) => secret(number),
+        Keys::Two { writes, accepts } => format!("{},{}", secret(writes), secret(accepts)),
+    };
+    TokenFormat::parse(&text).unwrap()
 }

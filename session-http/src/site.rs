@@ -1,0 +1,261 @@
+//! The site's public address, and the settings that follow from it.
+
+use std::{env, fmt};
+
+use http::Uri;
+
+use crate::request::head::{Head, Name, is_loopback, without_port};
+use crate::request::origin::{self, SameOrigin};
+use crate::syntax::{is_made_of, split_url};
+use crate::transport::Transport;
+use crate::{SessionCookie, warning};
+
+/// The environment variable with the address.
+const VARIABLE: &str = "SITE_URL";
+
+/// The address of a debug build without [`VARIABLE`].
+const DEVELOPMENT: &str = "http://127.0.0.1:3000";
+
+/// The public address of your site, as browsers show it. The session layer takes its settings from
+/// it, with `for_site`.
+///
+/// ```
+/// use session_http::Site;
+///
+/// let site = Site::new("https://example.com/shop")?;
+/// assert_eq!(site.url("/orders"), "https://example.com/shop/orders");
+/// # Ok::<(), session_http::InvalidSite>(())
+/// ```
+///
+/// | the address | what follows |
+/// |---|---|
+/// | any | CSRF protection is on. It knows this origin, whatever a proxy does to `Host`. |
+/// | `https://` | The cookie is `__Host-id`, and `Secure`. |
+/// | `http://` on this machine | The cookie is `id`, without `Secure`, so that Safari keeps it. Requests for another host get 500. |
+/// | with a path | Redirects begin with the path, whether a proxy strips it or the router nests it. |
+///
+/// An `https://` site may be served on other hosts as well, such as those of tenants.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias("base_url", "APP_URL", "SITE_URL"))]
+pub struct Site {
+    /// In its normal form.
+    origin: String,
+    /// The path of the start page, as it was written: routers tell `/shop` from `/shop/`.
+    home: String,
+    kind: Kind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Https,
+    /// Plain HTTP on a developer's machine.
+    Development,
+    /// Plain HTTP anywhere, because the application asked for it.
+    Insecure,
+}
+
+impl Site {
+    /// Reads the address from the environment variable `SITE_URL`. Without it, a debug build takes
+    /// `http://127.0.0.1:3000`.
+    ///
+    /// ```
+    /// let site = session_http::Site::from_env()?;
+    /// println!("Open {}", site.url("/"));
+    /// # Ok::<(), session_http::InvalidSite>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If a release build lacks the variable; otherwise as [`Site::new`].
+    pub fn from_env() -> Result<Self, InvalidSite> {
+        match env::var_os(VARIABLE) {
+            Some(address) => Self::new(&address.to_string_lossy()),
+            None if cfg!(debug_assertions) => Self::new(DEVELOPMENT),
+            None => Err(InvalidSite::Unset),
+        }
+    }
+
+    /// Parses an address such as `https://example.com` or `http://localhost:3000`.
+    ///
+    /// # Errors
+    ///
+    /// If it is no such address, or has `http://` and a host other than this machine.
+    pub fn new(address: &str) -> Result<Self, InvalidSite> {
+        let mut site = Self::allowing_http(address)?;
+        if site.is_https() {
+            return Ok(site);
+        }
+
+        if !is_loopback(site.origin.trim_start_matches("http://")) {
+            return Err(InvalidSite::PlainHttp(site.origin));
+        }
+        site.kind = Kind::Development;
+        Ok(site)
+    }
+
+    /// As [`Site::new`], but allows `http://` on any host. Anybody who can read that network can
+    /// steal sessions.
+    ///
+    /// ```
+    /// // To try the application from a phone:
+    /// let site = session_http::Site::allowing_http("http://192.168.1.7:3000")?;
+    /// # Ok::<(), session_http::InvalidSite>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If it is no such address.
+    pub fn allowing_http(address: &str) -> Result<Self, InvalidSite> {
+        Self::parse(address).ok_or(InvalidSite::Malformed)
+    }
+
+    fn parse(address: &str) -> Option<Self> {
+        // Files of settings leave these around a value.
+        let address =
+            address.trim_matches(|c: char| c.is_whitespace() || "\u{feff}\"'".contains(c));
+        let (scheme, authority, path) = split_url(address)?;
+
+        let kind = match scheme.to_ascii_lowercase().as_str() {
+            "https" => Kind::Https,
+            "http" => Kind::Insecure,
+            _ => return None,
+        };
+
+        let uri: Uri = address.parse().ok()?;
+        let host = uri.host()?;
+        let has_valid_port = host == authority || uri.port_u16().is_some();
+        if host.is_empty() || !has_valid_port || !is_made_of(authority, b".-_:[]") {
+            return None;
+        }
+
+        let home = if path.is_empty() { "/" } else { path };
+        let has_dots = home.split('/').any(|segment| matches!(segment, "." | ".."));
+        if !is_made_of(home, b"/.-_~%") || home.contains("//") || has_dots {
+            return None;
+        }
+
+        Some(Self {
+            origin: origin::normal(format!("{scheme}://{authority}").as_bytes())?,
+            home: home.to_owned(),
+            kind,
+        })
+    }
+
+    /// Returns the absolute address of a route, for a redirect or a link in a mail. `"/"` gives
+    /// the site's own address.
+    #[must_use]
+    pub fn url(&self, route: &str) -> String {
+        match route.trim_start_matches('/') {
+            "" => format!("{}{}", self.origin, self.home),
+            route => format!("{}{}/{route}", self.origin, self.base_path()),
+        }
+    }
+
+    pub(crate) fn origin(&self) -> &str {
+        &self.origin
+    }
+
+    pub(crate) fn home(&self) -> &str {
+        &self.home
+    }
+
+    pub(crate) fn base_path(&self) -> &str {
+        self.home.trim_end_matches('/')
+    }
+
+    pub(crate) fn is_https(&self) -> bool {
+        self.kind == Kind::Https
+    }
+
+    pub(crate) fn is_development(&self) -> bool {
+        self.kind == Kind::Development
+    }
+
+    /// Returns `true` if this is a development address, and the request shows that the application
+    /// has been deployed. Forging such a header only gets the forger's own request refused.
+    pub(crate) fn refuses(&self, head: &Head) -> bool {
+        if !self.is_development() {
+            return false;
+        }
+
+        // Behind a proxy that passes nothing on, the browser still names the page that it is on.
+        let page_host = head.own_page().and_then(split_url).map(|(_, host, _)| host);
+        let hosts = [head.host(), head.first(Name::XForwardedHost), page_host];
+
+        // The top-level domain `test` is never on the internet (RFC 6761). `TestApp` uses it.
+        let is_public = |host| !is_loopback(host) && !without_port(host).ends_with(".test");
+        head.is_forwarded_https() || hosts.into_iter().flatten().any(is_public)
+    }
+
+    /// Returns `cookie` in the form that browsers keep on this site.
+    pub(crate) fn adapt(&self, cookie: SessionCookie) -> SessionCookie {
+        if !self.is_https() {
+            return cookie.without_secure();
+        }
+
+        if !cookie.is_secure() {
+            warning::of_insecure_cookie();
+        }
+        cookie
+    }
+}
+
+impl Transport {
+    /// Creates the settings for a [`Site`], with CSRF protection on all routes.
+    #[must_use]
+    pub fn for_site(site: &Site) -> Self {
+        if site.is_development() {
+            warning::of_development_site(site);
+        }
+
+        Self {
+            cookie: site.adapt(SessionCookie::default()),
+            same_origin: SameOrigin::new().on_site(site),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) const fn site(&self) -> Option<&Site> {
+        self.same_origin.site.as_ref()
+    }
+
+    pub(crate) fn is_development(&self) -> bool {
+        self.site().is_some_and(Site::is_development)
+    }
+
+    /// Returns `true` if a proxy or the browser says that the request began over HTTPS.
+    pub(crate) fn is_served_over_https(&self, head: &Head) -> bool {
+        let is_https_page = head
+            .own_page()
+            .is_some_and(|page| page.starts_with("https://"));
+        !self.is_development() && (is_https_page || head.is_forwarded_https())
+    }
+}
+
+/// The error for an address that cannot be a [`Site`].
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidSite {
+    /// A release build has no `SITE_URL`.
+    #[error("set SITE_URL to the site's public address, such as https://example.com")]
+    Unset,
+    /// The text is not an address. It is not repeated, because it may hold a password.
+    #[error(
+        "the site's address (SITE_URL) must look like https://example.com or \
+         https://example.com:8443/shop: in ASCII, and without a user, a query or a fragment"
+    )]
+    Malformed,
+    /// This origin has `http://`, and is not this machine.
+    #[error(
+        "on {0}, anybody on the network could steal sessions. Use https://, even if a proxy \
+         terminates TLS; http://localhost while you develop; or `Site::allowing_http`"
+    )]
+    PlainHttp(String),
+}
+
+/// Shows the message, because `main` prints its error with `Debug`.
+impl fmt::Debug for InvalidSite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}

@@ -1,0 +1,121 @@
+//! The site's address, and the cookie that follows from it.
+
+use session_http::{
+    CookieOptions, InvalidSite, PreviousCookie, SameOrigin, SameSite, Site, Transport,
+};
+
+use crate::world::{World, nothing, with_token};
+
+fn transport(address: &str) -> Transport {
+    Transport::for_site(&Site::new(address).unwrap())
+}
+
+#[test]
+fn addresses_are_read_as_people_write_them() {
+    for (address, home, page) in [
+        (
+            "https://example.com",
+            "https://example.com/",
+            "https://example.com/a",
+        ),
+        (
+            "\u{feff}\"HTTPS://Example.com:443/\"\r\n",
+            "https://example.com/",
+            "https://example.com/a",
+        ),
+        (
+            "https://a.example/Shop",
+            "https://a.example/Shop",
+            "https://a.example/Shop/a",
+        ),
+        (
+            "http://[::1]:3000/shop/",
+            "http://[::1]:3000/shop/",
+            "http://[::1]:3000/shop/a",
+        ),
+    ] {
+        let site = Site::new(address).unwrap();
+        assert_eq!(site.url("/"), home);
+        for route in ["/a", "a", "//a"] {
+            assert_eq!(site.url(route), page);
+        }
+    }
+}
+
+#[test]
+fn other_texts_are_refused() {
+    for address in [
+        "",
+        "example.com",
+        "localhost:3000",
+        "https://",
+        "https://:443",
+        "https://example.com:",
+        "https://example.com:99999",
+        "https://*.example.com",
+        "https://bücher.example",
+        "https://user:password@example.com",
+        "https://example.com?a",
+        "https://example.com/#a",
+        "https://example.com//evil.example",
+        "https://example.com/a/..",
+        "https://a.example,https://b.example",
+        "postgres://example.com",
+    ] {
+        assert_eq!(Site::new(address), Err(InvalidSite::Malformed), "{address}");
+    }
+}
+
+/// SECURITY 128
+#[test]
+fn plain_http_is_for_this_machine_unless_it_is_allowed() {
+    for host in [
+        "example.com",
+        "0.0.0.0:3000",
+        "192.168.1.7",
+        "localhost.example",
+        "127.0.0.1.example",
+    ] {
+        let address = format!("http://{host}");
+        assert_eq!(
+            Site::new(&address),
+            Err(InvalidSite::PlainHttp(address.clone()))
+        );
+
+        let site = Site::allowing_http(&address).unwrap();
+        assert_eq!(Transport::for_site(&site).cookie().name(), "id");
+    }
+}
+
+#[test]
+fn a_chosen_cookie_works_in_development_and_in_production() {
+    let former = PreviousCookie::new("shop").with_secure(false);
+    let options = CookieOptions::new()
+        .with_name("__Host-shop")
+        .with_former(former);
+    let cookie = options.with_same_site(SameSite::Strict).build().unwrap();
+
+    let production = transport("https://example.com").with_cookie(cookie.clone());
+    assert_eq!(*production.cookie(), cookie);
+
+    let development = transport("http://localhost").with_cookie(cookie);
+    assert_eq!(development.cookie().name(), "shop");
+    assert_eq!(
+        development.cookie().attributes(),
+        "Path=/; HttpOnly; SameSite=Strict"
+    );
+}
+
+#[tokio::test]
+async fn naming_the_address_of_a_live_site_signs_nobody_out() {
+    let mut world = World::with(Transport::new().with_same_origin(SameOrigin::for_browsers()));
+    let token = world.signed_in("alice").await;
+
+    for address in ["https://example.com", "https://example.com/shop"] {
+        world.transport = transport(address);
+        assert_eq!(world.transport.cookie(), Transport::new().cookie());
+
+        let done = world.play(with_token(&token), nothing).await;
+        assert_eq!(done.subject().await.as_deref(), Some("alice"));
+    }
+}
