@@ -9,7 +9,7 @@ use axum::{Json, Router};
 use serde::Deserialize;
 use session_tower::{
     BoxError, Current, Error, InvalidOrigin, Problem, SameOrigin, Session, SessionLayer, Sessions,
-    Subject, Users,
+    Site, Subject, Users,
 };
 use tower_http::cors::CorsLayer;
 
@@ -64,7 +64,7 @@ async fn sign_in(session: Session, Json(login): Json<Credentials>) -> Result<Str
     Ok(format!("welcome, user {}", user.id))
 }
 
-pub fn app(sessions: Sessions) -> Result<Router, InvalidOrigin> {
+pub fn app(sessions: Sessions, site: &Site) -> Result<Router, InvalidOrigin> {
     // The cookie goes along with requests of the page, since both hosts are of one site. CSRF
     // protection lets no page but that one send requests that change something.
     let csrf = SameOrigin::for_browsers().with_origins([PAGE])?;
@@ -77,14 +77,15 @@ pub fn app(sessions: Sessions) -> Result<Router, InvalidOrigin> {
     Ok(Router::new()
         .route("/sign-in", post(sign_in))
         .route("/me", get(async |user: Current<User>| user.id.to_string()))
-        .layer(SessionLayer::new(sessions).with_same_origin(csrf))
+        .layer(SessionLayer::for_site(sessions, site).with_same_origin(csrf))
         .layer(cors))
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
     let store = store_memory::MemoryStore::new();
-    let app = app(Sessions::builder(store).users(Db).build())?;
+    let app = app(Sessions::builder(store).users(Db).build(), &site)?;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

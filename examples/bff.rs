@@ -17,8 +17,8 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use session_tower::{
-    BoxError, CookieOptions, Error, Key, Problem, SameOrigin, SameSite, Session, SessionLayer,
-    Sessions, SignIn, SignedIn, Timestamp,
+    BoxError, CookieOptions, Error, Key, Problem, SameSite, Session, SessionLayer, Sessions,
+    SignIn, SignedIn, Site, Timestamp,
 };
 use sha2::{Digest as _, Sha256};
 use store_layers::{Encrypted, EncryptionKey};
@@ -140,11 +140,10 @@ async fn finish(
     Ok(session.insert(GRANTED, &granted).await?)
 }
 
-pub fn app(sessions: Sessions, provider: Provider) -> Result<Router, BoxError> {
+pub fn app(sessions: Sessions, site: &Site, provider: Provider) -> Result<Router, BoxError> {
     let cookie = CookieOptions::new().with_name("__Host-Http-id");
-    let layer = SessionLayer::new(sessions)
-        .with_cookie(cookie.with_same_site(SameSite::Strict).build()?)
-        .with_same_origin(SameOrigin::for_browsers());
+    let layer = SessionLayer::for_site(sessions, site)
+        .with_cookie(cookie.with_same_site(SameSite::Strict).build()?);
     Ok(Router::new()
         .route("/api", get(api))
         .route("/sign-in", get(begin))
@@ -156,6 +155,7 @@ pub fn app(sessions: Sessions, provider: Provider) -> Result<Router, BoxError> {
 
 #[tokio::main]
 async fn main() -> Result<(), BoxError> {
+    let site = Site::from_env()?;
     let variable = |name| std::env::var(name).map_err(|_| format!("{name} is not set"));
     let arguments: Vec<_> = std::env::args().collect();
     let [_, store, address] = &arguments[..] else {
@@ -170,7 +170,7 @@ async fn main() -> Result<(), BoxError> {
     };
     let key = EncryptionKey::parse(&variable("KEY")?)?;
     let store = Encrypted::builder(store_url::open(store).await?, key).build();
-    let app = app(Sessions::new(store), provider)?;
+    let app = app(Sessions::new(store), &site, provider)?;
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

@@ -1,7 +1,7 @@
 //! Counts the visits of each browser. `cargo run --bin counter`
 
 use axum::{Router, routing::get};
-use session_tower::{Error, Key, SameOrigin, Session, SessionLayer, Sessions};
+use session_tower::{Error, Key, Session, SessionLayer, Sessions, Site};
 use store_memory::MemoryStore;
 
 const VISITS: Key<u32> = Key::new("visits");
@@ -13,16 +13,17 @@ async fn visit(session: Session) -> Result<String, Error> {
     Ok(format!("This is visit {visits}."))
 }
 
-pub fn app(sessions: Sessions) -> Router {
+pub fn app(sessions: Sessions, site: &Site) -> Router {
     Router::new()
         .route("/", get(visit))
-        .layer(SessionLayer::new(sessions).with_same_origin(SameOrigin::for_browsers()))
+        .layer(SessionLayer::for_site(sessions, site))
 }
 
 #[tokio::main]
-async fn main() -> std::io::Result<()> {
-    let app = app(Sessions::new(MemoryStore::new()));
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
+    let app = app(Sessions::new(MemoryStore::new()), &site);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
-    axum::serve(listener, app).await
+    Ok(axum::serve(listener, app).await?)
 }

@@ -8,7 +8,7 @@ use axum::response::{Html, Redirect};
 use axum::routing::get;
 use axum::{Form, Router};
 use serde::Deserialize;
-use session_tower::{Error, Key, SameOrigin, Session, SessionLayer, Sessions};
+use session_tower::{Error, Key, Session, SessionLayer, Sessions, Site};
 use store_layers::{Encrypted, EncryptionKey};
 use store_sqlite::SqliteStore;
 
@@ -36,16 +36,17 @@ pub fn encrypted(store: SqliteStore, key: EncryptionKey) -> Encrypted<SqliteStor
     Encrypted::builder(store, key).hide_users().build()
 }
 
-pub fn app(sessions: Sessions) -> Router {
+pub fn app(sessions: Sessions, site: &Site) -> Router {
     Router::new()
         .route("/", get(show).post(keep))
-        .layer(SessionLayer::new(sessions).with_same_origin(SameOrigin::for_browsers()))
+        .layer(SessionLayer::for_site(sessions, site))
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
     let key = EncryptionKey::parse(&std::env::var("KEY")?)?;
     let store = encrypted(SqliteStore::open("notes.db").await?, key);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
-    Ok(axum::serve(listener, app(Sessions::new(store))).await?)
+    Ok(axum::serve(listener, app(Sessions::new(store), &site)).await?)
 }

@@ -12,9 +12,7 @@ use axum::Router;
 use axum::routing::{get, post};
 use http::StatusCode;
 use serde_json::Value;
-use session_tower::{
-    Adopted, Adoption, BoxError, Error, SameOrigin, Session, SessionLayer, Sessions,
-};
+use session_tower::{Adopted, Adoption, BoxError, Error, Session, SessionLayer, Sessions, Site};
 
 /// Django's `SESSION_COOKIE_AGE`.
 const LIFETIME: Duration = Duration::from_secs(14 * 24 * 60 * 60);
@@ -67,7 +65,7 @@ async fn sign_out_everywhere(session: Session) -> Result<(), Error> {
     Ok(())
 }
 
-pub fn app(sessions: Sessions, old_application: &str) -> Router {
+pub fn app(sessions: Sessions, site: &Site, old_application: &str) -> Router {
     let (client, url) = (
         reqwest::Client::new(),
         format!("{old_application}/internal/session"),
@@ -81,15 +79,12 @@ pub fn app(sessions: Sessions, old_application: &str) -> Router {
         .route("/", get(home))
         .route("/sign-out", post(sign_out))
         .route("/sign-out-everywhere", post(sign_out_everywhere))
-        .layer(
-            SessionLayer::new(sessions)
-                .with_same_origin(SameOrigin::for_browsers())
-                .with_adoption("sessionid", adoption),
-        )
+        .layer(SessionLayer::for_site(sessions, site).with_adoption("sessionid", adoption))
 }
 
 #[tokio::main]
 async fn main() -> Result<(), BoxError> {
+    let site = Site::from_env()?;
     let arguments: Vec<_> = std::env::args().collect();
     let [_, old_application, store, address] = &arguments[..] else {
         return Err(
@@ -98,6 +93,7 @@ async fn main() -> Result<(), BoxError> {
     };
     let app = app(
         Sessions::new(store_url::open(store).await?),
+        &site,
         old_application,
     );
     let listener = tokio::net::TcpListener::bind(address).await?;

@@ -7,9 +7,7 @@ use axum::extract::{Query, State};
 use axum::response::Redirect;
 use axum::{Router, routing::get};
 use serde::Deserialize;
-use session_tower::{
-    Error, Key, Problem, SameOrigin, Session, SessionLayer, Sessions, SignIn, SignedIn,
-};
+use session_tower::{Error, Key, Problem, Session, SessionLayer, Sessions, SignIn, SignedIn, Site};
 
 const STATE: Key<String> = Key::new("oauth-state");
 
@@ -61,20 +59,25 @@ async fn callback(
     Ok(Redirect::to("/"))
 }
 
-pub fn app(sessions: Sessions, provider: Provider) -> Router {
+pub fn app(sessions: Sessions, site: &Site, provider: Provider) -> Router {
     let home = async |session: SignedIn| format!("You are user {}.", session.subject());
     Router::new()
         .route("/", get(home))
         .route("/sign-in", get(begin))
         .route("/callback", get(callback))
-        .layer(SessionLayer::new(sessions).with_same_origin(SameOrigin::for_browsers()))
+        .layer(SessionLayer::for_site(sessions, site))
         .with_state(provider)
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
     let provider = Provider(std::env::var("PROVIDER")?);
-    let app = app(Sessions::new(store_memory::MemoryStore::new()), provider);
+    let app = app(
+        Sessions::new(store_memory::MemoryStore::new()),
+        &site,
+        provider,
+    );
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

@@ -16,7 +16,7 @@ use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::tokens::IdentityProvider;
 use session_tower::{
-    Answer, Error, ProviderSession, SameOrigin, Session, SessionLayer, Sessions, SignIn, SignedIn,
+    Answer, Error, ProviderSession, Session, SessionLayer, Sessions, SignIn, SignedIn, Site,
 };
 
 /// The claims of an ID token.
@@ -44,18 +44,19 @@ async fn signed_out(
     Answer(provider.answer_logout(&sessions, &form).await)
 }
 
-pub fn app(sessions: Sessions, provider: IdentityProvider) -> Router {
+pub fn app(sessions: Sessions, site: &Site, provider: IdentityProvider) -> Router {
     let home = async |session: SignedIn| format!("Hello, {}!", session.subject());
     Router::new()
         .route("/", get(home))
         .route("/sign-in", post(sign_in))
-        .layer(SessionLayer::new(sessions.clone()).with_same_origin(SameOrigin::for_browsers()))
+        .layer(SessionLayer::for_site(sessions.clone(), site))
         .route("/signed-out", post(signed_out))
         .with_state((sessions, provider))
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
     let (issuer, keys) = (std::env::var("PROVIDER")?, std::env::var("KEYS")?);
     let http = reqwest::Client::builder()
         .timeout(Duration::from_secs(10))
@@ -69,6 +70,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .fetch_keys_with(fetch.clone());
     let app = app(
         Sessions::new(store_memory::MemoryStore::new()),
+        &site,
         provider.clone(),
     );
     // This drops the keys that the provider has withdrawn. After a failure, the old ones stay.

@@ -13,7 +13,7 @@ use axum::Router;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::routing::{get, post};
 use futures_util::{Stream, StreamExt, stream};
-use session_tower::{Error, SameOrigin, Session, SessionLayer, Sessions, SignIn, SignedIn};
+use session_tower::{Error, Session, SessionLayer, Sessions, SignIn, SignedIn, Site};
 
 async fn dashboard(session: SignedIn) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let handle = session.session().clone();
@@ -43,18 +43,19 @@ async fn leave(session: Session) -> Result<(), Error> {
     Ok(session.sign_out().await?)
 }
 
-pub fn app(sessions: Sessions) -> Router {
+pub fn app(sessions: Sessions, site: &Site) -> Router {
     Router::new()
         .route("/enter", post(enter))
         .route("/leave", post(leave))
         .route("/dashboard", get(dashboard))
-        .layer(SessionLayer::new(sessions).with_same_origin(SameOrigin::for_browsers()))
+        .layer(SessionLayer::for_site(sessions, site))
 }
 
 #[tokio::main]
-async fn main() -> std::io::Result<()> {
-    let app = app(Sessions::new(store_memory::MemoryStore::new()));
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
+    let app = app(Sessions::new(store_memory::MemoryStore::new()), &site);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
-    axum::serve(listener, app).await
+    Ok(axum::serve(listener, app).await?)
 }

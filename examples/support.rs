@@ -6,8 +6,8 @@ use axum::routing::{get, post};
 use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::{
-    Error, InPerson, Problem, RecentlySignedIn, SameOrigin, Session, SessionLayer, Sessions,
-    SignIn, SignedIn,
+    Error, InPerson, Problem, RecentlySignedIn, Session, SessionLayer, Sessions, SignIn, SignedIn,
+    Site,
 };
 
 #[derive(Deserialize)]
@@ -69,19 +69,20 @@ async fn pay(session: InPerson) -> String {
     format!("User {} has paid.", session.subject())
 }
 
-pub fn app(sessions: Sessions) -> Router {
+pub fn app(sessions: Sessions, site: &Site) -> Router {
     Router::new()
         .route("/", get(home))
         .route("/sign-in", post(sign_in))
         .route("/act", post(impersonate))
         .route("/back", post(back))
         .route("/pay", post(pay))
-        .layer(SessionLayer::new(sessions).with_same_origin(SameOrigin::for_browsers()))
+        .layer(SessionLayer::for_site(sessions, site))
 }
 
 #[tokio::main]
-async fn main() -> std::io::Result<()> {
-    let app = app(Sessions::new(store_memory::MemoryStore::new()));
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
+    let app = app(Sessions::new(store_memory::MemoryStore::new()), &site);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
-    axum::serve(listener, app).await
+    Ok(axum::serve(listener, app).await?)
 }

@@ -55,12 +55,16 @@ use serde_json::json;
 use session_core::store::{Clock as _, SessionStore};
 use session_tower::testing::{TestApp, TestClient};
 use session_tower::tokens::{IdentityProvider, Secret};
-use session_tower::{ManualClock, SameOrigin, SessionLayer, Sessions, Users};
+use session_tower::{ManualClock, SessionLayer, Sessions, Site, Users};
 use store_layers::EncryptionKey;
 use store_memory::MemoryStore;
 use store_sqlite::SqliteStore;
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+
+fn site() -> Site {
+    Site::new("https://app.test").unwrap()
+}
 
 fn with_users(
     store: impl SessionStore,
@@ -88,7 +92,9 @@ async fn serve(stand_in: Router) -> String {
 
 #[tokio::test]
 async fn counter_counts_the_visits_of_each_browser() {
-    let app = TestApp::new(MemoryStore::new(), counter::app);
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        counter::app(sessions, &site())
+    });
     let (one, other) = (app.client(), app.client());
     assert_eq!(one.get("/").await.text(), "This is visit 1.");
     assert_eq!(one.get("/").await.text(), "This is visit 2.");
@@ -126,7 +132,7 @@ async fn refuses_alike(app: TestApp, path: &str, field: &str, name: &str) {
 }
 
 fn readme_app(sessions: Sessions) -> Router {
-    readme::pages().layer(SessionLayer::new(sessions).with_same_origin(SameOrigin::for_browsers()))
+    readme::pages().layer(SessionLayer::for_site(sessions, &site()))
 }
 
 fn readme() -> TestApp {
@@ -147,7 +153,7 @@ async fn readme_does_not_tell_which_names_exist() {
 #[tokio::test]
 async fn api_signs_in_the_id_however_the_name_is_typed_and_does_not_tell_which_names_exist() {
     let app = with_users(MemoryStore::new(), api::Db, |sessions| {
-        api::app(sessions).unwrap()
+        api::app(sessions, &site()).unwrap()
     });
     let attempt = async |user: &str, password: &str| {
         let credentials = json!({"user": user, "password": password});
@@ -167,7 +173,9 @@ async fn api_signs_in_the_id_however_the_name_is_typed_and_does_not_tell_which_n
 
 #[tokio::test]
 async fn support_signs_in_the_id_however_the_name_is_typed() {
-    let app = TestApp::new(MemoryStore::new(), support::app);
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        support::app(sessions, &site())
+    });
     let form = [("user", "Alice")];
     signing_out_the_id_ends_the_session(app, "/sign-in", &form).await;
 }
@@ -175,7 +183,7 @@ async fn support_signs_in_the_id_however_the_name_is_typed() {
 #[tokio::test]
 async fn web_view_signs_in_the_id_however_the_name_is_typed() {
     let app = TestApp::new(MemoryStore::new(), |sessions| {
-        web_view::app(sessions, Secret::parse(KEY).unwrap()).unwrap()
+        web_view::app(sessions, &site(), Secret::parse(KEY).unwrap()).unwrap()
     });
     let form = [("user", "Alice")];
     signing_out_the_id_ends_the_session(app, "/sign-in", &form).await;
@@ -184,7 +192,7 @@ async fn web_view_signs_in_the_id_however_the_name_is_typed() {
 #[tokio::test]
 async fn api_serves_the_page_of_the_other_host_and_no_third_site() {
     let app = with_users(MemoryStore::new(), api::Db, |sessions| {
-        api::app(sessions).unwrap()
+        api::app(sessions, &site()).unwrap()
     });
     let browser = app.client();
     let sign_in = |origin: &str| {
@@ -207,7 +215,9 @@ async fn api_serves_the_page_of_the_other_host_and_no_third_site() {
 
 #[tokio::test]
 async fn stream_ends_with_the_session() {
-    let app = TestApp::new(MemoryStore::new(), stream::app);
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        stream::app(sessions, &site())
+    });
     let browser = app.client();
     browser.post("/enter", &()).await;
     let leaving = async {
@@ -225,7 +235,7 @@ async fn stream_ends_with_the_session() {
 async fn oauth_signs_in_whom_the_provider_names_and_only_the_browser_that_began() {
     let address = serve(Router::new().route("/user", post("583231"))).await;
     let app = TestApp::new(MemoryStore::new(), |sessions| {
-        oauth::app(sessions, oauth::Provider(address))
+        oauth::app(sessions, &site(), oauth::Provider(address))
     });
     let browser = app.client();
     let sent = browser.get("/sign-in").await;
@@ -264,7 +274,9 @@ async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses
     };
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
-    let app = TestApp::new(store, |sessions| bff::app(sessions, provider).unwrap());
+    let app = TestApp::new(store, |sessions| {
+        bff::app(sessions, &site(), provider).unwrap()
+    });
 
     let browser = app.client();
     let sent = browser.get("/sign-in").await;
@@ -295,7 +307,7 @@ async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage()
     };
     let address = serve(Router::new().route("/internal/session", get(view))).await;
     let home = async |old: &str, cookie: &str| {
-        let app = TestApp::new(MemoryStore::new(), |it| moving_in::app(it, old));
+        let app = TestApp::new(MemoryStore::new(), |it| moving_in::app(it, &site(), old));
         let request = Request::get("/").header("cookie", format!("sessionid={cookie}"));
         app.client()
             .request(request.body(Body::empty()).unwrap())
@@ -343,7 +355,9 @@ async fn time_travel_works_on_postgresql() {
 
 #[tokio::test]
 async fn support_acts_as_a_customer_who_alone_can_pay() {
-    let app = TestApp::new(MemoryStore::new(), support::app);
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        support::app(sessions, &site())
+    });
     let (alice, bob) = (app.signed_in(1).await, app.signed_in(2).await);
     assert_eq!(alice.post("/act", &[("user", "bob")]).await.location(), "/");
     assert_eq!(alice.post("/pay", &()).await.text(), "User 1 has paid.");
@@ -359,7 +373,7 @@ async fn support_acts_as_a_customer_who_alone_can_pay() {
 async fn web_view_is_signed_in_by_a_link_for_one_use_and_ends_with_the_phone() {
     let secret = Secret::parse(KEY).unwrap();
     let app = TestApp::new(MemoryStore::new(), |sessions| {
-        web_view::app(sessions, secret).unwrap()
+        web_view::app(sessions, &site(), secret).unwrap()
     });
     let (phone, view) = (app.client(), app.client());
     let tokens: serde_json::Value = phone.post("/sign-in", &[("user", "alice")]).await.json();
@@ -386,7 +400,9 @@ async fn provider_logout_ends_the_session_that_the_provider_names() {
     let provider = IdentityProvider::new(ISSUER, "my-client-id", &stand_in.keys("1")).unwrap();
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
-    let app = TestApp::new(store, |sessions| provider_logout::app(sessions, provider));
+    let app = TestApp::new(store, |sessions| {
+        provider_logout::app(sessions, &site(), provider)
+    });
     let (laptop, tablet) = (app.client(), app.client());
     for (browser, sid) in [(&laptop, "1"), (&tablet, "2")] {
         let claims = [("iss", ISSUER), ("sub", "alice"), ("sid", sid)];
@@ -405,7 +421,9 @@ async fn provider_logout_ends_the_session_that_the_provider_names() {
 async fn encrypted_keeps_a_note_that_the_file_does_not_show() {
     let (folder, _, store) = database().await;
     let key = EncryptionKey::parse(KEY).unwrap();
-    let app = TestApp::new(encrypted::encrypted(store, key), encrypted::app);
+    let app = TestApp::new(encrypted::encrypted(store, key), |sessions| {
+        encrypted::app(sessions, &site())
+    });
     let browser = app.client();
     browser.post("/", &[("text", "the cake is a lie")]).await;
     assert!(browser.get("/").await.text().contains("A note of 17 bytes"));

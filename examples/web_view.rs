@@ -9,7 +9,7 @@ use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::tokens::{Grant, InvalidTokens, Secret, Tokens};
 use session_tower::{
-    Error, Problem, SameOrigin, Session, SessionLayer, Sessions, SignIn, SignedIn, Timeouts,
+    Error, Problem, Session, SessionLayer, Sessions, SignIn, SignedIn, Site, Timeouts,
     web_view_page,
 };
 
@@ -63,24 +63,25 @@ async fn orders(session: SignedIn) -> String {
     format!("The orders of user {}", session.subject())
 }
 
-pub fn app(sessions: Sessions, secret: Secret) -> Result<Router, InvalidTokens> {
+pub fn app(sessions: Sessions, site: &Site, secret: Secret) -> Result<Router, InvalidTokens> {
     let tokens = Tokens::builder(sessions.clone(), "https://shop.example", secret);
     Ok(Router::new()
         .route("/sign-in", post(sign_in))
         .route("/link", post(link))
         .route("/open", get(web_view_page).post(open))
         .route("/orders", get(orders))
-        .layer(
-            SessionLayer::new(sessions)
-                .with_same_origin(SameOrigin::for_browsers())
-                .with_tokens(tokens.build()?),
-        ))
+        .layer(SessionLayer::for_site(sessions, site).with_tokens(tokens.build()?)))
 }
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
     let secret = Secret::parse(&std::env::var("SECRET")?)?;
-    let app = app(Sessions::new(store_memory::MemoryStore::new()), secret)?;
+    let app = app(
+        Sessions::new(store_memory::MemoryStore::new()),
+        &site,
+        secret,
+    )?;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

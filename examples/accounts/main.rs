@@ -12,21 +12,21 @@ pub mod routes;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use session_tower::{BoxError, Sessions};
+use session_tower::{BoxError, Sessions, Site};
 
 #[tokio::main]
 async fn main() -> Result<(), BoxError> {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
-    let site = routes::Site {
-        origin: format!("http://{}", listener.local_addr()?),
+    let app = routes::App {
+        site: Site::from_env()?,
         db: db::Db::open("accounts.db").await?,
         attempts: attempts::Attempts::default(),
         send_mail: Box::new(|to, text| println!("To {to}: {text}")),
     };
-    println!("{}", site.origin);
+    println!("{}", app.site.url("/"));
     let store = store_sqlite::SqliteStore::open("accounts-sessions.db").await?;
-    let sessions = Sessions::builder(store).users(site.db.clone()).build();
-    let app = routes::app(sessions, Arc::new(site));
+    let sessions = Sessions::builder(store).users(app.db.clone()).build();
+    let app = routes::router(sessions, Arc::new(app));
     // The limit on attempts needs the client's address.
     let app = app.into_make_service_with_connect_info::<SocketAddr>();
     Ok(axum::serve(listener, app).await?)

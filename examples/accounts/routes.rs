@@ -11,8 +11,8 @@ use axum::{Form, Router};
 use maud::Markup;
 use serde::Deserialize;
 use session_tower::{
-    BoxError, Current, Error, FlashLevel, LinkPurpose, Problem, SameOrigin, Session, SessionId,
-    SessionLayer, Sessions, SignInQuery, Subject, Users, require_sign_in,
+    BoxError, Current, Error, FlashLevel, LinkPurpose, Problem, Session, SessionId, SessionLayer,
+    Sessions, SignInQuery, Site, Subject, Users, require_sign_in,
 };
 
 use super::attempts::Attempts;
@@ -25,13 +25,13 @@ const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.em
 const TOO_SHORT: &str = "Choose a password of at least 8 characters.";
 
 type Reply = Result<Response, Error>;
-type Shared = State<Arc<Site>>;
+type Shared = State<Arc<App>>;
 /// Takes an address and a text.
 type SendMail = Box<dyn Fn(&str, &str) + Send + Sync>;
 
-pub struct Site {
-    /// The beginning of links. Never take it from `Host`, which the client chooses.
-    pub origin: String,
+pub struct App {
+    /// The public address, for links. Never take it from `Host`, which the client chooses.
+    pub site: Site,
     pub db: Db,
     pub attempts: Attempts,
     pub send_mail: SendMail,
@@ -53,7 +53,7 @@ impl Users for Db {
     }
 }
 
-pub fn app(sessions: Sessions, site: Arc<Site>) -> Router {
+pub fn router(sessions: Sessions, app: Arc<App>) -> Router {
     let empty = |form: fn(&str) -> Markup| get(move |session| page(session, form("")));
     Router::new()
         .route("/", get(home))
@@ -64,8 +64,8 @@ pub fn app(sessions: Sessions, site: Arc<Site>) -> Router {
         .route("/sign-out", post(sign_out))
         .route("/forgot", empty(pages::forgot).post(forgot))
         .route("/reset/{token}", get(reset_form).post(reset))
-        .layer(SessionLayer::new(sessions).with_same_origin(SameOrigin::for_browsers()))
-        .with_state(site)
+        .layer(SessionLayer::for_site(sessions, &app.site))
+        .with_state(app)
 }
 
 #[derive(Deserialize)]
@@ -75,9 +75,9 @@ struct Login {
     remember: Option<String>,
 }
 
-async fn sign_up(session: Session, site: Shared, Form(form): Form<Login>) -> Reply {
+async fn sign_up(session: Session, app: Shared, Form(form): Form<Login>) -> Reply {
     let again = pages::sign_up(&form.email);
-    if !may_try(&session, &site, "sign-up", &form.email) {
+    if !may_try(&session, &app, "sign-up", &form.email) {
         return too_many_attempts(session, again).await;
     }
     if !form.email.contains('@') || form.email.len() > 254 {
@@ -87,7 +87,7 @@ async fn sign_up(session: Session, site: Shared, Form(form): Form<Login>) -> Rep
         return refuse(session, TOO_SHORT, again).await;
     }
     let hash = passwords::hash(form.password).await?;
-    let Some(user) = site.db.create(&form.email, &hash).await? else {
+    let Some(user) = app.db.create(&form.email, &hash).await? else {
         return refuse(session, "This address already has an account.", again).await;
     };
     session.sign_in_as(&user).factor("pwd").await?;
@@ -96,15 +96,15 @@ async fn sign_up(session: Session, site: Shared, Form(form): Form<Login>) -> Rep
 
 async fn sign_in(
     session: Session,
-    site: Shared,
+    app: Shared,
     query: SignInQuery,
     Form(form): Form<Login>,
 ) -> Reply {
     let again = pages::sign_in(&form.email);
-    if !may_try(&session, &site, "sign-in", &form.email) {
+    if !may_try(&session, &app, "sign-in", &form.email) {
         return too_many_attempts(session, again).await;
     }
-    let Some(user) = site.db.verify(&form.email, form.password).await? else {
+    let Some(user) = app.db.verify(&form.email, form.password).await? else {
         return refuse(session, "Wrong email or password.", again).await;
     };
     let sign_in = session.sign_in_as(&user).factor("pwd");
@@ -122,14 +122,14 @@ struct Address {
     email: String,
 }
 
-async fn forgot(session: Session, site: Shared, Form(form): Form<Address>) -> Reply {
-    if !may_try(&session, &site, "forgot", &form.email) {
+async fn forgot(session: Session, app: Shared, Form(form): Form<Address>) -> Reply {
+    if !may_try(&session, &app, "forgot", &form.email) {
         return too_many_attempts(session, pages::forgot(&form.email)).await;
     }
     // On a task of its own, so that the response takes as long for an unknown address.
     let sessions = session.sessions().clone();
     tokio::spawn(async move {
-        if let Err(error) = mail_link(&sessions, &site, &form.email).await {
+        if let Err(error) = mail_link(&sessions, &app, &form.email).await {
             eprintln!("a link was not sent: {error:?}");
         }
     });
@@ -137,11 +137,12 @@ async fn forgot(session: Session, site: Shared, Form(form): Form<Address>) -> Re
     succeed(session, message, "/sign-in").await
 }
 
-async fn mail_link(sessions: &Sessions, site: &Site, email: &str) -> Result<(), BoxError> {
-    if let Some(user) = site.db.by_email(email).await? {
+async fn mail_link(sessions: &Sessions, app: &App, email: &str) -> Result<(), BoxError> {
+    if let Some(user) = app.db.by_email(email).await? {
         let token = sessions.issue_link(RESET, &user).await?;
-        let text = format!("Choose a new password at {}/reset/{token}", site.origin);
-        (site.send_mail)(&user.email, &text);
+        let link = app.site.url(&format!("/reset/{token}"));
+        let text = format!("Choose a new password at {link}");
+        (app.send_mail)(&user.email, &text);
     }
     Ok(())
 }
@@ -158,7 +159,7 @@ struct NewPassword {
 
 async fn reset(
     session: Session,
-    site: Shared,
+    app: Shared,
     token: Path<String>,
     Form(form): Form<NewPassword>,
 ) -> Reply {
@@ -168,7 +169,7 @@ async fn reset(
     }
     let user = session.spend_link(RESET, &token).await?;
     let hash = passwords::hash(form.password).await?;
-    if !site.db.set_password(&user, &hash).await? {
+    if !app.db.set_password(&user, &hash).await? {
         return Err(Problem::INVALID_LINK.into());
     }
     session.sessions().sign_out(user.id).await?;
@@ -185,9 +186,9 @@ async fn sign_out_device(session: Session, Path(id): Path<SessionId>) -> Reply {
     succeed(session, "The device is signed out.", "/").await
 }
 
-fn may_try(session: &Session, site: &Site, form: &str, email: &str) -> bool {
+fn may_try(session: &Session, app: &App, form: &str, email: &str) -> bool {
     let client = session.sessions().client().address;
-    site.attempts.allows(form, email, client)
+    app.attempts.allows(form, email, client)
 }
 
 /// Every page shows the messages that are waiting.

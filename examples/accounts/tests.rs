@@ -7,7 +7,7 @@ use session_tower::testing::{Reply, TestApp, TestClient};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::accounts::db::Db;
-use crate::accounts::routes::{Site, app};
+use crate::accounts::routes::{App, router};
 
 const ALICE: &str = "alice@example.com";
 
@@ -24,13 +24,15 @@ impl Accounts {
     async fn start() -> Self {
         let (_folder, file, store) = crate::database().await;
         let (db, (outbox, inbox)) = (Db::open(&file).await.unwrap(), unbounded_channel());
-        let site = Site {
-            origin: String::new(),
+        let app = App {
+            site: crate::site(),
             db: db.clone(),
             attempts: Default::default(),
             send_mail: Box::new(move |to, text| outbox.send(format!("{to} {text}")).unwrap()),
         };
-        let app = crate::with_users(store, db.clone(), |sessions| app(sessions, Arc::new(site)));
+        let app = crate::with_users(store, db.clone(), |sessions| {
+            router(sessions, Arc::new(app))
+        });
         let alice = app.client();
         assert_eq!(
             submit(&alice, "/sign-up", "wonderland").await.location(),
@@ -50,7 +52,7 @@ impl Accounts {
         let mail = tokio::time::timeout(Duration::from_secs(60), self.inbox.recv());
         let mail = mail.await.unwrap().unwrap();
         assert!(mail.starts_with(ALICE));
-        mail.rsplit(' ').next().unwrap().to_owned()
+        mail.split_once("https://app.test").unwrap().1.to_owned()
     }
 }
 

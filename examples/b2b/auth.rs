@@ -11,7 +11,7 @@ use serde_json::json;
 use session_core::store::SessionStore;
 use session_tower::{
     BoxError, Current, Key, Problem, RecentlySignedIn, SameOrigin, Session, SessionId,
-    SessionLayer, Sessions, SignInQuery, SignedIn, Subject, Users, require_sign_in,
+    SessionLayer, Sessions, SignInQuery, SignedIn, Site, Subject, Users, require_sign_in,
 };
 use tower_http::cors::CorsLayer;
 
@@ -162,9 +162,9 @@ pub fn sessions(store: impl SessionStore, db: &Db) -> Sessions {
     Sessions::builder(store).users(db.clone()).build()
 }
 
-/// `own` is the origin of this server, and `spa` that of the single-page application.
-pub fn app(sessions: Sessions, db: Db, own: &str, spa: &str) -> Result<Router, BoxError> {
-    let csrf = SameOrigin::for_browsers().with_origins([own, spa])?;
+/// `spa` is the origin of the single-page application.
+pub fn app(sessions: Sessions, site: &Site, db: Db, spa: &str) -> Result<Router, BoxError> {
+    let csrf = SameOrigin::for_browsers().with_origins([spa])?;
     // Allows credentials, and any method and header. Keep `allow_origin`, or every site may read.
     let cors = CorsLayer::very_permissive().allow_origin(HeaderValue::from_str(spa)?);
     Ok(Router::new()
@@ -183,7 +183,7 @@ pub fn app(sessions: Sessions, db: Db, own: &str, spa: &str) -> Result<Router, B
         .route("/code", get(code_form).post(code))
         .route("/confirm", post(confirm))
         .route("/sign-out", post(sign_out))
-        .layer(SessionLayer::new(sessions).with_same_origin(csrf))
+        .layer(SessionLayer::for_site(sessions, site).with_same_origin(csrf))
         .layer(cors)
         .with_state(db))
 }

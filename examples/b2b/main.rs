@@ -14,6 +14,7 @@ pub mod totp;
 
 use axum::Router;
 use axum::routing::get;
+use session_tower::Site;
 use tokio::net::TcpListener;
 
 /// Listens on the port that this environment variable names, and returns the origin, too.
@@ -32,7 +33,12 @@ async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let db = db::Db::open("b2b.db", &hash).await?;
     let store = store_sqlite::SqliteStore::open("b2b-sessions.db").await?;
 
-    let app = auth::app(auth::sessions(store, &db), db, &app_origin, &spa_origin)?;
+    let app = auth::app(
+        auth::sessions(store, &db),
+        &Site::from_env()?,
+        db,
+        &spa_origin,
+    )?;
     let spa = Router::new().route("/", get(pages::spa(&app_origin)));
     println!("{app_origin}, and the single-page application on {spa_origin}");
     tokio::try_join!(

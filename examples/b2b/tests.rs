@@ -39,7 +39,13 @@ impl World {
         let clock = ManualClock::default();
         let store = MemoryStore::builder().clock(clock.clone()).build();
         let app = TestApp::with_sessions(auth::sessions(store, &db), |sessions| {
-            auth::app(sessions, db.clone(), OWN, SPA).unwrap()
+            auth::app(
+                sessions,
+                &session_tower::Site::new(OWN).unwrap(),
+                db.clone(),
+                SPA,
+            )
+            .unwrap()
         });
         Self {
             app,

@@ -9,7 +9,7 @@ use axum::response::{Html, Redirect};
 use axum::routing::{get, post};
 use serde::Deserialize;
 use session_tower::{
-    Error, Key, Problem, Session, SessionLayer, Sessions, SignIn, SignedIn, require_sign_in,
+    Error, Key, Problem, Session, SessionLayer, Sessions, SignIn, SignedIn, Site, require_sign_in,
     return_path,
 };
 use sqlx::SqlitePool;
@@ -113,7 +113,7 @@ async fn log_out(session: Session) -> Result<Redirect, Error> {
     Ok(Redirect::to("/login"))
 }
 
-pub fn app(sessions: Sessions, app: App) -> Router {
+pub fn app(sessions: Sessions, site: &Site, app: App) -> Router {
     Router::new()
         .route(
             "/",
@@ -129,7 +129,7 @@ pub fn app(sessions: Sessions, app: App) -> Router {
         )
         .route("/oauth/callback", get(callback))
         .route("/logout", post(log_out))
-        .layer(SessionLayer::for_plain_http(sessions))
+        .layer(SessionLayer::for_site(sessions, site))
         .with_state(app)
 }
 
@@ -144,6 +144,7 @@ pub async fn users(file: &str) -> sqlx::Result<SqlitePool> {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
     let github = App {
         users: users("app.db").await?,
         client_id: env::var("CLIENT_ID")?,
@@ -153,5 +154,5 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     let store = store_sqlite::SqliteStore::open("app.db").await?;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
-    Ok(axum::serve(listener, app(Sessions::new(store), github)).await?)
+    Ok(axum::serve(listener, app(Sessions::new(store), &site, github)).await?)
 }

@@ -8,7 +8,7 @@ use axum::routing::{get, post};
 use axum::{Form, Router};
 use serde::Deserialize;
 use session_tower::{
-    BoxError, Current, Error, Session, SessionLayer, Sessions, SignInQuery, Subject, Users,
+    BoxError, Current, Error, Session, SessionLayer, Sessions, SignInQuery, Site, Subject, Users,
     require_sign_in,
 };
 use sqlx::SqlitePool;
@@ -87,13 +87,13 @@ async fn home(session: Session, Current(user): Current<User>) -> Result<String, 
     Ok(format!("{messages} You are user {}.", user.id))
 }
 
-pub fn app(sessions: Sessions, db: Db) -> Router {
+pub fn app(sessions: Sessions, site: &Site, db: Db) -> Router {
     Router::new()
         .route("/", get(home))
         .route_layer(require_sign_in("/login"))
         .route("/login", get(form).post(log_in))
         .route("/logout", post(log_out))
-        .layer(SessionLayer::for_plain_http(sessions))
+        .layer(SessionLayer::for_site(sessions, site))
         .with_state(db)
 }
 
@@ -112,9 +112,14 @@ pub async fn users(file: &str) -> sqlx::Result<Db> {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
     let store = store_sqlite::SqliteStore::open("app.db").await?;
     let db = users("app.db").await?;
-    let app = app(Sessions::builder(store).users(db.clone()).build(), db);
+    let app = app(
+        Sessions::builder(store).users(db.clone()).build(),
+        &site,
+        db,
+    );
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

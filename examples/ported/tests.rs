@@ -14,7 +14,7 @@ async fn ported_sqlite_signs_in_the_users_of_its_table_and_does_not_tell_which_n
     let (_folder, file, store) = database().await;
     let users = ported_sqlite::users(&file).await.unwrap();
     let app = with_users(store, users.clone(), |sessions| {
-        ported_sqlite::app(sessions, users)
+        ported_sqlite::app(sessions, &crate::site(), users)
     });
     let browser = app.client();
     let page = "/login?return_to=%2F%3Fa%3D1";
@@ -45,7 +45,7 @@ async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
         let store = Intercept::new(store, Script::default());
         let mut pause = store.pause(&[verb]);
         let app = with_users(store, users.clone(), |sessions| {
-            ported_sqlite::app(sessions, users.clone())
+            ported_sqlite::app(sessions, &crate::site(), users.clone())
         });
         let change_password = async {
             pause.arrival().await;
@@ -85,7 +85,9 @@ async fn ported_oauth2_keeps_who_comes_from_the_provider_in_its_table() {
         pages: address.clone(),
         api: address,
     };
-    let app = TestApp::new(store, |sessions| ported_oauth2::app(sessions, provider));
+    let app = TestApp::new(store, |sessions| {
+        ported_oauth2::app(sessions, &crate::site(), provider)
+    });
     for _ in 0..2 {
         let browser = app.client();
         let sent = browser.post("/login?return_to=%2F%3Fa%3D1", &()).await;

@@ -30,13 +30,14 @@ pub(crate) type Interrupt = Cell<Option<oneshot::Sender<ServiceResponse>>>;
 ///
 /// ```
 /// use actix_web::{App, middleware::ErrorHandlers};
-/// use session_actix::{SessionMiddleware, Sessions, catch_rejections};
+/// use session_actix::{SessionMiddleware, Sessions, Site, catch_rejections};
 ///
 /// let sessions = Sessions::new(store_memory::MemoryStore::new());
 /// let app = App::new()
 ///     .wrap(catch_rejections())
 ///     .wrap(ErrorHandlers::new())
-///     .wrap(SessionMiddleware::new(sessions));
+///     .wrap(SessionMiddleware::for_site(sessions, &Site::from_env()?));
+/// # Ok::<(), session_actix::InvalidSite>(())
 /// ```
 #[must_use]
 pub fn catch_rejections<S, B>()

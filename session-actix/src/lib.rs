@@ -2,7 +2,7 @@
 //!
 //! ```no_run
 //! use actix_web::{App, HttpServer, web};
-//! use session_actix::{Error, Key, Session, SessionMiddleware, Sessions};
+//! use session_actix::{Error, Key, Session, SessionMiddleware, Sessions, Site};
 //! use store_memory::MemoryStore;
 //!
 //! const VISITS: Key<u32> = Key::new("visits");
@@ -13,12 +13,14 @@
 //! }
 //!
 //! #[actix_web::main]
-//! async fn main() -> std::io::Result<()> {
-//!     let sessions = SessionMiddleware::new(Sessions::new(MemoryStore::new()));
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let sessions = Sessions::new(MemoryStore::new());
+//!     let sessions = SessionMiddleware::for_site(sessions, &Site::from_env()?);
 //!     HttpServer::new(move || App::new().route("/", web::get().to(visit)).wrap(sessions.clone()))
 //!         .bind("127.0.0.1:3000")?
 //!         .run()
-//!         .await
+//!         .await?;
+//!     Ok(())
 //! }
 //! ```
 //!

@@ -27,13 +27,14 @@ use crate::{AnsweredError, Session, SessionRejection, head};
 ///
 /// ```
 /// use actix_web::{App, web};
-/// use session_actix::{SessionMiddleware, Sessions, SignedIn, require_sign_in};
+/// use session_actix::{SessionMiddleware, Sessions, SignedIn, Site, require_sign_in};
 ///
 /// let orders = async |session: SignedIn| format!("The orders of {}.", session.subject());
 /// let sessions = Sessions::new(store_memory::MemoryStore::new());
 /// let app = App::new()
 ///     .service(web::resource("/orders").wrap(require_sign_in("/sign-in")).to(orders))
-///     .wrap(SessionMiddleware::new(sessions));
+///     .wrap(SessionMiddleware::for_site(sessions, &Site::from_env()?));
+/// # Ok::<(), session_actix::InvalidSite>(())
 /// ```
 #[doc(alias = "login_required")]
 pub fn require_sign_in<S, B>(

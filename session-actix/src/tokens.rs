@@ -4,7 +4,7 @@
 //! ```
 //! use actix_web::{App, web};
 //! use session_actix::tokens::{self, Bearer, Grant, Secret, Tokens};
-//! use session_actix::{Error, Problem, SessionMiddleware, Sessions};
+//! use session_actix::{Error, Problem, SessionMiddleware, Sessions, Site};
 //!
 //! #[derive(serde::Deserialize, serde::Serialize)]
 //! struct MyClaims {
@@ -39,7 +39,7 @@
 //!     .route("/me", web::get().to(me))
 //!     .route("/token", web::post().to(tokens::refresh))
 //!     .route("/token/revoke", web::post().to(tokens::revoke))
-//!     .wrap(SessionMiddleware::new(sessions).with_tokens(tokens));
+//!     .wrap(SessionMiddleware::for_site(sessions, &Site::from_env()?).with_tokens(tokens));
 //! # Ok(())
 //! # }
 //! ```

@@ -68,6 +68,7 @@ macro_rules! pages {
             "backup-and-restore": "docs/backups.md",
             "contract": "docs/contract.md",
             "dependencies": "docs/dependencies.md",
+            "go-live": "docs/go-live.md",
             "lost-nodes": "docs/running-a-cluster.md#lost-nodes",
             "move-to-another-store": "docs/move-to-another-store.md",
             "outages": "docs/outages.md",

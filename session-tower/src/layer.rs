@@ -11,13 +11,13 @@ use crate::service::SessionService;
 /// Gives each request its session, and commits it before the head of the response.
 ///
 /// ```
-/// use session_tower::{CookieOptions, SameSite, SessionLayer, Sessions};
+/// use session_tower::{CookieOptions, SameSite, SessionLayer, Sessions, Site};
 /// use store_memory::MemoryStore;
 ///
 /// let sessions = Sessions::new(MemoryStore::new());
 /// let cookie = CookieOptions::new().with_same_site(SameSite::Strict).build()?;
-/// let layer = SessionLayer::new(sessions).with_cookie(cookie);
-/// # Ok::<(), session_tower::InvalidCookie>(())
+/// let layer = SessionLayer::for_site(sessions, &Site::from_env()?).with_cookie(cookie);
+/// # Ok::<(), session_tower::BoxError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct SessionLayer {

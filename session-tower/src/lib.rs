@@ -5,7 +5,7 @@
 //! ```
 //! # #[cfg(feature = "axum")] {
 //! use axum::{Router, routing::get};
-//! use session_tower::{Error, Key, Session, SessionLayer, Sessions};
+//! use session_tower::{Error, Key, Session, SessionLayer, Sessions, Site};
 //! use store_memory::MemoryStore;
 //!
 //! const VISITS: Key<u32> = Key::new("visits");
@@ -17,8 +17,9 @@
 //!
 //! let app: Router = Router::new()
 //!     .route("/", get(visit))
-//!     .layer(SessionLayer::new(Sessions::new(MemoryStore::new())));
+//!     .layer(SessionLayer::for_site(Sessions::new(MemoryStore::new()), &Site::from_env()?));
 //! # }
+//! # Ok::<(), session_tower::InvalidSite>(())
 //! ```
 //!
 //! To sign users in, implement [`Users`] for your database, pass it to [`SessionsBuilder::users`],
@@ -30,12 +31,13 @@
 //!
 //! ```
 //! use http::{Request, Response};
-//! use session_tower::{SessionError, SessionHandle, SessionLayer, Sessions};
+//! use session_tower::{SessionError, SessionHandle, SessionLayer, Sessions, Site};
 //! use store_memory::MemoryStore;
 //! use tower::{Layer, ServiceExt, service_fn};
 //!
 //! # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-//! let service = SessionLayer::new(Sessions::new(MemoryStore::new())).layer(service_fn(
+//! let sessions = Sessions::new(MemoryStore::new());
+//! let service = SessionLayer::for_site(sessions, &Site::from_env()?).layer(service_fn(
 //!     async |request: Request<()>| {
 //!         if let Some(session) = request.extensions().get::<SessionHandle>() {
 //!             session.insert("visits", &1).await?;

@@ -29,7 +29,7 @@ use crate::{head, response};
 /// ```
 /// # #[cfg(feature = "axum")] {
 /// use axum::{Router, routing::get};
-/// use session_tower::{SessionLayer, Sessions, SignedIn, require_sign_in};
+/// use session_tower::{SessionLayer, Sessions, SignedIn, Site, require_sign_in};
 ///
 /// async fn orders(session: SignedIn) -> String {
 ///     format!("The orders of {}.", session.subject())
@@ -40,8 +40,9 @@ use crate::{head, response};
 ///     .route("/orders", get(orders))
 ///     .route_layer(require_sign_in("/sign-in"))
 ///     .route("/sign-in", get("a form"))
-///     .layer(SessionLayer::new(sessions));
+///     .layer(SessionLayer::for_site(sessions, &Site::from_env()?));
 /// # }
+/// # Ok::<(), session_tower::InvalidSite>(())
 /// ```
 #[doc(alias = "login_required")]
 #[must_use]

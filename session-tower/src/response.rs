@@ -6,7 +6,7 @@ use session_http::Problem;
 
 /// Returns the problem of a route without a session, and logs it.
 pub(crate) fn without_layer() -> Problem {
-    const REASON: &str = "there is no `SessionLayer` around this route. Add `.layer(SessionLayer::new(sessions))` after the \
+    const REASON: &str = "there is no `SessionLayer` around this route. Add `.layer(SessionLayer::for_site(…))` after the \
                           last route: a layer covers only what was added to the router before it";
     tracing::error!("a request needs its session, but {REASON}");
     Problem::INTERNAL.with_detail(REASON)

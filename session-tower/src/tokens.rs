@@ -5,7 +5,7 @@
 //! # #[cfg(feature = "axum")] {
 //! use axum::{Json, Router, routing::{get, post}};
 //! use session_tower::tokens::{self, Bearer, Grant, Secret, Tokens};
-//! use session_tower::{Error, Problem, SessionLayer, Sessions};
+//! use session_tower::{Error, Problem, SessionLayer, Sessions, Site};
 //! use store_memory::MemoryStore;
 //! # use test_example::{Db, User};
 //!
@@ -41,7 +41,7 @@
 //!     .route("/me", get(me))
 //!     .route("/token", post(tokens::refresh))
 //!     .route("/token/revoke", post(tokens::revoke))
-//!     .layer(SessionLayer::new(sessions).with_tokens(tokens));
+//!     .layer(SessionLayer::for_site(sessions, &Site::from_env()?).with_tokens(tokens));
 //! # }
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```

@@ -39,7 +39,7 @@ const DEFAULT_LIFE: Duration = Duration::from_secs(24 * 60 * 60);
 /// ```
 /// use actix_identity::{Identity, IdentityMiddleware};
 /// use actix_web::{App, web};
-/// use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
+/// use session_actix::{SessionMiddleware, Sessions, Site, bridge::Bridge};
 /// use store_memory::MemoryStore;
 ///
 /// async fn greet(user: Identity) -> actix_web::Result<String> {
@@ -47,11 +47,13 @@ const DEFAULT_LIFE: Duration = Duration::from_secs(24 * 60 * 60);
 /// }
 ///
 /// let sessions = Sessions::new(MemoryStore::new());
-/// let bridge = Bridge::new(SessionMiddleware::new(sessions)).actix_identity();
+/// let middleware = SessionMiddleware::for_site(sessions, &Site::from_env()?);
+/// let bridge = Bridge::new(middleware).actix_identity();
 /// let app = App::new()
 ///     .route("/", web::get().to(greet))
 ///     .wrap(IdentityMiddleware::default())
 ///     .wrap(bridge);
+/// # Ok::<(), session_actix::InvalidSite>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct Bridge {

@@ -33,7 +33,7 @@ const AXUM_LOGIN_ENTRY: &str = "axum-login.data";
 /// ```
 /// # #[cfg(all(feature = "axum", feature = "tower-sessions-0-15"))] {
 /// use axum::{Router, routing::get};
-/// use session_tower::{SessionLayer, Sessions, bridge::Bridge};
+/// use session_tower::{SessionLayer, Sessions, Site, bridge::Bridge};
 /// use store_memory::MemoryStore;
 ///
 /// async fn greet(session: tower_sessions::Session) -> String {
@@ -41,9 +41,11 @@ const AXUM_LOGIN_ENTRY: &str = "axum-login.data";
 ///     format!("Hello, {}!", name.as_deref().unwrap_or("visitor"))
 /// }
 ///
-/// let bridge = Bridge::new(SessionLayer::new(Sessions::new(MemoryStore::new())));
+/// let sessions = Sessions::new(MemoryStore::new());
+/// let bridge = Bridge::new(SessionLayer::for_site(sessions, &Site::from_env()?));
 /// let app: Router = Router::new().route("/", get(greet)).layer(bridge);
 /// # }
+/// # Ok::<(), session_tower::InvalidSite>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct Bridge {
@@ -126,11 +128,11 @@ impl Bridge {
     /// # #[cfg(feature = "axum")] {
     /// use axum::Router;
     /// use axum_login::{AuthManager, AuthnBackend};
-    /// use session_tower::{SessionLayer, Sessions, bridge::Bridge};
+    /// use session_tower::SessionLayer;
+    /// use session_tower::bridge::Bridge;
     ///
-    /// fn app(routes: Router, sessions: Sessions, backend: impl AuthnBackend + 'static) -> Router {
-    ///     let bridge = Bridge::new(SessionLayer::new(sessions));
-    ///     routes.layer(bridge.axum_login(backend, AuthManager::new))
+    /// fn app(routes: Router, layer: SessionLayer, users: impl AuthnBackend + 'static) -> Router {
+    ///     routes.layer(Bridge::new(layer).axum_login(users, AuthManager::new))
     /// }
     /// # }
     /// ```

@@ -5,17 +5,19 @@
 //!
 //! use axum::{Router, routing::get};
 //! use session_tower::testing::TestApp;
-//! use session_tower::{ManualClock, SessionLayer, Sessions, SignedIn};
+//! use session_tower::{ManualClock, SessionLayer, Sessions, SignedIn, Site};
 //! use store_memory::MemoryStore;
 //!
-//! fn app(sessions: Sessions) -> Router {
+//! fn app(sessions: Sessions, site: &Site) -> Router {
 //!     let me = async |session: SignedIn| session.subject().to_string();
-//!     Router::new().route("/me", get(me)).layer(SessionLayer::new(sessions))
+//!     Router::new().route("/me", get(me)).layer(SessionLayer::for_site(sessions, site))
 //! }
 //!
 //! # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
 //! let clock = ManualClock::default();
-//! let app = TestApp::new(MemoryStore::builder().clock(clock.clone()).build(), app);
+//! let store = MemoryStore::builder().clock(clock.clone()).build();
+//! let site = Site::new("https://app.test").unwrap();
+//! let app = TestApp::new(store, |sessions| app(sessions, &site));
 //! let alice = app.signed_in("alice").await;
 //! assert_eq!(alice.get("/me").await.text(), "alice");
 //!

@@ -107,6 +107,16 @@ impl Balancer {
         answer.trim().to_owned()
     }
 
+    /// Returns a file that the balancer has written, such as a log.
+    ///
+    /// # Panics
+    ///
+    /// If there is none.
+    #[must_use]
+    pub fn read(&self, name: &str) -> String {
+        std::fs::read_to_string(self.process.path(name)).unwrap()
+    }
+
     /// Gives nginx another file in place of its present one, without closing connections.
     ///
     /// # Panics

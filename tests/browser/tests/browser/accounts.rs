@@ -13,7 +13,7 @@ use store_memory::MemoryStore;
 use tokio::net::TcpListener;
 
 use self::example::db::Db;
-use self::example::routes::{Site, app};
+use self::example::routes::{App, router};
 use crate::TIMEOUT;
 use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
@@ -39,14 +39,14 @@ async fn a_user_signs_up_signs_a_device_out_and_resets_the_password() {
     let db = Db::open(file.to_str().unwrap()).await.unwrap();
     let (listener, origin) = listen().await;
     let (outbox, mut inbox) = tokio::sync::mpsc::unbounded_channel();
-    let site = Site {
-        origin: origin.clone(),
+    let app = App {
+        site: session_tower::Site::new(&origin).unwrap(),
         db: db.clone(),
         attempts: Default::default(),
         send_mail: Box::new(move |_, text| outbox.send(text.to_owned()).unwrap()),
     };
     let sessions = Sessions::builder(MemoryStore::new()).users(db.clone());
-    tokio::spawn(axum::serve(listener, app(sessions.build(), Arc::new(site))).into_future());
+    tokio::spawn(axum::serve(listener, router(sessions.build(), Arc::new(app))).into_future());
 
     // A form on another origin creates no account.
     let (listener, other_origin) = listen().await;
