@@ -11,7 +11,8 @@
     reason = "a test that cannot go on has failed"
 )]
 
-#[path = "../../../../demo/tests/support/mod.rs"]
+mod links;
+#[path = "../../../../../demo/tests/support/mod.rs"]
 mod support;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -263,9 +264,11 @@ fn seconds() -> Duration {
     Duration::from_secs(text.map_or(20, |text| text.parse().expect("a number of seconds")))
 }
 
+/// The demos that are built. Only the holder of this lock unpacks or builds a release.
+static BUILT: Mutex<BTreeMap<String, PathBuf>> = Mutex::new(BTreeMap::new());
+
 /// The demo of a release, which the first of these tests builds for all.
 fn demo_of(release: &str) -> PathBuf {
-    static BUILT: Mutex<BTreeMap<String, PathBuf>> = Mutex::new(BTreeMap::new());
     let mut built = BUILT.lock().unwrap();
     let build = || Release::unpack(release)?.build("demo", "demo");
     let demo = built
@@ -310,11 +313,15 @@ async fn share(release: &Path, urls: [String; 2]) {
     }
 }
 
+fn url_of(store: &str, place: &Place) -> String {
+    let scheme = if store == "sqlite" { "sqlite:" } else { "" };
+    format!("{scheme}{}", place.url())
+}
+
 async fn share_storage(store: &str) {
     for release in releases_with(store, Layer::Plain) {
         let place = Place::new(store).await.unwrap();
-        let scheme = if store == "sqlite" { "sqlite:" } else { "" };
-        let url = format!("{scheme}{}", place.url());
+        let url = url_of(store, &place);
         share(&release, [url.clone(), url]).await;
         place.remove().await.unwrap();
     }

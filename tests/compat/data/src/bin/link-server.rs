@@ -1,0 +1,62 @@
+//! A server of one-time links: `link-server STORE_URL [mac]`. Each line of its input is
+//! `issue USER` or `spend LINK`, and gets one line in reply.
+//!
+//! The test `together` also builds this file with the code of each release that has links.
+
+use std::time::Duration;
+
+use session_core::adapter::Presented;
+use session_core::{BoxError, LinkPurpose, SessionError, Sessions, Subject, TokenFormat, Users};
+
+const RESET: LinkPurpose<String> = LinkPurpose::new("reset", Duration::from_secs(600), |user| user);
+
+struct Names;
+
+impl Users for Names {
+    type User = String;
+
+    async fn load(&self, id: &Subject) -> Result<Option<String>, BoxError> {
+        Ok(Some(id.to_string()))
+    }
+
+    fn id(user: &String) -> String {
+        user.clone()
+    }
+
+    fn stamp(user: &String) -> impl AsRef<[u8]> {
+        user
+    }
+}
+
+#[tokio::main]
+async fn main() -> Result<(), BoxError> {
+    let mut arguments = std::env::args().skip(1);
+    let store = store_url::open(&arguments.next().ok_or("the URL of a store?")?).await?;
+    let format = match arguments.next() {
+        Some(_) => TokenFormat::with_mac(b"b5c8f1d7e60294a3385de1c97a4f0b26"),
+        None => TokenFormat::default(),
+    };
+    let sessions = Sessions::builder(store)
+        .users(Names)
+        .token_format(format)
+        .build();
+
+    for line in std::io::stdin().lines() {
+        let reply = match line?.split_once(' ') {
+            Some(("issue", user)) => sessions.issue_link(RESET, &user.to_owned()).await,
+            Some(("spend", link)) => {
+                sessions
+                    .open(Presented::nothing())
+                    .spend_link(RESET, link)
+                    .await
+            }
+            _ => return Err("an unknown command".into()),
+        };
+
+        match reply {
+            Err(SessionError::InvalidLink) => println!("refused"),
+            reply => println!("{}", reply?),
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,100 @@
+//! Servers of a release and of today spend each other's one-time links.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use compat_data::recorded;
+use compat_data::release::Release;
+use compat_data::stored::{Place, STORES};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
+
+const WITHOUT_LINKS: [&str; 3] = ["b105123", "1e0176a", "ec6faad"];
+
+struct LinkServer {
+    process: Child,
+    replies: Lines<BufReader<ChildStdout>>,
+}
+
+impl LinkServer {
+    fn start(program: &Path, arguments: &[&str]) -> Self {
+        let mut process = Command::new(program)
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        let replies = BufReader::new(process.stdout.take().unwrap()).lines();
+        Self { process, replies }
+    }
+
+    async fn send(&mut self, command: &str, argument: &str) -> String {
+        let line = format!("{command} {argument}\n");
+        let input = self.process.stdin.as_mut().unwrap();
+        input.write_all(line.as_bytes()).await.unwrap();
+
+        let reply = tokio::time::timeout(Duration::from_secs(60), self.replies.next_line());
+        reply.await.unwrap().unwrap().expect("a reply")
+    }
+}
+
+/// Builds the server as one more program of the release's demo, whose dependencies it shares.
+fn server_of(release: &str) -> PathBuf {
+    let _alone = crate::BUILT.lock().unwrap();
+    let release = Release::unpack(release).unwrap();
+
+    let programs = release.folder().join("demo/src/bin");
+    fs::create_dir_all(&programs).unwrap();
+    let code = include_str!("../../src/bin/link-server.rs");
+    fs::write(programs.join("link-server.rs"), code).unwrap();
+
+    release.build("demo", "link-server").unwrap()
+}
+
+async fn each_link_works_once(issuer: &mut LinkServer, other: &mut LinkServer) {
+    let older = issuer.send("issue", "alice").await;
+    let link = issuer.send("issue", "alice").await;
+    assert_eq!(other.send("spend", &link).await, "alice");
+
+    for ended in [link, older] {
+        assert_eq!(issuer.send("spend", &ended).await, "refused");
+        assert_eq!(other.send("spend", &ended).await, "refused");
+    }
+
+    for _ in 0..20 {
+        let link = issuer.send("issue", "bob").await;
+        let raced = tokio::join!(issuer.send("spend", &link), other.send("spend", &link));
+        let mut replies = <[String; 2]>::from(raced);
+        replies.sort();
+        assert_eq!(replies, ["bob", "refused"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn servers_of_two_releases_spend_each_others_links_once() {
+    let today = Path::new(env!("CARGO_BIN_EXE_link-server"));
+    let mut releases = recorded();
+    releases.retain(|release| !WITHOUT_LINKS.iter().any(|name| release.ends_with(name)));
+    assert!(!releases.is_empty());
+
+    for release in releases {
+        let name = release.file_name().unwrap().to_str().unwrap();
+        let released = tokio::task::block_in_place(|| server_of(name));
+
+        for store in STORES {
+            let place = Place::new(store).await.unwrap();
+            let url = crate::url_of(store, &place);
+
+            for arguments in [&[url.as_str()][..], &[&url, "mac"]] {
+                let mut old = LinkServer::start(&released, arguments);
+                let mut new = LinkServer::start(today, arguments);
+                each_link_works_once(&mut old, &mut new).await;
+                each_link_works_once(&mut new, &mut old).await;
+            }
+            place.remove().await.unwrap();
+        }
+    }
+}
