@@ -19,6 +19,7 @@
     reason = "a test that cannot go on fails by panicking"
 )]
 
+pub mod accounts;
 pub mod interface;
 pub mod proofs;
 pub mod release;

@@ -13,6 +13,7 @@ use session_core::{
 };
 use session_token::{Secret, Tokens};
 
+use crate::accounts::Accounts;
 use crate::proofs::Application;
 
 /// An error of any kind: a story that fails is not recorded.
@@ -292,7 +293,8 @@ pub async fn play(store: SharedStore, clock: &ManualClock) -> Result<Value, Fail
         .await?;
 
     let linked = play_linked(sessions).await?;
-    let proofs = Application::new(store).play(clock).await?;
+    let proofs = Application::new(store.clone()).play(clock).await?;
+    let accounts = Accounts::new(store).play().await?;
 
     clock.advance(Duration::from_secs(1));
     let mut recording = Map::new();
@@ -305,7 +307,8 @@ pub async fn play(store: SharedStore, clock: &ManualClock) -> Result<Value, Fail
         "now": clock.now(),
         "browsers": recording,
         "linked": linked,
-    "proofs": proofs,
+        "proofs": proofs,
+        "accounts": accounts,
         "used_refresh_token": first,
         "refresh_token": second,
         "revoked_ticket": revoked,

@@ -9,6 +9,7 @@
     reason = "a test that cannot go on has failed"
 )]
 
+use compat_data::accounts::Accounts;
 use compat_data::proofs::Application;
 use compat_data::stored::{self, Layer, Place, releases_with};
 use compat_data::stories::{self, Browser};
@@ -186,6 +187,15 @@ impl Recording {
         application.check(held, place).await.expect(place);
     }
 
+    async fn links_flash_levels_and_generations_hold(&self, store: SharedStore) {
+        let place = &self.place;
+        let Some(held) = self.recording.get("accounts") else {
+            let earlier = ["b105123", "1e0176a", "ec6faad"];
+            return assert!(earlier.iter().any(|release| place.starts_with(release)));
+        };
+        Accounts::new(store).check(held, place).await.expect(place);
+    }
+
     async fn expired_sessions_are_removed(&self) {
         self.clock.advance(Timeouts::MAX_ABSOLUTE);
         let removed = self.sessions.purge_expired().await.unwrap();
@@ -229,7 +239,12 @@ async fn opens_behind(store: &str, layer: Layer) {
         recording.sign_ins_go_on_unless_they_were_revoked().await;
         recording.a_refresh_token_is_good_for_one_use().await;
         recording.linked_sessions_keep_their_links().await;
-        recording.factors_bindings_and_adoptions_hold(opened).await;
+        recording
+            .factors_bindings_and_adoptions_hold(opened.clone())
+            .await;
+        recording
+            .links_flash_levels_and_generations_hold(opened)
+            .await;
         recording.expired_sessions_are_removed().await;
         drop(recording);
         place.remove().await.unwrap();
