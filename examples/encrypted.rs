@@ -30,10 +30,10 @@ async fn keep(session: Session, Form(note): Form<Note>) -> Result<Redirect, Erro
     Ok(Redirect::to("/"))
 }
 
-/// All servers have the same key, and the database does not. To hide who is signed in from somebody
-/// who knows the names, also give the store a `Sharding::keyed`: see docs/encryption.md.
+/// All servers have the same key, and the database does not. To hide who is signed in as well, add
+/// `hide_users()` and give the store a `Sharding::keyed`: see docs/encryption.md.
 pub fn encrypted(store: SqliteStore, key: EncryptionKey) -> Encrypted<SqliteStore> {
-    Encrypted::builder(store, key).hide_users().build()
+    Encrypted::builder(store, key).build()
 }
 
 pub fn app(sessions: Sessions, site: &Site) -> Router {

@@ -17,6 +17,7 @@ use serde::Deserialize;
 use session_tower::tokens::IdentityProvider;
 use session_tower::{
     Answer, Error, ProviderSession, Session, SessionLayer, Sessions, SignIn, SignedIn, Site,
+    Timestamp,
 };
 
 /// The claims of an ID token.
@@ -25,6 +26,9 @@ struct IdToken {
     iss: String,
     sub: String,
     sid: Option<String>,
+    /// In seconds. Without it, the sign-in does not count as recent.
+    #[serde(default)]
+    auth_time: u64,
 }
 
 /// In this example, the browser brings the claims along. In yours, an OpenID library gets them from
@@ -32,7 +36,10 @@ struct IdToken {
 async fn sign_in(session: Session, Form(token): Form<IdToken>) -> Result<Redirect, Error> {
     let names = ProviderSession::new(&token.iss, Some(&token.sub), token.sid.as_deref());
     let ticket = session.sessions().begin_sign_in(&token.sub).await?;
-    session.sign_in(SignIn::new(ticket).provider(names)).await?;
+    let auth_time = Timestamp::from_millis(token.auth_time.saturating_mul(1000));
+
+    let sign_in = SignIn::new(ticket).provider(names);
+    session.sign_in(sign_in.authenticated_at(auth_time)).await?;
     Ok(Redirect::to("/"))
 }
 
