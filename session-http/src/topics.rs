@@ -22,8 +22,8 @@ pub mod cookies {
     pub use crate::application::{Binding, InvalidBinding};
     #[doc(inline)]
     pub use crate::application::{
-        CookieLifetime, CookieOptions, HeaderCarrier, InvalidCookie, InvalidHeader, PreviousCookie,
-        SameSite, SessionCookie, Sticky, TokenFormat,
+        CookieLifetime, CookieOptions, HeaderCarrier, InvalidCookie, InvalidCookieKey,
+        InvalidHeader, PreviousCookie, SameSite, SessionCookie, Sticky, TokenFormat,
     };
 }
 
@@ -36,7 +36,7 @@ pub mod monitoring {
 /// CSRF protection: the origins from which requests are accepted.
 pub mod origins {
     #[doc(inline)]
-    pub use crate::application::{InvalidOrigin, SameOrigin};
+    pub use crate::application::{InvalidOrigin, InvalidSite, SameOrigin};
 }
 
 /// Limits on sessions, reactions to unusual requests, and the clock.
@@ -66,5 +66,7 @@ pub mod rejections {
 /// What nearly every application uses.
 pub mod root {
     #[doc(inline)]
-    pub use crate::application::{Key, SessionHandle, Sessions, SessionsBuilder, Timeouts, Users};
+    pub use crate::application::{
+        Key, SessionHandle, Sessions, SessionsBuilder, Site, Timeouts, Users,
+    };
 }

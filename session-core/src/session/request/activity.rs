@@ -100,7 +100,9 @@ impl SessionHandle {
     }
 }
 
-/// # For framework adapters
+/// # Keep-alive and commit
+///
+/// The session layer does both. Of these methods, a handler only ever needs `save`.
 impl SessionHandle {
     /// Runs a request's handler, and keeps its session alive while it runs: whoever was signed in
     /// when the request arrived stays signed in until it ends, unless they are signed out. Adapters
