@@ -66,9 +66,9 @@ pub use limits::{LimitPolicy, SignInLimit, Timeouts};
 pub use name::Subject;
 pub use session::{
     Adopted, Adoption, BoxError, Client, CorruptPolicy, Device, EndCause, Event, EventKind,
-    FlashLevel, FlashMessage, Health, Identity, Keep, Key, LinkPurpose, Observer, PendingSignIn,
-    ProviderSession, ReusePolicy, SecondFactor, SessionError, SessionHandle, Sessions,
-    SessionsBuilder, SignIn, Users, Verdict, Verified,
+    FlashLevel, FlashMessage, Health, Identity, Keep, Key, LinkPurpose, LinkRefusal, Observer,
+    PendingSignIn, ProviderSession, ReusePolicy, SecondFactor, SessionError, SessionHandle,
+    Sessions, SessionsBuilder, SignIn, Users, Verdict, Verified,
 };
 pub use store::{ErrorKind, Record, StoreError};
 pub use ticket::Ticket;

@@ -207,6 +207,43 @@ async fn a_sign_in_is_logged_with_who_it_was_and_from_where_unless_nobody_wants_
     assert!(!logged(sign_in_to(silent)).await.contains("alice"));
 }
 
+/// SECURITY 139
+#[tokio::test]
+async fn links_are_logged_with_their_user_and_purpose_and_without_their_token() {
+    use session_core::LinkPurpose;
+    use session_core::adapter::Presented;
+    use test_example::{Db, User};
+
+    const HOUR: std::time::Duration = std::time::Duration::from_secs(60 * 60);
+    const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.email);
+
+    let db = Db::default();
+    let sessions = Sessions::builder(MemoryStore::new())
+        .users(db.clone())
+        .build();
+    let mut tokens = Vec::new();
+    let log = logged(async {
+        for is_banned in [false, true] {
+            let alice = db.change("alice", |user| user.is_banned = is_banned);
+            let token = sessions.issue_link(RESET, &alice).await.unwrap();
+            let session = sessions.open(Presented::nothing());
+            assert_eq!(session.spend_link(RESET, &token).await.is_err(), is_banned);
+            tokens.push(token);
+        }
+    });
+    let log = log.await;
+
+    for message in [
+        "issued",
+        "spent",
+        "refused: `Users::load` does not find its user",
+    ] {
+        let line = format!("message=link {message}\nuser=\"alice\"\npurpose=\"reset\"");
+        assert!(log.contains(&line), "{line}: {log}");
+    }
+    assert!(tokens.iter().all(|token| !log.contains(&token[..16])));
+}
+
 /// The test requests of actix-web and of tower have no `Host`.
 #[tokio::test]
 async fn a_request_without_a_host_is_not_blamed_on_a_proxy() {

@@ -53,7 +53,7 @@ pub use data::key::{Key, Named};
 pub use error::SessionError;
 pub use linked::provider::ProviderSession;
 pub use linked::rotation::Repeats;
-pub use observe::event::{EndCause, Event, EventKind, Observer};
+pub use observe::event::{EndCause, Event, EventKind, LinkRefusal, Observer};
 pub use observe::health::Health;
 pub use presented::{MAX_PRESENTED, Presented, RequestOrigin};
 pub use request::commit::{Commit, CommitOutcome, HandlerOutcome};

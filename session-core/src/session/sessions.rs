@@ -286,6 +286,20 @@ impl Sessions {
         self.publish(&self.event(kind, Some(id), Some(record)));
     }
 
+    /// Reports what happened to a one-time link. Its id is left out: that is a part of its token.
+    pub(crate) fn report_link(
+        &self,
+        kind: EventKind,
+        purpose: &'static str,
+        user: Option<&Subject>,
+    ) {
+        self.publish(&Event {
+            subject: user.cloned(),
+            purpose: Some(purpose),
+            ..self.event(kind, None, None)
+        });
+    }
+
     /// Reports the end of a session, with its record if that is known.
     pub(crate) fn report_end(&self, kind: EventKind, id: SessionId, record: Option<&Record>) {
         self.publish(&Event {
@@ -322,6 +336,7 @@ impl Sessions {
             actor: actor.flatten(),
             client: self.client.clone(),
             record: None,
+            purpose: None,
         }
     }
 

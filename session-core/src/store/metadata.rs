@@ -85,25 +85,24 @@ pub async fn insert<T: Metadata>(
     value: &T,
     life: Duration,
 ) -> Result<(), StoreError> {
-    insert_within(store, ticket, value, life, None)
-        .await
-        .map(drop)
+    let id = SessionId::generate(store.facts().sharding.shard_of(ticket.subject()));
+    insert_within(store, ticket, id, value, life, None).await
 }
 
-/// As [`insert`], under a limit on the subject's records. Returns the id of the new one.
+/// As [`insert`], with a new `id` in the subject's shard, and under a limit on its records.
 pub(crate) async fn insert_within<T: Metadata>(
     store: &dyn SessionStore,
     ticket: &Ticket,
+    id: SessionId,
     value: &T,
     life: Duration,
     limit: Option<SignInLimit>,
-) -> Result<SessionId, StoreError> {
+) -> Result<(), StoreError> {
     let name = EntryName::new(T::ENTRY).map_err(|error| invalid(store, error))?;
     let text = JsonText::encode(value).map_err(|error| invalid(store, error))?;
-    let id = SessionId::generate(store.facts().sharding.shard_of(ticket.subject()));
     let record = record(life).with_entries([(name, text)]);
     match store.sign_in(ticket, id, &record, limit).await? {
-        SignInOutcome::Admitted { .. } => Ok(id),
+        SignInOutcome::Admitted { .. } => Ok(()),
         _ => Err(StoreError::new(store.facts().name, ErrorKind::Unavailable)
             .because("metadata was removed while it was being written")),
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use session_core::adapter::{Presented, RequestOrigin};
-use session_core::{LimitPolicy, LinkPurpose, SessionError, TokenFormat};
+use session_core::{EventKind, LimitPolicy, LinkPurpose, LinkRefusal, SessionError, TokenFormat};
 use test_example::{Db, User};
 use test_intercept::{Fault, Verb};
 
@@ -139,7 +139,8 @@ async fn a_link_is_no_session() {
     assert_eq!(world.sessions.devices_of("alice").await.unwrap().len(), 1);
     assert_eq!(world.sessions.count().await.unwrap(), 1);
     spend(&world, &token).await.unwrap();
-    assert_eq!(world.events(), []);
+    let events: Vec<_> = world.events().into_iter().map(EventKind::name).collect();
+    assert_eq!(events, ["link_issued", "link_spent"]);
 }
 
 #[tokio::test]
@@ -178,5 +179,51 @@ async fn a_link_needs_an_address_and_a_lifetime_that_stores_can_keep() {
             world.sessions.issue_link(purpose, &alice).await,
             Usage { .. }
         );
+    }
+}
+
+#[tokio::test]
+async fn no_link_ends_in_a_character_that_mail_programs_take_for_punctuation() {
+    let format = TokenFormat::with_mac(b"kq3Zr8vXw1Lp0sTy6NbHd5GcJm2Ue9Af");
+    let world = World::with(|builder| builder.users(Db::default()).token_format(format));
+
+    for _ in 0..400 {
+        let token = issue(&world, RESET, "alice").await;
+        assert!(!token.ends_with(['-', '_']), "{token}");
+        spend(&world, &token).await.unwrap();
+    }
+}
+
+/// SECURITY 139
+#[tokio::test]
+async fn each_refusal_is_reported_once_with_its_reason() {
+    let (world, db) = World::with_users();
+    let of_alice = issue(&world, RESET, "alice").await;
+    let of_bob = issue(&world, RESET, "bob").await;
+    let confirmation = issue(&world, CONFIRM, "alice").await;
+    check(&world, &of_alice).await.unwrap();
+    assert_eq!(world.events(), [EventKind::LinkIssued; 3]);
+
+    db.change("alice", |user| user.password_hash.clear());
+    db.change("bob", |user| user.is_banned = true);
+    let form = Presented::nothing;
+    let scanner = form().with_safe_method(true);
+    let foreign = form().with_origin(RequestOrigin::Foreign, "another site");
+
+    for (request, token, refusal) in [
+        (form(), &of_alice[1..], LinkRefusal::Malformed),
+        (form(), &confirmation, LinkRefusal::OtherPurpose),
+        (scanner, &of_alice, LinkRefusal::SafeMethod),
+        (foreign, &of_alice, LinkRefusal::CrossOrigin),
+        (form(), &of_alice, LinkRefusal::UserChanged),
+        (form(), &of_bob, LinkRefusal::UserGone),
+        (form(), &of_bob, LinkRefusal::Unknown),
+    ] {
+        let session = world.sessions.open(request);
+        assert!(session.spend_link(RESET, token).await.is_err());
+
+        let mut events = world.events();
+        events.retain(|kind| *kind != EventKind::CrossOriginRefused);
+        assert_eq!(events, [EventKind::LinkRefused(refusal)]);
     }
 }

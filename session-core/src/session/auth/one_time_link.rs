@@ -7,10 +7,12 @@ use crate::id::SessionId;
 use crate::limits::{LimitPolicy, SignInLimit, Timeouts};
 use crate::name::Subject;
 use crate::session::error::SessionError;
+use crate::session::observe::event::{EventKind, LinkRefusal};
 use crate::session::request::handle::SessionHandle;
 use crate::session::sessions::Sessions;
 use crate::session::stored::gate::Credential;
 use crate::session::stored::one_time_link::OneTimeLink;
+use crate::session::stored::read::Loaded;
 use crate::session::users::{Digest, User};
 use crate::store::{ErrorKind, Freshness, Remember, metadata};
 use crate::token::{SessionSecret, SessionToken};
@@ -97,19 +99,50 @@ impl Sessions {
             return Err(SessionError::Usage { detail });
         }
         self.require_key()?;
-        let (user, secret) = (self.user_from_row(user)?, SessionSecret::generate());
+        let user = self.user_from_row(user)?;
+
+        let store = &**self.store();
+        let ticket = store.ticket(&purpose.subject(&user)?).await?;
+        let token = self.new_link_token(ticket.subject());
         let link = OneTimeLink {
-            hash: *secret.hash().as_bytes(),
+            hash: *token.secret.hash().as_bytes(),
             purpose: purpose.name.to_owned(),
             user: Subject::new(&user.id)?,
             recipient: purpose.recipient(&user)?,
         };
+
         let policy = LimitPolicy::EndOldest;
         let limit = NonZeroUsize::new(MAX_LINKS).map(|max| SignInLimit { max, policy });
-        let store = &**self.store();
-        let ticket = store.ticket(&purpose.subject(&user)?).await?;
-        let id = metadata::insert_within(store, &ticket, &link, purpose.lifetime, limit).await?;
-        Ok(self.encode(&SessionToken { id, secret }))
+        metadata::insert_within(store, &ticket, token.id, &link, purpose.lifetime, limit).await?;
+
+        self.report_link(EventKind::LinkIssued, purpose.name, Some(&link.user));
+        Ok(self.encode(&token))
+    }
+
+    /// Returns a token that ends in a letter or a digit, as at least 31 in 32 do. Some mail
+    /// programs leave a final `-` or `_` out of the link.
+    fn new_link_token(&self, subject: &Subject) -> SessionToken {
+        let shard = self.store().facts().sharding.shard_of(subject);
+        loop {
+            let token = SessionToken {
+                id: SessionId::generate(shard),
+                secret: SessionSecret::generate(),
+            };
+            if !self.encode(&token).ends_with(['-', '_']) {
+                return token;
+            }
+        }
+    }
+
+    /// Reports the refusal of a link, and returns the error for an invalid one.
+    fn refuse_link(
+        &self,
+        refusal: LinkRefusal,
+        purpose: &'static str,
+        user: Option<&Subject>,
+    ) -> SessionError {
+        self.report_link(EventKind::LinkRefused(refusal), purpose, user);
+        SessionError::InvalidLink
     }
 }
 
@@ -170,20 +203,33 @@ impl SessionHandle {
         purpose: LinkPurpose<U>,
         token: &str,
     ) -> Result<U, SessionError> {
+        let sessions = self.sessions();
+        let report = |kind, user| sessions.report_link(kind, purpose.name, user);
+
         if self.opened().presented.is_safe {
+            report(EventKind::LinkRefused(LinkRefusal::SafeMethod), None);
             let detail = "mail scanners open links, so a `GET` cannot spend one. Let its page call \
                           `check_link`, and show a form with `POST`";
             return Err(SessionError::CrossOrigin { detail });
         }
-        self.check_csrf().await?;
+        self.check_csrf().await.inspect_err(|error| {
+            if matches!(error, SessionError::CrossOrigin { .. }) {
+                report(EventKind::LinkRefused(LinkRefusal::CrossOrigin), None);
+            }
+        })?;
+
         let (id, user) = self.open_link(&purpose, token).await?;
-        let store = self.sessions().store();
+        let owner = Subject::new(&user.id)?;
+
         // The others go first, so that none of them outlives this one if the store fails.
+        let store = sessions.store();
         store.revoke(&purpose.subject(&user)?, Some(id)).await?;
-        match store.delete(id, Remember::Id).await? {
-            true => user.row(),
-            false => Err(SessionError::InvalidLink),
+        if !store.delete(id, Remember::Id).await? {
+            return Err(sessions.refuse_link(LinkRefusal::Unknown, purpose.name, Some(&owner)));
         }
+
+        report(EventKind::LinkSpent, Some(&owner));
+        user.row()
     }
 
     /// Checks a link at the gate, and then against its user as they are now.
@@ -192,27 +238,53 @@ impl SessionHandle {
         purpose: &LinkPurpose<U>,
         token: &str,
     ) -> Result<(SessionId, User), SessionError> {
-        let (sessions, request) = (self.sessions(), Some(&self.opened().presented));
+        let sessions = self.sessions();
         sessions.require_users::<U>()?;
         sessions.require_key()?;
-        let token = sessions.shared.format.decode(token.as_bytes());
-        let SessionToken { id, secret } = token.ok_or(SessionError::InvalidLink)?;
-        let credential = Credential::OneTimeLink(&secret, purpose.name);
-        let loaded = sessions.load_usable(id, Freshness::Source, credential, request);
-        let live = match loaded.await {
-            // A link may outlive its encryption key.
-            Err(error) if error.kind() == ErrorKind::Corrupt => None,
-            loaded => loaded?.usable(),
+
+        let (id, link) = self.load_link(purpose.name, token).await?;
+        let refusal = match sessions.load_user(&link.user).await? {
+            Some(user) if purpose.recipient(&user)? == link.recipient => return Ok((id, user)),
+            Some(_) => LinkRefusal::UserChanged,
+            None => LinkRefusal::UserGone,
         };
-        let link = live.and_then(|live| OneTimeLink::of(&live.record));
-        let link = link.ok_or(SessionError::InvalidLink)?;
-        match sessions.load_user(&link.user).await? {
-            Some(user) if purpose.recipient(&user)? == link.recipient => Ok((id, user)),
-            _ => {
-                // As with a session, lifting the ban must not bring it back.
-                sessions.store().delete(id, Remember::Id).await?;
-                Err(SessionError::InvalidLink)
+        let error = sessions.refuse_link(refusal, purpose.name, Some(&link.user));
+
+        // As with a session, lifting the ban must not bring it back.
+        sessions.store().delete(id, Remember::Id).await?;
+        Err(error)
+    }
+
+    async fn load_link(
+        &self,
+        purpose: &'static str,
+        token: &str,
+    ) -> Result<(SessionId, OneTimeLink), SessionError> {
+        let sessions = self.sessions();
+        let refuse = |refusal| sessions.refuse_link(refusal, purpose, None);
+
+        let token = sessions.shared.format.decode(token.as_bytes());
+        let SessionToken { id, secret } = token.ok_or_else(|| refuse(LinkRefusal::Malformed))?;
+
+        let credential = Credential::OneTimeLink(&secret, purpose);
+        let request = Some(&self.opened().presented);
+        let loaded = sessions.load_usable(id, Freshness::Source, credential, request);
+        match loaded.await {
+            Ok(Loaded::Usable(live)) => OneTimeLink::of(&live.record)
+                .map(|link| (id, link))
+                .ok_or_else(|| refuse(LinkRefusal::Unreadable)),
+            Ok(Loaded::Refused(_, record)) => Err(match OneTimeLink::of(&record) {
+                Some(link) if link.accepts(&secret, &link.purpose) => {
+                    sessions.refuse_link(LinkRefusal::OtherPurpose, purpose, Some(&link.user))
+                }
+                _ => refuse(LinkRefusal::Unknown),
+            }),
+            Ok(Loaded::Gone(_)) => Err(refuse(LinkRefusal::Unknown)),
+            // A link may outlive its encryption key.
+            Err(error) if error.kind() == ErrorKind::Corrupt => {
+                Err(refuse(LinkRefusal::Unreadable))
             }
+            Err(error) => Err(error.into()),
         }
     }
 }

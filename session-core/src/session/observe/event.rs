@@ -20,7 +20,7 @@ pub struct Event {
     pub kind: EventKind,
     /// The session, if the event concerns a particular one.
     pub session: Option<SessionId>,
-    /// The subject of the session, if there is one.
+    /// The subject of the session, or the user of the one-time link, if that is known.
     pub subject: Option<Subject>,
     /// The client whose request caused the event: an administrator, if they end a user's session.
     /// Empty if no request did.
@@ -33,6 +33,8 @@ pub struct Event {
     /// sign-in or a sign-out of other sessions. Do not log its entries: they include the CSRF
     /// token.
     pub record: Option<Record>,
+    /// The name of the [purpose](crate::LinkPurpose), if the event concerns a one-time link.
+    pub purpose: Option<&'static str>,
 }
 
 /// The kind of an event. Each event is reported once, by the process in which it happened.
@@ -84,6 +86,12 @@ pub enum EventKind {
     /// The cookie of a session that is bound to its device came without a valid bound cookie, or a
     /// proof came from another key: the cookie may have been stolen.
     Unproven,
+    /// A one-time link was [issued](crate::Sessions::issue_link).
+    LinkIssued,
+    /// A one-time link was [spent](crate::SessionHandle::spend_link).
+    LinkSpent,
+    /// A one-time link was refused, when it was checked or was to be spent.
+    LinkRefused(LinkRefusal),
 }
 
 impl EventKind {
@@ -104,6 +112,9 @@ impl EventKind {
             Self::Confirmed => "confirmed",
             Self::Adopted => "adopted",
             Self::Unproven => "unproven",
+            Self::LinkIssued => "link_issued",
+            Self::LinkSpent => "link_spent",
+            Self::LinkRefused(_) => "link_refused",
             Self::Renewed => "renewed",
             Self::UnknownToken => "unknown_token",
             Self::SupersededToken => "superseded_token",
@@ -162,6 +173,30 @@ pub enum EndCause {
     UserGone,
     /// The user's [stamp](crate::Users::stamp) has changed, usually with their password.
     StampChanged,
+}
+
+/// The reason why a one-time link was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum LinkRefusal {
+    /// The text is no token: it was cut or altered, or this server lacks the key of its
+    /// [MAC](crate::TokenFormat::with_mac).
+    Malformed,
+    /// The store has no such link: it has expired, was spent or ended by another link, or was never
+    /// issued.
+    Unknown,
+    /// The link cannot be read, as when its encryption key was removed.
+    Unreadable,
+    /// The link was issued for another purpose.
+    OtherPurpose,
+    /// [`Users::load`](crate::Users::load) did not find the user.
+    UserGone,
+    /// The user's [stamp](crate::Users::stamp) or address has changed.
+    UserChanged,
+    /// A request with a safe method, such as `GET`, was to spend the link.
+    SafeMethod,
+    /// A request that did not come from the application's own pages was to spend the link.
+    CrossOrigin,
 }
 
 /// An observer of session events. It is called directly where an event happens, so it must not

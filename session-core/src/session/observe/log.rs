@@ -1,6 +1,6 @@
 //! The log of sessions: a line for each sign-in, sign-out, refusal and end.
 
-use super::event::{EndCause, Event, EventKind};
+use super::event::{EndCause, Event, EventKind, LinkRefusal};
 use crate::name::Subject;
 use crate::session::client::one_line;
 
@@ -29,6 +29,7 @@ pub(crate) fn write(event: &Event) {
                 browser = event.client.browser.as_deref(),
                 by = event.client.by.as_deref(),
                 session = event.session.map(tracing::field::display),
+                purpose = event.purpose,
                 "{}",
                 text(event)
             )
@@ -43,6 +44,9 @@ pub(crate) fn write(event: &Event) {
         | EventKind::Confirmed
         | EventKind::ActingBegan
         | EventKind::SignInRefused
+        | EventKind::LinkIssued
+        | EventKind::LinkSpent
+        | EventKind::LinkRefused(_)
         | EventKind::WriteRefused => log!(info),
         EventKind::Destroyed(EndCause::Replaced) if event.actor.is_none() => log!(debug),
         EventKind::Destroyed(_) | EventKind::Expired | EventKind::Adopted if is_signed_in => {
@@ -62,6 +66,20 @@ fn text(event: &Event) -> String {
         EventKind::Destroyed(EndCause::UserGone) => "ended: the user is banned or deleted".into(),
         EventKind::Destroyed(EndCause::StampChanged) => "ended: the user's stamp changed".into(),
         EventKind::Unproven => "the device's key was not proved: the cookie may be a copy".into(),
+        EventKind::LinkRefused(refusal) => format!("link refused: {}", reason(refusal)),
         kind => kind.name().replace('_', " "),
+    }
+}
+
+const fn reason(refusal: LinkRefusal) -> &'static str {
+    match refusal {
+        LinkRefusal::Malformed => "it is cut or altered, or was made with another cookie key",
+        LinkRefusal::Unknown => "it is expired, spent or unknown",
+        LinkRefusal::Unreadable => "its record is damaged, or its encryption key was removed",
+        LinkRefusal::OtherPurpose => "it was issued for another purpose",
+        LinkRefusal::UserGone => "`Users::load` does not find its user",
+        LinkRefusal::UserChanged => "the user's stamp or address changed",
+        LinkRefusal::SafeMethod => "a `GET` or `HEAD` cannot spend it",
+        LinkRefusal::CrossOrigin => "the request is not from the application's own pages",
     }
 }

@@ -31,7 +31,7 @@ impl OneTimeLink {
         reserved::read(record, ONE_TIME_LINK)
     }
 
-    pub(super) fn accepts(&self, secret: &SessionSecret, purpose: &str) -> bool {
+    pub(crate) fn accepts(&self, secret: &SessionSecret, purpose: &str) -> bool {
         SecretHash::from_bytes(self.hash) == secret.hash() && self.purpose == purpose
     }
 }
