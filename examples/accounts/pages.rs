@@ -75,6 +75,7 @@ pub fn home(email: &str, devices: &[Device]) -> Markup {
                 li {
                     (device.labels.get("device").map_or("A browser", String::as_str))
                     ", since " time { (device.created_at) }
+                    @if device.is_unused { ", never used" }
                     @if device.current {
                         " (this one)"
                     } @else {

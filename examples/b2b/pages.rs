@@ -137,7 +137,8 @@ pub fn devices(devices: &[Device]) -> Markup {
             @for device in devices {
                 li {
                     (device.labels.get("device").map_or("Unknown", |name| name))
-                    ", last used " (device.last_seen_at)
+                    @if device.is_unused { ", never used" }
+                    @else { ", last used " (device.last_seen_at) }
                     @if device.current { " (this device)" }
                     @else { (button(&format!("/devices/{}", device.id), "Sign out")) }
                 }

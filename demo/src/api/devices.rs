@@ -27,6 +27,8 @@ pub(crate) struct DeviceView {
     acting_as: Option<Subject>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_bound: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_unused: bool,
 }
 
 impl From<Device> for DeviceView {
@@ -40,6 +42,7 @@ impl From<Device> for DeviceView {
             labels: device.labels,
             acting_as: device.acting_as,
             is_bound: device.is_bound,
+            is_unused: device.is_unused,
         }
     }
 }

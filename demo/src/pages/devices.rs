@@ -61,6 +61,7 @@ fn item(device: &Device, now: Timestamp) -> Markup {
                     strong { (browser) }
                     @if let Some(kind) = label("kind") { span.badge { (kind) } }
                     @if device.current { span.badge { "this device" } }
+                    @if device.is_unused { span.badge { "never used" } }
                     @if device.is_bound { span.badge { "bound to its key" } }
                     @if let Some(user) = &device.acting_as { span.badge { "impersonating " (user) } }
                 }

@@ -49,6 +49,7 @@ mod streams;
 mod structure;
 mod support;
 mod unknown_outcomes;
+mod unused_devices;
 mod verdicts;
 mod web_views;
 mod writes;

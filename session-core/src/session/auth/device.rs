@@ -43,6 +43,11 @@ pub struct Device {
     /// opens nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_bound: bool,
+    /// `true` if the session has never been used since its sign-in: the response is on its way or
+    /// was lost, or somebody is keeping the cookie for later.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[doc(alias = "never used")]
+    pub is_unused: bool,
 }
 
 impl Device {
@@ -89,14 +94,20 @@ impl Sessions {
         listed.retain(|(id, record)| {
             Some(*id) == current || !digest.is_some_and(|it| Stamp::is_outdated(record, it, now))
         });
-        listed.retain(|(id, record)| {
-            Some(*id) == current
-                || record.was_presented()
-                || record.get(reserved::LISTED).is_some()
-                || now < record.created_at() + UNPRESENTED_GRACE
-        });
+
+        let is_unused = |id: SessionId, record: &Record| {
+            Some(id) != current && !record.was_presented() && record.get(reserved::LISTED).is_none()
+        };
+        let seems_lost = |id: SessionId, record: &Record| {
+            is_unused(id, record) && now >= record.created_at() + UNPRESENTED_GRACE
+        };
+        // A remembered cookie works for weeks, so an intruder could wait with it.
+        listed.retain(|(id, record)| !seems_lost(*id, record) || reserved::is_remembered(record));
+
+        // After a lost response, the browser goes on with the predecessor.
         let replaced: BTreeSet<_> = listed
             .iter()
+            .filter(|(id, record)| !seems_lost(*id, record))
             .filter_map(|(_, record)| record.predecessor())
             .collect();
         listed.retain(|(id, _)| !replaced.contains(id) || Some(*id) == current);
@@ -120,6 +131,7 @@ impl Sessions {
                 },
                 labels: reserved::labels(&record),
                 is_bound: record.get(reserved::BOUND_FROM).is_some(),
+                is_unused: is_unused(id, &record),
                 acting_as: impersonation.map(|impersonation| impersonation.subject),
             });
         }
@@ -130,9 +142,11 @@ impl Sessions {
 /// # Devices
 impl SessionHandle {
     /// Returns the live sessions of the signed-in subject, the newest first. A session that another
-    /// one has replaced is not listed beside its successor. A session whose cookie did not come
-    /// back within a minute is not listed either, unless it has a refresh token: the response to
-    /// that sign-in was lost.
+    /// one has replaced is not listed beside its successor.
+    ///
+    /// If the cookie of a sign-in does not come back within a minute, and it has no refresh token,
+    /// its response was probably lost. The previous session is then listed again. The new one is
+    /// listed only if it is [remembered](crate::SignIn::remember), as [unused](Device::is_unused).
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -218,7 +232,7 @@ impl SessionHandle {
     pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
         self.authenticate_for_sign_out().await?;
         self.run_uncancellable(move |session| async move {
-            let (subject, _) = session.signed_in_as_self()?;
+            let (subject, live) = session.signed_in_as_self()?;
             let loaded = session.sessions().load_unchecked(id).await?;
             let LoadOutcome::Live(record) = loaded else {
                 return Ok(false);
@@ -228,9 +242,14 @@ impl SessionHandle {
             }
             let sessions = session.sessions();
             let own = sessions.own_session().await;
-            let ended = sessions
-                .end_chain(id, &record, EndCause::SignOutOthers)
-                .await?;
+
+            // A browser whose sign-in got no response finds that session listed beside its own.
+            let cause = EndCause::SignOutOthers;
+            let ended = if record.predecessor() == Some(live.id) && !record.was_presented() {
+                sessions.end(id, cause, Some(&record)).await?
+            } else {
+                sessions.end_chain(id, &record, cause).await?
+            };
             own.leave_if_among(&[id]);
             Ok(ended)
         })

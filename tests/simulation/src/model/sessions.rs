@@ -26,6 +26,8 @@ pub(crate) struct Session {
     pub(crate) is_presented: bool,
     /// Set once a refresh token has been issued for it.
     pub(crate) has_tokens: bool,
+    /// Set once a response has carried its "remember me" cookie.
+    pub(crate) has_lasting_cookie: bool,
     pub(crate) storage: Storage,
     /// Set once a server has dropped the key under which it began (E7).
     pub(crate) is_abandoned: bool,
@@ -128,6 +130,7 @@ impl Model<'_> {
             outlives: None,
             is_presented: false,
             has_tokens: false,
+            has_lasting_cookie: false,
             storage: self.server.storage,
             is_abandoned: false,
             unmoved: None,

@@ -41,13 +41,14 @@ impl Player<'_> {
 
     /// Checks that a browser keeps the step's cookies for as long as the user asked.
     pub(super) fn check_cookies(&mut self) -> Checked {
-        let model = &self.model;
+        let model = &mut self.model;
         for (c, max_age) in self.cookies.drain(..) {
             let s = model.credentials[c].session;
             if model.is_remembered(s) {
                 let kept_until = model.now.latest + max_age.unwrap_or_default() + SECOND;
                 let is_kept = kept_until >= model.end_of(s, None).sure_until;
                 ensure!(is_kept, "a remembered cookie expires early", max_age);
+                model.sessions[s].has_lasting_cookie = true;
             } else if model.sessions[s].kind == Kind::SignedIn {
                 ensure!(max_age.is_none(), "a cookie is remembered unasked");
             }

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 
 use super::Player;
 use super::request::{Exchange, InFlight, NOTE, Reply, Route};
-use crate::model::{Checked, CredentialNo, End, Form, Kind, Truth, ensure};
+use crate::model::{Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
 use crate::moves::Device;
 use crate::setup::{Feature, MINUTE, SECOND};
 use crate::story::Point;
@@ -282,10 +282,11 @@ impl Player<'_> {
         };
         let model = &self.model;
         let own = model.sessions_of(model.sessions[s].user.unwrap());
-        let belongs = |other| {
+        let belongs = |other: SessionNo| {
             // E8.
             let session = &model.sessions[other];
-            let is_certain = model.counts(other) && (session.is_presented || session.has_tokens);
+            let is_kept = session.is_presented || session.has_tokens || session.has_lasting_cookie;
+            let is_certain = model.counts(other) && is_kept;
             // E22.
             let is_stale = Truth::from(self.resumed.is_some()).perhaps();
             let is_valid = match self.resumed {
@@ -310,6 +311,11 @@ impl Player<'_> {
         {
             let is_true = device.current == (s == current);
             ensure!(is_true, "the wrong device is marked as current");
+            let is_used = device.current || model.sessions[s].is_presented;
+            ensure!(
+                !(is_used && device.is_unused),
+                "a device is wrongly marked as unused"
+            );
             let end = model.end_of(s, defaults);
             let expiry = model.now.latest + device.expires_at.since(self.world.clock.now());
             // The list is made before the request counts as use.

@@ -94,7 +94,15 @@ impl Player<'_> {
         let reply = self.request(device, Route::Post, handler).await?;
         let happens = reply.expect(cause, &self.in_person(reply.opened))?;
         let user = self.user_of(reply.opened).map(|(_, user)| user);
-        if user == self.model.sessions[target].user {
+        let session = &self.model.sessions[target];
+        if user != session.user {
+            return Ok(());
+        }
+
+        // A browser keeps its session if the sign-in that was to replace it never arrived.
+        if session.replaces == reply.opened && !session.is_presented {
+            self.model.end(target, happens, cause);
+        } else {
             self.model.sign_out(target, happens, cause);
         }
         Ok(())
