@@ -45,6 +45,7 @@ mod sign_in_races;
 mod sign_out;
 mod slow_requests;
 mod stolen_cookies;
+mod streamed_pages;
 mod streams;
 mod structure;
 mod support;

@@ -67,7 +67,9 @@ impl SessionHandle {
     /// # Ok(()) });
     /// ```
     pub async fn ended(&self) {
-        if self.load().await.is_err() {
+        // Not `load`: a stream that reconnects only to wait must not keep its user signed in.
+        self.mark_used();
+        if self.peek().await.is_err() {
             return;
         }
         let Some(live) = self.live() else {

@@ -32,7 +32,7 @@ enum KeepAlive {
 impl SessionHandle {
     /// Keeps this request from counting as use of the session, whatever it reads and writes: it
     /// neither extends the idle timeout nor renews the cookie. Call this for a page that polls, so
-    /// that an idle user is still signed out.
+    /// that an idle user is still signed out. In a streamed body, call it before the first read.
     ///
     /// ```
     /// # test_example::alice(async |session| {
@@ -182,6 +182,35 @@ impl SessionHandle {
             Ok(KeepAlive::Stop)
         })
         .await
+    }
+
+    /// Records a use that came too late for the commit, as that of a streamed page does. It renews
+    /// nothing, because the response can no longer carry a cookie.
+    pub(super) async fn record_late_use(&self) {
+        // The operation in progress may be the caller, who must not wait for itself.
+        if self.is_operating() || !self.opened().missed_commit.swap(false, Ordering::Relaxed) {
+            return;
+        }
+
+        let recorded = self.run_uncancellable(|session| async move {
+            // A touch would revive a session that has run out of shortened timeouts.
+            let sessions = session.sessions();
+            let is_live = |live: &Live| sessions.now() < sessions.expires_at(&live.record);
+            let Some(live) = session.live().filter(is_live) else {
+                return Ok(());
+            };
+
+            let change = session.with_use(Change::new(), &live);
+            let write = async {
+                if !change.is_empty() {
+                    session.apply(&live, change).await?;
+                }
+                Ok(())
+            };
+            session.settle_predecessor_after(write).await
+        });
+        // As in the commit, this is not worth an error: the next request repeats it.
+        let _ = recorded.await;
     }
 
     /// Adds the secret that was used to a change, and the use of the session if it is due to be

@@ -225,13 +225,19 @@ impl SessionHandle {
         // Read before `was_used`, so that a task that uses its clone and drops it shows in either.
         let may_be_used_later = Arc::strong_count(&self.inner) > 1;
         fence(Ordering::Acquire);
-        let live = state.live().filter(|_| is_done && self.was_used());
+        let was_used = self.was_used();
+
+        if !was_used || !state.is_loaded() {
+            self.opened().missed_commit.store(true, Ordering::Relaxed);
+        }
+
+        let live = state.live().filter(|_| is_done && was_used);
         Commit {
             cookie: state.cookie.clone(),
             // Both times are the store's.
             lasts: live.map(|live| live.record.deadline().since(live.record.last_seen_at())),
             outcome,
-            was_used: self.was_used(),
+            was_used,
             was_written: state.was_written,
             is_transient: matches!(state.status, Status::Transient),
             may_be_used_later,

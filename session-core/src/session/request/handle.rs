@@ -226,8 +226,18 @@ impl SessionHandle {
     /// Loads the session if it is not loaded yet. A failure is not remembered: the next use tries
     /// again. The call counts as use even before its future is polled.
     pub(crate) fn load(&self) -> impl Future<Output = Result<(), SessionError>> {
-        self.mark_used();
-        self.peek()
+        let opened = self.opened();
+        opened.used.store(true, Ordering::Relaxed);
+
+        async move {
+            if !opened.state.lock().is_loaded() {
+                self.resolve().await?;
+            }
+            if opened.missed_commit.load(Ordering::Relaxed) {
+                Box::pin(self.record_late_use()).await;
+            }
+            Ok(())
+        }
     }
 
     pub(crate) fn mark_used(&self) {
@@ -239,6 +249,10 @@ impl SessionHandle {
         if self.was_loaded() {
             return Ok(());
         }
+        self.resolve().await
+    }
+
+    async fn resolve(&self) -> Result<(), SessionError> {
         // Otherwise a task that opens one session after another in memory would never yield.
         tokio::task::consume_budget().await;
         let (opened, arrival) = (self.opened(), self.inner.arrival);
@@ -278,7 +292,7 @@ impl SessionHandle {
     }
 
     pub(crate) fn was_loaded(&self) -> bool {
-        self.state(|state| !matches!(state.status, Status::NotLoaded | Status::AwaitingProof))
+        self.state(|state| state.is_loaded())
     }
 
     /// Refuses an operation whose cookie the response can no longer carry.

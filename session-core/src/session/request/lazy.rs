@@ -59,6 +59,7 @@ impl Lazy {
                 state: Mutex::new(State::new(presented.gets_no_cookie, is_committed)),
                 presented,
                 used: AtomicBool::new(false),
+                missed_commit: AtomicBool::new(is_committed),
                 loading: Semaphore::new(1),
                 operations: Semaphore::new(1),
             })
@@ -90,6 +91,8 @@ pub(crate) struct Opened {
     pub(crate) sessions: Sessions,
     pub(crate) presented: Presented,
     pub(super) used: AtomicBool,
+    /// `true` from a commit that has recorded no use of the session until the next use.
+    pub(super) missed_commit: AtomicBool,
     /// `true` if the request does not count as use of the session.
     pub(crate) leaves_idle: AtomicBool,
     pub(super) state: Mutex<State>,

@@ -129,6 +129,10 @@ impl State {
         }
     }
 
+    pub(super) const fn is_loaded(&self) -> bool {
+        !matches!(self.status, Status::NotLoaded | Status::AwaitingProof)
+    }
+
     pub(crate) const fn live(&self) -> Option<&Live> {
         match &self.status {
             Status::Live(live) => Some(live),

@@ -16,6 +16,7 @@ use crate::world::{Given, sign_out};
 pub(super) fn cases() -> Vec<Case> {
     cases![
         the_session_is_committed_before_the_head_and_later_edits_are_errors,
+        a_page_that_reads_only_in_its_body_keeps_its_user_signed_in,
         a_stream_may_update_at_once,
         a_stream_ends_when_its_session_does,
         a_body_that_fails_changes_nothing_that_was_committed,
@@ -44,6 +45,22 @@ async fn the_session_is_committed_before_the_head_and_later_edits_are_errors(giv
     assert_eq!(world.n(&visitor).await, Some(1));
     assert_eq!(text(response).await, "Some(1)");
     assert_eq!(world.n(&visitor).await, Some(1));
+}
+
+/// SECURITY 138
+async fn a_page_that_reads_only_in_its_body_keeps_its_user_signed_in(given: Given) {
+    let world = given.world().await;
+    let alice = world.signed_in("alice").await;
+
+    for _ in 0..3 {
+        world.pass(20 * 60);
+        let response = world.play(with(get("/"), &alice), async |session| {
+            Ok(later(async move {
+                session.subject().await.unwrap().unwrap_or_default()
+            }))
+        });
+        assert_eq!(text(response.await).await, "alice");
+    }
 }
 
 async fn a_stream_may_update_at_once(given: Given) {
