@@ -142,15 +142,21 @@ impl Sessions {
 
     /// Returns the store's time of an arrival.
     pub(crate) async fn time_of(&self, arrival: Arrival) -> Timestamp {
+        if let Arrival::At(time) = arrival {
+            return time;
+        }
+        if self.shared.clock.needs_sync() {
+            // Boxed, because it is rare, and would make the future of every request larger.
+            Box::pin(self.sync_clock()).await;
+        }
+        self.estimated_time_of(arrival)
+    }
+
+    /// Like [`time_of`](Self::time_of), but never queries the store.
+    pub(crate) fn estimated_time_of(&self, arrival: Arrival) -> Timestamp {
         match arrival {
             Arrival::At(time) => time,
-            Arrival::Since(instant) => {
-                if self.shared.clock.needs_sync() {
-                    // Boxed, because it is rare, and would make the future of every request larger.
-                    Box::pin(self.sync_clock()).await;
-                }
-                self.now() - (wait::now() - instant)
-            }
+            Arrival::Since(instant) => self.now() - (wait::now() - instant),
         }
     }
 

@@ -1,5 +1,7 @@
 //! Forms that are sent twice. The HTTP suite has the usual double click; these are its limits.
 
+use futures_util::future::join_all;
+use session_core::adapter::CommitOutcome;
 use session_core::{SessionError, SessionHandle};
 use test_example::User;
 use test_intercept::{Fault, Verb};
@@ -80,10 +82,6 @@ async fn a_planted_cookie_and_another_password_recover_nothing() {
 
 #[tokio::test]
 async fn a_first_factor_that_is_sent_again_fails_with_the_store_and_keeps_the_cart() {
-    let first_factor = async |session: &SessionHandle| {
-        let sign_in = session.sign_in_as(&User::new("alice"));
-        sign_in.require_second_factor("/").await
-    };
     for verb in [Verb::Load, Verb::Apply] {
         let ((world, _), mut jar) = (World::with_users(), Jar::default());
         world.write(&mut jar, "cart", 1).await;
@@ -98,5 +96,139 @@ async fn a_first_factor_that_is_sent_again_fails_with_the_store_and_keeps_the_ca
 
         world.handle(&mut jar, first_factor).await.unwrap();
         assert_eq!(world.read(&mut jar, "cart").await, Some(1));
+    }
+}
+
+async fn confirm_both(session: &SessionHandle) -> Result<(), SessionError> {
+    let user: User = session.user_to_confirm().await?;
+    session.confirm(&user, "pwd").await?;
+    session.confirm(&user, "otp").await
+}
+
+/// Sends a form twice with the same cookie, and returns the cookie of each response.
+async fn send_twice(
+    world: &World,
+    jar: &Jar,
+    form: impl AsyncFn(&SessionHandle) -> Result<(), SessionError>,
+) -> Vec<Jar> {
+    let send = async |mut jar: Jar| {
+        let session = world.request(&jar);
+        form(&session).await.unwrap();
+
+        let commit = world.answer(&session, &mut jar).await;
+        assert!(matches!(commit.outcome, CommitOutcome::Done));
+        jar
+    };
+    join_all([jar.clone(), jar.clone()].map(send)).await
+}
+
+#[tokio::test]
+async fn a_form_with_two_factors_can_be_sent_twice() {
+    for seed in 0..200_u8 {
+        let (world, _) = World::with_users();
+        let mut old = world.signed_in("alice").await;
+        // Without a seed, one request follows the other.
+        if seed >= 2 {
+            world.store.yield_by(seed.into());
+        }
+
+        let jars = send_twice(&world, &old, confirm_both).await;
+
+        let session = world.request(&jars[usize::from(seed % 2)]);
+        let identity = session.identity().await.unwrap().unwrap();
+        assert_eq!(Vec::from_iter(identity.factors.keys()), ["otp", "pwd"]);
+        assert_eq!(world.who(&mut old).await, None);
+    }
+}
+
+/// SECURITY 114
+#[tokio::test]
+async fn one_factor_recovers_nothing_from_a_form_with_two() {
+    let (world, _) = World::with_users();
+    let mut owner = world.signed_in("alice").await;
+    let mut copy = owner.clone();
+    world.handle(&mut owner, confirm_both).await.unwrap();
+
+    for factor in ["pwd", "otp"] {
+        let session = world.request(&copy);
+        let confirmed = session.confirm(&User::new("alice"), factor).await;
+        assert_eq!(session.subject().await.unwrap(), None);
+
+        let commit = world.answer(&session, &mut copy).await;
+        assert!(confirmed.is_err() || matches!(commit.outcome, CommitOutcome::Ended));
+        assert_eq!(world.who(&mut copy).await, None);
+    }
+}
+
+/// SECURITY 114
+#[tokio::test]
+async fn a_cookie_that_is_recovered_between_two_factors_does_not_gain_the_second() {
+    let (world, _) = World::with_users();
+    let mut copy = world.signed_in("alice").await;
+    let owner = world.request(&copy);
+
+    confirm(&owner).await.unwrap();
+    world.handle(&mut copy, confirm).await.unwrap();
+    owner.confirm(&User::new("alice"), "otp").await.unwrap();
+
+    assert_eq!(world.who(&mut copy).await, None);
+}
+
+async fn first_factor(session: &SessionHandle) -> Result<(), SessionError> {
+    let sign_in = session.sign_in_as(&User::new("alice"));
+    sign_in.require_second_factor("/").await
+}
+
+#[tokio::test]
+async fn the_first_response_may_arrive_after_the_cookie_of_the_second_was_used() {
+    for is_confirmation in [true, false] {
+        let (world, _) = World::with_users();
+        let old = world.signed_in("alice").await;
+        let mut jars = if is_confirmation {
+            send_twice(&world, &old, confirm).await
+        } else {
+            send_twice(&world, &old, first_factor).await
+        };
+
+        assert!(world.who(&mut jars[1]).await.is_some());
+        let mut upload = jars[1].clone();
+        let slow = world.request(&upload);
+        slow.subject().await.unwrap();
+        assert!(world.who(&mut jars[0]).await.is_some());
+
+        world.pass(120);
+        world.answer(&slow, &mut upload).await;
+        world.pass(120);
+        assert!(world.who(&mut jars[0]).await.is_some());
+    }
+}
+
+#[tokio::test]
+async fn the_cookie_of_the_first_response_ends_if_the_browser_keeps_the_second() {
+    let (world, _) = World::with_users();
+    let old = world.signed_in("alice").await;
+    let mut jars = send_twice(&world, &old, confirm).await;
+
+    for seconds in [60, 30] {
+        world.pass(seconds);
+        assert!(world.who(&mut jars[1]).await.is_some());
+    }
+    assert_eq!(world.who(&mut jars[0]).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_code_can_be_sent_twice_at_the_same_moment() {
+    let code = async |session: &SessionHandle| {
+        let attempt = session.try_second_factor::<User>().await?;
+        attempt.finish("otp").await.map(drop)
+    };
+    for seed in 0..100_u8 {
+        let (world, _) = World::with_users();
+        let mut pending = Jar::default();
+        world.handle(&mut pending, first_factor).await.unwrap();
+        world.store.yield_by(seed.into());
+
+        let mut jars = send_twice(&world, &pending, code).await;
+        assert!(world.who(&mut jars[usize::from(seed % 2)]).await.is_some());
     }
 }

@@ -1,14 +1,17 @@
 //! Reauthentication: a signed-in user confirms their password, or gives another factor (step-up).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::Confirmed;
 use crate::session::stored::identity::factors_in;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::CONFIRMED;
+use crate::session::stored::retry::TRIES;
 use crate::session::stored::submission::Form;
 use crate::session::users::User;
 use crate::store::Change;
@@ -21,6 +24,10 @@ impl SessionHandle {
     /// The session keeps its id, entries, labels and lifetime. It gets a new secret, as with
     /// [`renew`](Self::renew), so a stolen copy of the cookie gains nothing. To survive a form that
     /// is sent twice, take `user` from [`user_to_confirm`](Self::user_to_confirm).
+    ///
+    /// For a form with several factors, verify them all, and then call this for each. If that form
+    /// is sent twice, the second request gets its session back with the last call. Should it leave
+    /// one out, its commit is refused.
     ///
     /// ```
     /// # use test_example::User;
@@ -52,17 +59,16 @@ impl SessionHandle {
             ) => refusal,
             confirmed => return confirmed,
         };
-        match self.resubmitted_confirmation().await? {
-            Some((confirmed, user, live))
-                if confirmed == factor && user.digest == verified.digest =>
-            {
-                self.run_uncancellable(|session| async move {
-                    session.recover(&live, Change::new()).await
-                })
-                .await
+
+        // The first request may be between two factors, and revoke the secret once more.
+        for _ in 0..TRIES {
+            match self.confirm_again(&verified, factor).await {
+                Err(SessionError::Ended | SessionError::Conflict) => {}
+                Err(SessionError::NotSignedIn) => break,
+                confirmed => return confirmed,
             }
-            _ => Err(refusal),
         }
+        Err(refusal)
     }
 
     /// Returns the user against whom to verify a factor before [`confirm`](Self::confirm): the
@@ -92,18 +98,65 @@ impl SessionHandle {
         user.row()
     }
 
-    /// Returns the factor, the user and the session of a confirmation that is sent again.
-    async fn resubmitted_confirmation(&self) -> Result<Option<(String, User, Live)>, SessionError> {
+    /// Recovers the session of a form that is sent again, once it has proved all its factors.
+    async fn confirm_again(
+        &self,
+        verified: &User,
+        factor: &'static str,
+    ) -> Result<(), SessionError> {
+        let resubmitted = self.resubmitted_confirmation().await?;
+        let (required, user, live) = resubmitted.ok_or(SessionError::NotSignedIn)?;
+        if !required.contains(factor) || user.digest != verified.digest {
+            return Err(SessionError::NotSignedIn);
+        }
+
+        self.run_uncancellable(move |session| async move {
+            session.require_uncommitted()?;
+            let mut form = session.confirmed_with(factor, &live);
+            form.is_complete = required.is_subset(&form.factors);
+            if form.is_complete {
+                session.recover(&live, Change::new()).await?;
+            }
+
+            session.state(|state| state.confirmed = Some(Box::new(form)));
+            Ok(())
+        })
+        .await
+    }
+
+    /// Returns what this request will have confirmed with one more factor.
+    fn confirmed_with(&self, factor: &str, live: &Live) -> Confirmed {
+        self.state(|state| {
+            let earlier = state.confirmed.as_deref();
+            let mut factors = earlier.map(|form| form.factors.clone()).unwrap_or_default();
+            factors.insert(factor.to_owned());
+
+            Confirmed {
+                factors,
+                sent_with: earlier.map_or(live.secret, |form| form.sent_with),
+                is_complete: true,
+            }
+        })
+    }
+
+    /// Returns the factors, the user and the session of a confirmation that is sent again.
+    async fn resubmitted_confirmation(
+        &self,
+    ) -> Result<Option<(BTreeSet<String>, User, Live)>, SessionError> {
         // An earlier step of the request may have loaded the user long ago.
         self.state(|state| state.users.clear());
-        let Some((Form::Confirmation(factor), live)) = Box::pin(self.resubmitted()).await? else {
+        let Some((form, live)) = Box::pin(self.resubmitted()).await? else {
             return Ok(None);
         };
+        let Some(factors) = form.into_confirmed() else {
+            return Ok(None);
+        };
+
         let subject = Subject::new(live.subject().ok_or(SessionError::NotSignedIn)?)?;
         Ok(self
             .user_of(&subject)
             .await?
-            .map(|user| (factor, user, live)))
+            .map(|user| (factors, user, live)))
     }
 
     async fn confirm_once(
@@ -126,10 +179,14 @@ impl SessionHandle {
             let after = confirmed.values().map(|at| *at + Duration::from_millis(1));
             confirmed.insert(factor.to_owned(), after.fold(sessions.now(), Ord::max));
             let change = Change::new().set_reserved(CONFIRMED, &confirmed)?;
-            let form = Form::Confirmation(factor.to_owned());
+
+            let so_far = session.confirmed_with(factor, &live);
+            let form = Form::confirming(&so_far.factors);
             if !session.renew_for(Some(form), change).await? {
                 return Err(SessionError::NoCookie);
             }
+
+            session.state(|state| state.confirmed = Some(Box::new(so_far)));
             sessions.report_for_record(EventKind::Confirmed, live.id, &live.record);
             Ok(())
         })

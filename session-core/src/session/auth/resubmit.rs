@@ -10,6 +10,7 @@ use crate::session::request::state::Checked;
 use crate::session::request::verdict::{Resolution, Status, Verdict};
 use crate::session::stored::gate::Credential;
 use crate::session::stored::live::Live;
+use crate::session::stored::reserved::SUBMISSION;
 use crate::session::stored::retry;
 use crate::session::stored::submission::{Form, Submission};
 use crate::store::record::Renewal;
@@ -85,8 +86,13 @@ impl SessionHandle {
             replaces: newest.hash,
             soft: true,
         };
+        let submission = Submission::that_revoked(&live.secret, &live.record)
+            .ok_or(SessionError::Ended)?
+            .with_reissued(&secret.hash());
+
         // Without the promotion, the store would wait for that secret instead of adding another.
         let change = change
+            .set_reserved(SUBMISSION, &submission)?
             .presenting(newest.hash)
             .promote(newest.hash)
             .renew(renewal);

@@ -150,8 +150,8 @@ impl SessionHandle {
     ///
     /// [`SessionError::SignInExpired`] if no sign-in is pending, or
     /// [`SessionError::AlreadySignedIn`] if it is complete;
-    /// [`SessionError::TooManyAttempts`]; [`SessionError::Conflict`] if another request spends an
-    /// attempt at the same moment; otherwise as a sign-in.
+    /// [`SessionError::TooManyAttempts`]; [`SessionError::Conflict`] if another sign-in has just
+    /// begun, or other requests keep changing the session; otherwise as a sign-in.
     #[doc(alias = "mfa", alias = "2fa", alias = "totp")]
     pub async fn try_second_factor<U: Clone + 'static>(
         &self,
@@ -168,18 +168,7 @@ impl SessionHandle {
         let user = self.user_of(sign_in.proof.subject()).await?;
         let user = user.ok_or(SessionError::Revoked)?;
 
-        let spend = |session: Self| async move {
-            // Bypass caches: a cached copy may lack the last attempt.
-            let live = session.reload().await?;
-            let mut pending = session.pending()?;
-            if pending.ticket != sign_in.proof {
-                return Err(SessionError::Conflict);
-            }
-            pending.attempts_left -= 1;
-            let change = Change::new().set_reserved(PENDING, &pending)?;
-            let change = session.with_use(change.guarded_by(live.record.revision()), &live);
-            session.apply(&live, change).await.map(|_| pending)
-        };
+        let spend = |session: Self| async move { session.spend_attempt(&sign_in.proof).await };
         let pending = self.run_uncancellable(spend).await?;
         Ok(SecondFactor {
             user: user.row()?,
@@ -187,6 +176,28 @@ impl SessionHandle {
             session: self.clone(),
             pending,
         })
+    }
+
+    /// Counts an attempt at the sign-in with this ticket.
+    async fn spend_attempt(&self, ticket: &Ticket) -> Result<Pending, SessionError> {
+        // Each attempt by another request, as after a double click, can cause one conflict.
+        for _ in 0..=ATTEMPTS {
+            // Bypass caches: a cached copy may lack the last attempt.
+            let live = self.reload().await?;
+            let mut pending = self.pending()?;
+            if pending.ticket != *ticket {
+                break;
+            }
+
+            pending.attempts_left -= 1;
+            let change = Change::new().set_reserved(PENDING, &pending)?;
+            let change = self.with_use(change.guarded_by(live.record.revision()), &live);
+            match self.apply(&live, change).await {
+                Err(SessionError::Conflict) => {}
+                applied => return applied.map(|_| pending),
+            }
+        }
+        Err(SessionError::Conflict)
     }
 
     /// Cancels the pending sign-in immediately, and drops a [kept ticket](Self::keep_ticket). The

@@ -14,6 +14,7 @@ use super::handle::SessionHandle;
 use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
 use crate::session::stored::live::Live;
+use crate::session::stored::submission::Submission;
 use crate::store::record::{SecretState, Slot};
 use crate::store::{Change, LoadOutcome};
 use crate::time::Timestamp;
@@ -217,8 +218,8 @@ impl SessionHandle {
     /// recorded.
     pub(crate) fn with_use(&self, change: Change, live: &Live) -> Change {
         let mut change = match live.unrecorded_presentation() {
-            Some(secret) => change.promote(secret),
-            None => change,
+            Some(secret) if !self.may_be_overtaken(live) => change.promote(secret),
+            _ => change,
         };
         change.set_presented(live.presented_secret());
         if self.is_touch_due(live, self.sessions().now()) {
@@ -226,6 +227,13 @@ impl SessionHandle {
         } else {
             change
         }
+    }
+
+    /// Returns whether the browser may yet go back to an earlier cookie, which a promotion of this
+    /// one would end.
+    fn may_be_overtaken(&self, live: &Live) -> bool {
+        let arrived_at = self.sessions().estimated_time_of(self.inner.arrival);
+        Submission::may_be_overtaken(&live.secret, &live.record, arrived_at)
     }
 
     /// Returns whether a request leaves nothing to store, apart from its edits.

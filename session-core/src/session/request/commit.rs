@@ -160,6 +160,7 @@ impl SessionHandle {
 
             let is_done = !self.is_operating()
                 && state.live().is_none_or(|live| self.has_nothing_due(live))
+                && state.confirmed.is_none()
                 && (state.pending.is_empty()
                     || handler == HandlerOutcome::Answered && self.write_now(state));
             is_done.then(|| {
@@ -197,7 +198,14 @@ impl SessionHandle {
             }
             state.live().cloned()
         });
+        let lacks_factor = self.state(|state| {
+            state
+                .confirmed
+                .as_ref()
+                .is_some_and(|form| !form.is_complete)
+        });
         let written = match &live {
+            _ if answered && lacks_factor => Err(SessionError::Ended),
             Some(live) if live.record.predecessor().is_none() => self.write(live, answered).await,
             // Rare paths are boxed to keep this future small: every request that writes copies it.
             Some(live) => Box::pin(self.settle_predecessor_after(self.write(live, answered))).await,

@@ -71,7 +71,11 @@ impl SessionHandle {
             return Ok(false);
         };
         if let Some(form) = form {
-            let submission = Submission::new(form, &live.secret, &secret.hash());
+            let sent_with = self.state(|state| match (&form, &state.confirmed) {
+                (Form::FirstFactor(_), _) | (_, None) => live.secret,
+                (_, Some(earlier)) => earlier.sent_with,
+            });
+            let submission = Submission::new(form, &sent_with, &secret.hash());
             change = change.set_reserved(SUBMISSION, &submission)?;
         }
         let change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;

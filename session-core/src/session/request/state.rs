@@ -1,6 +1,6 @@
 //! The state of one session handle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -17,7 +17,7 @@ use crate::session::users::User;
 use crate::store::Change;
 use crate::store::record::{Record, SecretState};
 use crate::ticket::Ticket;
-use crate::token::SessionToken;
+use crate::token::{SecretHash, SessionToken};
 use crate::value::JsonText;
 
 /// The change to the client's cookie.
@@ -88,6 +88,7 @@ pub(crate) struct State {
     pub(crate) has_refusing_limit: bool,
     /// The kept ticket that the handler has read, until this request itself drops it.
     pub(crate) kept_ticket: Option<Box<Ticket>>,
+    pub(crate) confirmed: Option<Box<Confirmed>>,
     /// The results of the application's hook in this request.
     pub(crate) users: BTreeMap<Subject, Result<Option<User>, SessionError>>,
     /// The time of its last call.
@@ -294,6 +295,16 @@ impl State {
         };
         self.is_new = false;
     }
+}
+
+/// The calls of `confirm` that a request has made. Together they are one form.
+#[derive(Debug)]
+pub(crate) struct Confirmed {
+    pub(crate) factors: BTreeSet<String>,
+    /// The secret with which the form was sent.
+    pub(crate) sent_with: SecretHash,
+    /// `false` while a repeated form has yet to prove a factor of the first one.
+    pub(crate) is_complete: bool,
 }
 
 /// The result of checking a session's owner and impersonated user against the hook.

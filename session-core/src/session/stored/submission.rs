@@ -1,10 +1,13 @@
 //! The entry by which a session recognises a form that is sent twice.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::reserved::{self, SUBMISSION};
 use crate::name::Subject;
-use crate::store::record::Record;
+use crate::store::record::{Record, UNPRESENTED_GRACE};
+use crate::time::Timestamp;
 use crate::token::SecretHash;
 
 /// A form that proves a factor, and revokes the cookie with which it was sent.
@@ -14,6 +17,27 @@ pub(crate) enum Form {
     Confirmation(String),
     /// The first step of this user's sign-in.
     FirstFactor(Subject),
+    /// A confirmation of several factors. Released servers cannot read it, and so do not recover
+    /// the session for just one of them.
+    Confirmations(BTreeSet<String>),
+}
+
+impl Form {
+    pub(crate) fn confirming(factors: &BTreeSet<String>) -> Self {
+        match factors.first() {
+            Some(factor) if factors.len() == 1 => Self::Confirmation(factor.clone()),
+            _ => Self::Confirmations(factors.clone()),
+        }
+    }
+
+    /// Returns the factors of a confirmation.
+    pub(crate) fn into_confirmed(self) -> Option<BTreeSet<String>> {
+        match self {
+            Self::Confirmation(factor) => Some([factor].into()),
+            Self::Confirmations(factors) => Some(factors),
+            Self::FirstFactor(_) => None,
+        }
+    }
 }
 
 /// A form, with the fingerprints of the secret that it has revoked and the one that it has issued.
@@ -22,6 +46,9 @@ pub(crate) struct Submission {
     pub(crate) form: Form,
     revoked: u64,
     issued: u64,
+    /// The secret that the last repetition of the form got.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reissued: Option<u64>,
 }
 
 impl Submission {
@@ -30,7 +57,25 @@ impl Submission {
             form,
             revoked: fingerprint(revoked),
             issued: fingerprint(issued),
+            reissued: None,
         }
+    }
+
+    pub(crate) fn with_reissued(mut self, secret: &SecretHash) -> Self {
+        self.reissued = Some(fingerprint(secret));
+        self
+    }
+
+    /// Returns whether a repeated form got `secret` so shortly before `at` that the response to the
+    /// first one may still replace it in the browser.
+    pub(crate) fn may_be_overtaken(secret: &SecretHash, record: &Record, at: Timestamp) -> bool {
+        let is_reissued = reserved::read::<Self>(record, SUBMISSION)
+            .is_some_and(|submission| submission.reissued == Some(fingerprint(secret)));
+
+        is_reissued
+            && record
+                .slots()
+                .any(|slot| slot.hash == *secret && at < slot.issued_at + UNPRESENTED_GRACE)
     }
 
     /// Returns the submission that has revoked `secret`, unless another revocation has followed.

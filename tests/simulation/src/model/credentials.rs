@@ -36,6 +36,9 @@ pub(crate) struct Credential {
     is_presented: bool,
     /// Set if it may have come back for the first time after a later one. Both then stay (E2).
     is_late: bool,
+    /// For the cookie of a repeated form: the end of the time in which the first response may still
+    /// arrive. Until then, its use ends no earlier cookie (E2).
+    pub(super) undecided: End,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -83,6 +86,7 @@ impl Model<'_> {
             serial: self.sessions[s].secrets,
             is_presented: false,
             is_late: false,
+            undecided: End::at(Moment::default(), ""),
         });
         self.credentials.len() - 1
     }
@@ -193,7 +197,10 @@ impl Model<'_> {
         if form == Form::Cookie {
             let replaced = End::at(self.now, "a renewal");
             let end = End::after(self.now, OVERLAP, "a renewal's overlap");
+            let mut arrival = self.now;
+            arrival.earliest = self.held_since.unwrap_or(arrival.earliest);
             let own = &mut self.credentials[c];
+            let is_recorded = is_recorded.min(!own.undecided.is_ahead(arrival));
             if !own.is_presented && happens != Truth::No && own.end.cause == end.cause {
                 own.is_late = true;
                 own.end = own.end.only_if(Truth::Maybe);

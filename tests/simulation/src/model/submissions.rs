@@ -55,8 +55,13 @@ impl Model<'_> {
             if Some(c) == new {
                 // The first form may have overtaken this one while it was held.
                 cookie.end = cookie.end.only_if(Truth::Maybe);
+                cookie.undecided = End::after(self.now, MINUTE, "");
                 cookie.revoked = cookie.revoked.only_if(Truth::Maybe);
             } else if cookie.session == s && cookie.form == Form::Cookie {
+                // E41.
+                cookie.undecided = cookie
+                    .undecided
+                    .or(End::at(self.now, "").only_if(Truth::Maybe));
                 self.present(c, true, Truth::Maybe);
             }
         }
