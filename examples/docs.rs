@@ -16,6 +16,7 @@ pages! {
     ProtectedRoutes: "../docs/protected-routes.md",
     PasswordReset: "../docs/password-reset.md",
     ChangePassword: "../docs/change-password.md",
+    ChangeEmail: "../docs/change-email.md",
     SessionExpiry: "../docs/session-expiry.md",
     ChooseAStore: "../docs/choose-a-store.md",
     Containers: "../docs/containers.md",

@@ -14,6 +14,8 @@ mod b2b;
 mod b2b_tests;
 #[path = "bff.rs"]
 mod bff;
+#[path = "change_email/tests.rs"]
+mod change_email;
 #[path = "counter.rs"]
 mod counter;
 #[path = "encrypted.rs"]

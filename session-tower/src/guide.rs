@@ -107,6 +107,7 @@ pages! {
     signing_out: "../guide/signing-out.md",
     password_reset: "../guide/password-reset.md",
     change_password: "../guide/change-password.md",
+    change_email: "../guide/change-email.md",
     session_expiry: "../guide/session-expiry.md",
     cookie_not_set: "../guide/cookie-not-set.md",
     signing_in: "../guide/signing-in.md",
