@@ -12,6 +12,7 @@
 
 mod caching;
 mod failures;
+mod forwarded;
 mod front;
 mod load;
 mod maintenance;

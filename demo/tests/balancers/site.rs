@@ -91,15 +91,20 @@ impl Site {
             text = text.replace(&format!("10.0.0.{}:", index + 1), &format!("{host}:"));
         }
         if self.timeouts == Timeouts::Generous {
-            text = text
-                .replace(
-                    "timeout connect 1s",
-                    "timeout connect 50s\n    timeout check 50s",
-                )
-                .replace("timeout server 5s", "timeout server 50s")
-                .replace("proxy_connect_timeout 1s", "proxy_connect_timeout 50s")
-                .replace("proxy_read_timeout 5s", "proxy_read_timeout 50s");
+            text = with_generous_timeouts(&text);
         }
         text
     }
+}
+
+/// Returns a balancer's configuration with [`Timeouts::Generous`].
+pub(crate) fn with_generous_timeouts(configuration: &str) -> String {
+    configuration
+        .replace(
+            "timeout connect 1s",
+            "timeout connect 50s\n    timeout check 50s",
+        )
+        .replace("timeout server 5s", "timeout server 50s")
+        .replace("proxy_connect_timeout 1s", "proxy_connect_timeout 50s")
+        .replace("proxy_read_timeout 5s", "proxy_read_timeout 50s")
 }
