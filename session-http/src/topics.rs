@@ -30,7 +30,9 @@ pub mod cookies {
 /// Events and health checks.
 pub mod monitoring {
     #[doc(inline)]
-    pub use crate::application::{Client, EndCause, Event, EventKind, Health, Observer, Verdict};
+    pub use crate::application::{
+        Client, EndCause, Event, EventKind, Health, LinkRefusal, Observer, Verdict,
+    };
 }
 
 /// CSRF protection: the origins from which requests are accepted.
