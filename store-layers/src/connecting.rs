@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use session_core::store::runtime::Daemon;
+use session_core::store::runtime::{Daemon, Home};
 use session_core::store::{
     Abilities, ApplyOutcome, Change, CreateOutcome, ErrorKind, Freshness, LoadOutcome, NewRecord,
     Record, Remember, SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError, StoreFacts,
@@ -20,6 +20,8 @@ const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
 /// The timeout of an attempt, longer than any store's own.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The longest wait for the application's runtime to begin an attempt.
+const HOME_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Opens another store in the background, and retries until it succeeds. So an application can
 /// start while its store is down, and serve what needs no session. Until then, all calls fail with
@@ -72,7 +74,11 @@ impl<S: SessionStore> Connecting<S> {
             problem: Mutex::new(error.because("it is being opened")),
         });
         let (weak, open) = (Arc::downgrade(&shared), Arc::new(open));
-        let opening = Daemon::start(move || keep_opening(weak.clone(), Arc::clone(&open)));
+        let home = Home::default();
+        let opening = Daemon::start(move || {
+            home.note_caller();
+            keep_opening(weak.clone(), Arc::clone(&open), home.clone())
+        });
         Self(shared, Arc::new(opening))
     }
 
@@ -92,26 +98,32 @@ impl<S: SessionStore> Connecting<S> {
 }
 
 /// Tries to open the store until that succeeds, or nobody uses it any more.
-async fn keep_opening<S, F, O>(shared: Weak<Shared<S>>, open: Arc<F>)
+async fn keep_opening<S, F, O>(shared: Weak<Shared<S>>, open: Arc<F>, home: Home)
 where
     S: SessionStore,
     F: Fn() -> O + Send + Sync + 'static,
-    O: Future<Output = Result<S, StoreError>> + Send,
+    O: Future<Output = Result<S, StoreError>> + Send + 'static,
 {
     let mut backoff = INITIAL_BACKOFF;
     while shared.strong_count() > 0 {
-        let opened = timeout(ATTEMPT_TIMEOUT, open()).await;
+        let open = Arc::clone(&open);
+        let attempt = home.run(HOME_TIMEOUT, async move { open().await });
+        let opened = timeout(ATTEMPT_TIMEOUT, attempt).await;
         let Some(shared) = shared.upgrade() else {
             return;
         };
         match opened {
-            Ok(Ok(store)) => {
+            Ok(Some(Ok(store))) => {
                 let _ = shared.store.set(store);
                 return;
             }
             // The call was for the store's own use: no call of the application has changed
             // anything.
-            Ok(Err(error)) => *shared.problem.lock() = error.unchanged(),
+            Ok(Some(Err(error))) => *shared.problem.lock() = error.unchanged(),
+            Ok(None) => {
+                let error = StoreError::new(shared.facts.name, ErrorKind::Unavailable);
+                *shared.problem.lock() = error.because("opening it was interrupted");
+            }
             Err(late) => {
                 let error = StoreError::new(shared.facts.name, ErrorKind::Unavailable);
                 *shared.problem.lock() = error.because(late);

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use super::cleanup::{DEFAULT_INTERVAL, FirstRequest};
 use super::client::Client;
 use super::clock::StoreClock;
 use super::observe::advice;
@@ -14,7 +15,7 @@ use super::sessions::{CorruptPolicy, ReusePolicy, Sessions, Shared};
 use super::stored::group_commit::Queues;
 use super::users::Users;
 use crate::limits::{SignInLimit, Timeouts};
-use crate::store::runtime::Spawner;
+use crate::store::runtime::{Home, Spawner};
 use crate::store::wait::Turns;
 use crate::store::{SessionStore, SharedStore};
 use crate::time::Clock;
@@ -75,8 +76,10 @@ impl Sessions {
                 observers: Observers::default(),
                 is_logged: true,
                 outages: Arc::default(),
-                cleanup_interval: Some(Duration::from_secs(60)),
+                cleanup_interval: Some(DEFAULT_INTERVAL),
                 cleanup: OnceLock::new(),
+                first_request: FirstRequest::default(),
+                home: Home::default(),
                 spawner: Spawner::default(),
                 has_no_timer: AtomicBool::new(false),
                 #[cfg(feature = "metrics")]
@@ -325,6 +328,9 @@ impl SessionsBuilder {
     /// `sessions`. With `None`, there is no cleanup, and expired sessions are only removed by calls
     /// to [`Sessions::purge_expired`].
     ///
+    /// If the interval is longer than a minute, the first cleanup comes a second after the first
+    /// request, because a server that scales to zero may not live that long.
+    ///
     /// ```
     /// # use session_core::Sessions;
     /// # use std::time::Duration;
@@ -358,6 +364,7 @@ impl SessionsBuilder {
             outages: Arc::clone(&self.shared.outages),
             clock: Arc::clone(&self.shared.clock),
         });
+        self.shared.first_request = FirstRequest::new(self.shared.cleanup_interval);
         let sessions = Sessions {
             shared: Arc::new(self.shared),
             client: Client::default(),

@@ -3,6 +3,9 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+
 use super::client::Client;
 use super::observe::outage::{Operation, OutageReport};
 use super::sessions::{Sessions, Shared};
@@ -11,6 +14,11 @@ use crate::store::runtime::Daemon;
 
 /// The maximum number of expired sessions that are removed in one step.
 const BATCH: usize = 1_000;
+
+pub(super) const DEFAULT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The time from the first request to an early round, which should not slow that request down.
+const EARLY_DELAY: Duration = Duration::from_secs(1);
 
 impl Sessions {
     /// Removes all expired sessions, in bounded steps, and returns their number. Observers receive
@@ -32,21 +40,33 @@ impl Sessions {
     #[doc(alias = "delete_expired")]
     #[doc(alias = "cleanup")]
     pub async fn purge_expired(&self) -> Result<usize, StoreError> {
-        let Some(purge) = self.store().abilities().purge else {
-            return Ok(0);
-        };
         let mut purged = 0;
         loop {
-            let expired = purge.purge_expired(BATCH).await?;
-            if expired.is_empty() {
-                return Ok(purged);
-            }
-            purged += expired.len();
-            for (id, record) in expired.iter().filter(|(_, record)| !record.is_reserved()) {
-                self.finish_expired(*id, record).await;
+            match self.purge_batch().await? {
+                0 => return Ok(purged),
+                count => purged += count,
             }
             tokio::task::yield_now().await;
         }
+    }
+
+    async fn purge_in_background(&self) -> Result<(), StoreError> {
+        while self.notify_at_home(self.purge_batch()).await? > 0 {
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    async fn purge_batch(&self) -> Result<usize, StoreError> {
+        let Some(purge) = self.store().abilities().purge else {
+            return Ok(0);
+        };
+
+        let expired = purge.purge_expired(BATCH).await?;
+        for (id, record) in expired.iter().filter(|(_, record)| !record.is_reserved()) {
+            self.finish_expired(*id, record).await;
+        }
+        Ok(expired.len())
     }
 
     /// Starts the cleanup in the background, unless it is disabled or running. It ends with the
@@ -57,7 +77,12 @@ impl Sessions {
         };
         let cleanup = self.shared.cleanup.get_or_init(|| {
             let shared = Arc::downgrade(&self.shared);
-            Daemon::start(move || clean_up_every(interval, shared.clone()))
+            let home = self.shared.home.clone();
+            let first_request = self.shared.first_request.clone();
+            Daemon::start(move || {
+                home.note_caller();
+                clean_up_every(interval, first_request.clone(), shared.clone())
+            })
         });
         cleanup.ensure_running();
     }
@@ -80,11 +105,11 @@ impl Sessions {
         let is_ready = obstacles.is_none_or(|it| it.is_empty());
         self.check_store().await;
         // A notice that cannot be read must not prevent the removal of expired sessions.
-        if is_ready && let Err(error) = self.take_notices().await {
+        if is_ready && let Err(error) = self.notify_at_home(self.take_notices()).await {
             tracing::debug!(%error, "administrators' notices could not be read; trying again");
         }
         let (outages, now) = (&self.shared.outages, || self.now());
-        match self.purge_expired().await {
+        match self.purge_in_background().await {
             Err(error) if is_ready => {
                 let report = outages.failed(Operation::Change, &error, now);
                 report.into_iter().for_each(OutageReport::write);
@@ -92,7 +117,7 @@ impl Sessions {
                 true
             }
             Err(_) => purge_failed,
-            Ok(_) => {
+            Ok(()) => {
                 // On a server where nobody changes a session, nothing else would end the outage.
                 if purge_failed {
                     outages
@@ -106,7 +131,7 @@ impl Sessions {
 }
 
 /// Removes expired sessions every `interval`, as long as there are [`Sessions`].
-async fn clean_up_every(interval: Duration, shared: Weak<Shared>) {
+async fn clean_up_every(interval: Duration, first_request: FirstRequest, shared: Weak<Shared>) {
     let sessions = || {
         let (shared, client) = (shared.upgrade()?, Client::default());
         Some(Sessions {
@@ -118,15 +143,44 @@ async fn clean_up_every(interval: Duration, shared: Weak<Shared>) {
     if let Some(sessions) = sessions() {
         sessions.check_store().await;
     }
+    if first_request.arrives_within(interval).await {
+        sleep(EARLY_DELAY).await;
+    }
+
     let mut purge_failed = false;
-    loop {
-        tokio::time::sleep(interval).await;
-        let Some(sessions) = sessions() else {
-            return;
-        };
+    while let Some(sessions) = sessions() {
         sessions.update_metrics().await;
-        // A task of its own: a panic of an observer does not end the cleanup.
+        // A task of its own: a panic of the store does not end the cleanup.
         let round = tokio::spawn(async move { sessions.clean_up(purge_failed).await });
         purge_failed = round.await.unwrap_or(purge_failed);
+        sleep(interval).await;
+    }
+}
+
+/// Brings the first round forward if the interval is long: a server that scales to zero would end
+/// before it. The first request closes the semaphore.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FirstRequest(Option<Arc<Semaphore>>);
+
+impl FirstRequest {
+    pub(super) fn new(interval: Option<Duration>) -> Self {
+        let is_long = interval.is_some_and(|interval| interval > DEFAULT_INTERVAL);
+        Self(is_long.then(|| Arc::new(Semaphore::new(0))))
+    }
+
+    pub(super) fn note(&self) {
+        if let Some(latch) = &self.0
+            && !latch.is_closed()
+        {
+            latch.close();
+        }
+    }
+
+    async fn arrives_within(&self, interval: Duration) -> bool {
+        let Some(latch) = &self.0 else {
+            sleep(interval).await;
+            return false;
+        };
+        timeout(interval, latch.acquire()).await.is_ok()
     }
 }

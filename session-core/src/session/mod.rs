@@ -34,6 +34,7 @@ mod request;
 mod sessions;
 mod stored;
 mod timer;
+mod uncancellable;
 mod users;
 
 pub use adoption::Adoption;

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use super::cleanup::FirstRequest;
 use super::client::Client;
 use super::clock::StoreClock;
 use super::error::SessionError;
@@ -19,7 +20,7 @@ use super::users::AnyUsers;
 use crate::id::SessionId;
 use crate::limits::{SignInLimit, Timeouts};
 use crate::name::{InvalidName, Subject, is_reserved};
-use crate::store::runtime::{Daemon, Spawner};
+use crate::store::runtime::{Daemon, Home, Spawner};
 use crate::store::wait::Turns;
 use crate::store::{Record, SessionStore, SharedStore};
 use crate::ticket::Ticket;
@@ -69,6 +70,8 @@ pub(crate) struct Shared {
     pub(crate) outages: Arc<Outages>,
     pub(crate) cleanup_interval: Option<Duration>,
     pub(crate) cleanup: OnceLock<Daemon>,
+    pub(crate) first_request: FirstRequest,
+    pub(crate) home: Home,
     pub(crate) spawner: Spawner,
     /// Set once a timer was needed in a runtime that has none.
     pub(crate) has_no_timer: AtomicBool,
@@ -346,9 +349,7 @@ impl Sessions {
         if self.shared.is_logged {
             log::write(event);
         }
-        for observer in &self.shared.observers.0 {
-            observer.observe(event);
-        }
+        self.shared.observers.notify(event);
     }
 }
 

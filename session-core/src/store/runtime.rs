@@ -12,19 +12,23 @@
 //!
 //! What began on the opener's runtime is replaced when a second thread needs it, or when that
 //! runtime has ended: a [`Task`] by its owner, a [`Daemon`] by itself.
+//!
+//! Shared work that calls the application's own code sends that part [`Home`].
 
 use std::fmt;
 use std::future::pending;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, ThreadId};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::timeout;
 
 use crate::store::wait;
 
@@ -214,5 +218,70 @@ impl Daemon {
 impl fmt::Debug for Daemon {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Daemon").finish_non_exhaustive()
+    }
+}
+
+/// The runtime on which the application has set something up, usually that of `main`. Its closures
+/// may need that runtime's threads: only those have actix-web's `System`, for example.
+///
+/// ```
+/// # test_example::sessions(async |_| {
+/// let home = session_core::store::runtime::Home::default();
+/// assert_eq!(home.run(std::time::Duration::from_secs(1), async { 7 }).await, Some(7));
+/// # Ok(()) });
+/// ```
+#[derive(Clone, Debug)]
+pub struct Home(Arc<OnceLock<Handle>>);
+
+/// The caller's runtime, if it has one.
+impl Default for Home {
+    fn default() -> Self {
+        let home = Self::of_first_caller();
+        home.note_caller();
+        home
+    }
+}
+
+impl Home {
+    pub(super) fn of_first_caller() -> Self {
+        Self(Arc::default())
+    }
+
+    /// Takes the caller's runtime, if there was none so far.
+    pub fn note_caller(&self) {
+        if let Ok(runtime) = Handle::try_current() {
+            let _ = self.0.set(runtime);
+        }
+    }
+
+    /// Runs `work` on this runtime. If that has ended, or does not begin within `start_timeout`,
+    /// the caller runs it instead. Dropping the call cancels the work.
+    ///
+    /// Returns `None` if the work panics, or the runtime ends in the middle of it.
+    pub async fn run<T: Send + 'static>(
+        &self,
+        start_timeout: Duration,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let work = Arc::new(Mutex::new(Some(work.boxed())));
+        let mut task = JoinSet::new();
+        if let Some(runtime) = self.0.get() {
+            let work = Arc::clone(&work);
+            let claiming = async move {
+                let work = work.lock().take()?;
+                Some(work.await)
+            };
+            task.spawn_on(claiming, runtime);
+        }
+
+        if let Ok(Some(Ok(output))) = timeout(start_timeout, task.join_next()).await {
+            return output;
+        }
+
+        let unclaimed = work.lock().take();
+        match unclaimed {
+            Some(work) => AssertUnwindSafe(work).catch_unwind().await.ok(),
+            None => task.join_next().await?.ok()?,
+        }
     }
 }

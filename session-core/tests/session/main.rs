@@ -17,6 +17,7 @@ mod admin;
 mod adoption;
 mod bounds;
 mod clock_skew;
+mod context;
 mod current_user;
 mod everyday;
 mod factors;

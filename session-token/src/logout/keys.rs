@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use session_core::Timestamp;
-use session_core::store::runtime::Spawner;
+use session_core::store::runtime::{Home, Spawner};
 use tokio::sync::watch;
 
 use crate::error::InvalidKey;
@@ -31,6 +31,7 @@ struct State {
     /// The start of the latest fetch, and a channel that closes when it is over.
     latest: Option<(Timestamp, watch::Receiver<()>)>,
     spawner: Spawner,
+    home: Home,
 }
 
 impl Keys {
@@ -40,6 +41,7 @@ impl Keys {
             fetch: None,
             latest: None,
             spawner: Spawner::default(),
+            home: Home::default(),
         })))
     }
 
@@ -79,12 +81,19 @@ impl Keys {
         let (running, over) = watch::channel(());
         state.latest = Some((now, over.clone()));
         let runtime = state.spawner.runtime();
+        let home = state.home.clone();
+        home.note_caller();
         drop(state);
+
         // On a task, or a client that hangs up would cancel the only fetch that the pause allows.
         let (keys, issuer) = (self.clone(), Arc::clone(issuer));
         runtime.spawn(async move {
-            let document = tokio::time::timeout(TIMEOUT, fetch()).await;
-            let document = document.unwrap_or_else(|_| Err(format!("timeout after {TIMEOUT:?}")));
+            let fetching = home.run(TIMEOUT / 3, async move { fetch().await });
+            let document = match tokio::time::timeout(TIMEOUT, fetching).await {
+                Ok(Some(document)) => document,
+                Ok(None) => Err("the fetch was interrupted".to_owned()),
+                Err(_) => Err(format!("timeout after {TIMEOUT:?}")),
+            };
             let replace = |text: String| keys.replace(&text).map_err(|error| error.to_string());
             if let Err(error) = document.and_then(replace) {
                 tracing::warn!(%issuer, ?error, "the identity provider's keys could not be fetched");

@@ -467,3 +467,24 @@ async fn the_log_names_the_cause_in_one_short_line() {
         assert!(log.lines().count() == 1 && log.len() < 600, "{log}");
     }
 }
+
+/// Only the application's own threads have actix-web's `System`, for example.
+#[tokio::test]
+async fn keys_are_fetched_on_the_runtime_that_set_up_the_provider() {
+    let world = World::new();
+    let key = Provider::default();
+    let token = signed(&key, &json!({"alg": "EdDSA", "kid": "2"}), &world.claims());
+    let document = key.keys("2");
+    let main = std::thread::current().id();
+    let _ = world.provider.clone().fetch_keys_with(move || {
+        assert_eq!(std::thread::current().id(), main);
+        std::future::ready(Ok::<_, String>(document.clone()))
+    });
+
+    let worker = tokio::task::spawn_blocking(move || {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_time().build().unwrap();
+        runtime.block_on(world.post(&token))
+    });
+    assert_eq!(worker.await.unwrap(), 200);
+}

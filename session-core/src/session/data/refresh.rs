@@ -68,7 +68,7 @@ impl SessionHandle {
     /// many requests on however many servers call this at once, **one of them runs `refresh`,** and
     /// the others wait for its result. Use it for an OAuth refresh token that its provider rotates.
     ///
-    /// `refresh` runs on a task that outlives the request, for at most 10 s. Its result is stored
+    /// `refresh` runs for at most 10 s, even if the request is cancelled. Its result is stored
     /// at once, unless the entry was replaced meanwhile. A value that is not due costs no call to
     /// the store. With `store-cluster`, it is one refresh for each node.
     ///
@@ -113,7 +113,7 @@ impl SessionHandle {
         }
         self.save().await?;
         let mut attempt = Attempt::new(self.clone(), name)?;
-        let task = self.sessions().shared.spawner.runtime().spawn(async move {
+        let work = Box::pin(async move {
             let result = match attempt.wait_for_turn(is_due).await {
                 Ok(Turn::Ours(held, text)) => {
                     return attempt.run(async { refresh(held).await }, &text).await;
@@ -127,11 +127,8 @@ impl SessionHandle {
             }
             result
         });
-        match task.await {
-            Ok(result) => result,
-            Err(stopped) if stopped.is_panic() => resume_unwind(stopped.into_panic()),
-            Err(_) => Err(SessionError::NotRefreshed.into()),
-        }
+        let result = self.sessions().run_to_completion(work).await;
+        result.unwrap_or_else(|| Err(SessionError::NotRefreshed.into()))
     }
 }
 

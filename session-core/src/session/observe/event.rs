@@ -200,7 +200,11 @@ pub enum LinkRefusal {
 }
 
 /// An observer of session events. It is called directly where an event happens, so it must not
-/// block.
+/// block. If it panics, that is logged, and the request goes on.
+///
+/// A request's events arrive in the task of its handler, unless it was cancelled. Those of the
+/// cleanup, such as `Expired`, arrive on the runtime that built the [`Sessions`](crate::Sessions),
+/// outside any `LocalSet`. So start further work with `tokio::spawn`, also on actix-web.
 ///
 /// Any `Fn(&Event)` is an observer:
 ///

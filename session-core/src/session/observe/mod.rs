@@ -10,4 +10,5 @@ pub(super) mod metrics;
 #[cfg(not(feature = "metrics"))]
 #[path = "no_metrics.rs"]
 pub(super) mod metrics;
+mod notify;
 pub(super) mod outage;

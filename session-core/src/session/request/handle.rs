@@ -24,8 +24,8 @@ use crate::value::JsonText;
 ///
 /// The session is loaded on first use: a request that does not use it costs nothing, and a request
 /// that writes nothing stores nothing and sets no cookie. Edits are stored in one commit before the
-/// head of the response is sent. Sign-in and sign-out take effect immediately, on a task that
-/// continues if the caller is dropped.
+/// head of the response is sent. Sign-in and sign-out take effect immediately, and are completed
+/// even if the caller is dropped.
 ///
 /// | to sign out | call |
 /// |---|---|
@@ -326,7 +326,7 @@ impl SessionHandle {
     }
 
     /// Runs `work` after this session's earlier immediate operations. It continues if the caller is
-    /// dropped, because what cannot be done at once is done on a task of its own.
+    /// dropped.
     pub(crate) async fn run_uncancellable<T, F>(
         &self,
         work: impl FnOnce(Self) -> F + Send + 'static,
@@ -336,7 +336,7 @@ impl SessionHandle {
         F: Future<Output = Result<T, SessionError>> + Send,
     {
         let session = self.clone();
-        // Without its own type, so that tokio's task is not compiled again for each caller.
+        // Without its own type, so that what follows is not compiled again for each caller.
         let mut work = FutureExt::boxed(async move {
             let _guard = session.lock_operations().await;
             work(session.clone()).await
@@ -345,13 +345,13 @@ impl SessionHandle {
         if let Some(result) = (&mut work).now_or_never() {
             return result;
         }
-        match tokio::spawn(work).await {
-            Ok(result) => result,
-            Err(stopped) if stopped.is_panic() => std::panic::resume_unwind(stopped.into_panic()),
-            Err(_) => Err(SessionError::from(
-                crate::StoreError::new("session", crate::ErrorKind::Unavailable).unknown(),
-            )),
-        }
+
+        // Boxed, so that the futures of handlers stay small.
+        let result = Box::pin(self.sessions().run_to_completion(work)).await;
+        result.unwrap_or_else(|| {
+            let error = crate::StoreError::new("session", crate::ErrorKind::Unavailable);
+            Err(error.unknown().into())
+        })
     }
 
     /// Returns `true` if an immediate operation is in progress. Ask while the state is locked: one

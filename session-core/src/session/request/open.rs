@@ -20,7 +20,15 @@ impl Sessions {
     #[must_use]
     pub fn open(&self, presented: Presented) -> SessionHandle {
         let read = move |sessions: &Self| (sessions.client.clone(), presented.clone());
-        self.clone().open_lazily(read)
+        self.start_cleanup();
+
+        // This may be a script, which must not take the events that a server's observers expect.
+        if !self.shared.observers.0.is_empty() {
+            self.shared.first_request.note();
+        }
+
+        let inner = Lazy::new(self.clone(), read);
+        SessionHandle { inner }
     }
 
     /// As [`Sessions::open`], but `read` is only called when the session is first used, and at most
@@ -39,6 +47,7 @@ impl Sessions {
         read: impl Fn(&Self) -> (Client, Presented) + Send + Sync + 'static,
     ) -> SessionHandle {
         self.start_cleanup();
+        self.shared.first_request.note();
         let inner = Lazy::new(self, read);
         SessionHandle { inner }
     }

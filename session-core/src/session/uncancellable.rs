@@ -1,0 +1,82 @@
+//! Work that runs in its caller's task, and is finished even if the caller goes away.
+//!
+//! Such work calls the application's code, which may need what only the handler's task has: its
+//! task-locals, its span, or the `LocalSet` of actix-web. So the caller polls the work, and a
+//! standby task takes over only if the caller is dropped or is no longer polled.
+
+use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+use tracing::Instrument as _;
+
+use super::sessions::Sessions;
+
+/// The interval at which the standby task checks that the caller is still being polled.
+const PING_INTERVAL: Duration = Duration::from_millis(100);
+/// More than one, so that a thread that was blocked for a moment keeps its work.
+const UNANSWERED_PINGS: usize = 3;
+
+/// Empty once the work is done, or the standby task has taken it.
+type Work = Arc<Mutex<Option<BoxFuture<'static, ()>>>>;
+
+impl Sessions {
+    /// Returns the output of `work`, or `None` if the runtime shuts down.
+    pub(crate) async fn run_to_completion<T: Send + 'static>(
+        &self,
+        work: BoxFuture<'static, T>,
+    ) -> Option<T> {
+        let (finish, mut finished) = oneshot::channel();
+        let work = async {
+            let _ = finish.send(AssertUnwindSafe(work).catch_unwind().await);
+        };
+        let work: Work = Arc::new(Mutex::new(Some(work.boxed())));
+
+        let (ping, mut pings) = mpsc::channel(UNANSWERED_PINGS);
+        tokio::spawn(
+            self.clone()
+                .stand_by(Arc::clone(&work), ping)
+                .in_current_span(),
+        );
+
+        let output = poll_fn(|context| {
+            while pings.poll_recv(context) == Poll::Ready(Some(())) {}
+            work.lock()
+                .take_if(|work| work.poll_unpin(context).is_ready());
+            Pin::new(&mut finished).poll(context)
+        });
+        Some(
+            output
+                .await
+                .ok()?
+                .unwrap_or_else(|panic| resume_unwind(panic)),
+        )
+    }
+
+    async fn stand_by(self, work: Work, ping: mpsc::Sender<()>) {
+        while let Some(timer) = self.timer(PING_INTERVAL) {
+            tokio::select! {
+                biased;
+                () = ping.closed() => break,
+                () = timer => {}
+            }
+
+            // The caller has the lock while it polls, however long that takes.
+            if ping.try_send(()).is_err() && !work.is_locked() {
+                break;
+            }
+        }
+
+        let abandoned = work.lock().take();
+        if let Some(work) = abandoned {
+            work.await;
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Where and when the application's code runs: in a request's operations, and in the cleanup.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use session_core::adapter::Presented;
+use session_core::{Client, Event, EventKind, Sessions};
+use test_intercept::Verb;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+use crate::support::World;
+
+const MINUTE: Duration = Duration::from_secs(60);
+const SIX_HOURS: Duration = Duration::from_secs(6 * 3600);
+
+tokio::task_local! {
+    static TENANT: u32;
+}
+
+#[tokio::test]
+async fn an_observer_that_panics_fails_no_request_and_hides_nothing_from_the_next() {
+    let (report, mut events) = mpsc::unbounded_channel();
+    let world = World::with(|builder| {
+        builder
+            .observer(|_: &Event| panic!("a bug in the audit log"))
+            .observer(move |event: &Event| report.send(event.kind).unwrap())
+    });
+
+    world.signed_in("alice").await;
+    assert_eq!(events.try_recv(), Ok(EventKind::SignedIn));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_observer_sees_the_task_locals_of_the_handler_however_slow_the_store_is() {
+    let (report, mut tenants) = mpsc::unbounded_channel();
+    let observer = move |_: &Event| report.send(TENANT.try_with(u32::clone).ok()).unwrap();
+    let world = World::with(|builder| builder.observer(observer));
+    let pause = world.store.pause(&[Verb::SignIn]);
+    let slow_store = async {
+        sleep(Duration::from_secs(1)).await;
+        drop(pause);
+    };
+
+    tokio::join!(TENANT.scope(7, world.signed_in("alice")), slow_store);
+    assert_eq!(tenants.try_recv(), Ok(Some(7)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operation_that_is_no_longer_polled_does_not_block_the_next() {
+    let world = World::new();
+    let session = world.request(&world.signed_in("alice").await);
+    session.insert("cart", &1).await.unwrap();
+
+    let pause = world.store.pause(&[Verb::Apply]);
+    let mut saving = pin!(session.save());
+    assert!(saving.as_mut().now_or_never().is_none());
+    drop(pause);
+
+    timeout(MINUTE, session.sign_out()).await.unwrap().unwrap();
+    saving.await.unwrap();
+}
+
+async fn with_an_expired_session() -> World {
+    let world = World::with(|builder| builder.upkeep(None));
+    world.signed_in("alice").await;
+    world.pass(24 * 3600);
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_with_a_long_interval_cleans_up_once_after_its_first_request() {
+    let world = with_an_expired_session().await;
+    let server = Sessions::builder(world.store.clone());
+    let server = server.upkeep(Some(SIX_HOURS)).build();
+    let request = async || {
+        let read = |_: &Sessions| (Client::default(), Presented::nothing());
+        drop(server.clone().open_lazily(read));
+        sleep(MINUTE).await;
+    };
+
+    request().await;
+    assert_eq!(world.store.inner.usage().sessions, 0);
+
+    drop(world.store.calls());
+    request().await;
+    assert_eq!(world.store.calls(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_script_leaves_expired_sessions_to_the_servers() {
+    let world = with_an_expired_session().await;
+    let script = Sessions::builder(world.store.clone());
+    let script = script.upkeep(Some(SIX_HOURS)).build();
+
+    script.sign_out("bob").await.unwrap();
+    script.open(Presented::nothing()).id().await.unwrap();
+    sleep(10 * MINUTE).await;
+
+    assert_eq!(world.sessions.purge_expired().await.unwrap(), 1);
+}
