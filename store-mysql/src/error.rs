@@ -56,9 +56,11 @@ pub(crate) fn of_connecting(error: sqlx::Error) -> ConnectError {
     };
     ConnectError {
         is_too_many: matches!(number(&error), Some(1040 | 1203 | 1226)),
-        error: match pem::explain(&error.to_string()) {
-            Some(why) => StoreError::new(NAME, kind).because(why),
-            None => StoreError::new(NAME, kind).because(error),
+        error: match (pem::explain(&error.to_string()), error) {
+            (Some(why), _) => StoreError::new(NAME, kind).because(why),
+            // The driver's message would repeat this cause.
+            (None, sqlx::Error::Io(cause)) => StoreError::new(NAME, kind).because(cause),
+            (None, error) => StoreError::new(NAME, kind).because(error),
         },
     }
 }

@@ -89,6 +89,9 @@ impl MySqlStoreBuilder {
     /// refuses it: for passwords that are replaced while the application runs, such as the tokens
     /// of AWS IAM. If it fails, connecting fails with `Unavailable`; open connections stay in use.
     ///
+    /// Connections share one call at a time, which may take up to 30 s. The result of a call that
+    /// took more than 100 ms is reused for 30 s, unless the server refuses it.
+    ///
     /// This and [`login_from`](Self::login_from) replace each other: the later call wins.
     pub fn password_from<F, P>(mut self, password: F) -> Self
     where
@@ -164,10 +167,18 @@ impl MySqlStoreBuilder {
     /// `Config` if the prefix is invalid or a privilege is missing; `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let (script, tables) = (self.migration()?, self.migration_tables()?);
+        let deadline = tables.deadline();
+
+        let checking = async {
+            let mut call = tables.acquire(Purpose::Read).await?;
+            Ok(migrate::is_complete(&mut call, ADDITIONS).await)
+        };
+        let is_complete = within(NAME, deadline, checking).await;
+        if is_complete.map_err(|error| self.server.name_in(error))? {
+            return Ok(());
+        }
+
         let running = async {
-            if migrate::is_complete(&mut tables.acquire(Purpose::Read).await?, ADDITIONS).await {
-                return Ok(());
-            }
             // Another server may be adding the same things.
             for _ in 0..MIGRATION_ATTEMPTS {
                 match tables.acquire(Purpose::Change).await?.run(&script).await {
@@ -177,10 +188,10 @@ impl MySqlStoreBuilder {
             }
             Err(Overtaken.into())
         };
-        let done = within(NAME, tables.deadline(), running).await;
+        let done = within(NAME, deadline, running).await;
         done.map_err(|error| match error.kind() {
             ErrorKind::Config => error,
-            _ => error.unknown(),
+            _ => self.server.name_in(error.unknown()),
         })
     }
 
@@ -192,6 +203,15 @@ impl MySqlStoreBuilder {
     /// servers with another sharding, if the server is read-only, or if one of its
     /// [settings](crate#settings-of-the-server) does not fit; `Unavailable`.
     pub async fn connect(self) -> Result<MySqlStore, StoreError> {
+        if let Some(logins) = &self.server.logins {
+            logins.warm_up(NAME).await?;
+        }
+
+        let server = self.server.clone();
+        self.start().await.map_err(|error| server.name_in(error))
+    }
+
+    async fn start(self) -> Result<MySqlStore, StoreError> {
         let timeout = self.facts.time_limit;
         let driver = self.driver(timeout, LOCK_WAIT)?;
         let tables = Tables::new(driver.clone(), self.connections, timeout);

@@ -1,8 +1,10 @@
 //! The server of a store.
 
-use std::{fmt, io};
+use std::fmt;
 
-use session_core::store::login::LoginProvider;
+use session_core::store::StoreError;
+use session_core::store::login::{Login, LoginProvider};
+use session_core::store::server_url::is_host_ambiguous;
 use sqlx::MySqlPool;
 use sqlx::mysql::MySqlConnectOptions;
 
@@ -84,18 +86,33 @@ impl MySqlServer {
         }
     }
 
-    /// The options, with the provider's current login.
-    pub(crate) async fn login_options(&self) -> Result<MySqlConnectOptions, sqlx::Error> {
-        let wrong = |why: String| sqlx::Error::Configuration(why.into());
-        let mut options = self.options().map_err(wrong)?;
-        if let Some(logins) = &self.logins {
-            let (user, password) = logins.current().await.map_err(io::Error::other)?;
-            options = options.password(&password);
-            if let Some(user) = user {
-                options = options.username(&user);
-            }
+    /// Adds the server's address to an error of the start.
+    pub(crate) fn name_in(&self, error: StoreError) -> StoreError {
+        let Ok(options) = self.options() else {
+            return error;
+        };
+        if matches!(&self.source, Source::Url(url) if is_host_ambiguous(url)) {
+            return error;
         }
-        Ok(options)
+
+        match options.get_socket() {
+            Some(socket) => error.at_server(socket.display()),
+            None => error.at_server(format!("{}:{}", options.get_host(), options.get_port())),
+        }
+    }
+
+    /// The options, with a provider's login if there is one.
+    pub(crate) fn options_with(
+        &self,
+        login: Option<Login>,
+    ) -> Result<MySqlConnectOptions, sqlx::Error> {
+        let wrong = |why: String| sqlx::Error::Configuration(why.into());
+        let options = self.options().map_err(wrong)?;
+        Ok(match login {
+            Some((Some(user), password)) => options.username(&user).password(&password),
+            Some((None, password)) => options.password(&password),
+            None => options,
+        })
     }
 
     /// The options for the next connection. Those of a pool may have changed, such as its password.

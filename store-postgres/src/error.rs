@@ -17,6 +17,9 @@ pub(crate) const POOLER_ADVICE: &str = "a pooler mixes up prepared statements: u
 const NO_TABLES: &str = "create the tables with `migrate` or `sessions migrate`, or say where they \
      are, with `schema` and `table_prefix` (in a URL for store-url: ?schema=NAME)";
 
+/// The code for a missing privilege, also that to connect.
+const DENIED: &str = "42501";
+
 /// An error of the driver, translated.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -26,6 +29,8 @@ pub(crate) struct Failure {
     /// Whether the server refused the content of the statement, so that a batch without the part
     /// that it refuses may succeed.
     pub(crate) is_refusal: bool,
+    /// Whether the connection's role lacks a privilege. The statement has had no effect.
+    pub(crate) is_denied: bool,
 }
 
 impl Failure {
@@ -74,6 +79,7 @@ impl From<StoreError> for Failure {
             error,
             connection_lives: false,
             is_refusal: false,
+            is_denied: false,
         }
     }
 }
@@ -93,8 +99,13 @@ pub(crate) fn is_too_many_connections(error: &sqlx::Error) -> bool {
 pub(crate) fn is_login_refused(error: &sqlx::Error) -> bool {
     let code = error.as_database_error().and_then(DatabaseError::code);
     // PgBouncer has one code for all of its errors.
-    code.is_some_and(|code| code.starts_with("28") || code == "08P01")
+    code.is_some_and(|code| code.starts_with("28") || code == "08P01" || code == DENIED)
         && !is_too_many_connections(error)
+}
+
+fn is_denied(error: &sqlx::Error) -> bool {
+    let code = error.as_database_error().and_then(DatabaseError::code);
+    code.is_some_and(|code| code == DENIED)
 }
 
 /// Returns whether TLS cannot be set up as configured, as with an untrusted certificate.
@@ -107,7 +118,14 @@ pub(crate) fn is_tls_refused(error: &sqlx::Error) -> bool {
 
 /// Translates an error of the driver that has left everything unchanged.
 pub(crate) fn unapplied(error: sqlx::Error) -> StoreError {
-    Failure::of(error, Applied::No).error
+    let is_outage = !is_tls_refused(&error);
+    match error {
+        // The driver's message would repeat this cause.
+        sqlx::Error::Io(cause) if is_outage => {
+            StoreError::new(NAME, ErrorKind::Unavailable).because(cause)
+        }
+        error => Failure::of(error, Applied::No).error,
+    }
 }
 
 /// The error for a configuration that does not work.
@@ -136,6 +154,7 @@ fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
         error: with(StoreError::new(NAME, kind), applied),
         connection_lives,
         is_refusal: false,
+        is_denied: is_denied(error),
     };
     let refusal = |kind, connection_lives| Failure {
         is_refusal: true,
@@ -171,7 +190,7 @@ fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
         // A missing database, schema, table, column or function; a missing privilege or login; a
         // session that is set to another isolation level. Last, a statement of that name that
         // another client of a pooler has prepared.
-        "3D000" | "3F000" | "42P01" | "42703" | "42883" | "42501" | "55000" | "42P05" => {
+        "3D000" | "3F000" | "42P01" | "42703" | "42883" | DENIED | "55000" | "42P05" => {
             of(ErrorKind::Config, Applied::No, false)
         }
         code if code.starts_with("28") => of(ErrorKind::Config, Applied::No, false),

@@ -28,9 +28,6 @@ use crate::store::{PostgresStore, Shared};
 const HIDES_ROWS: &str =
     "row-level security hides the sessions from this role: turn it off for the tables of the store";
 
-const NO_REPLY: &str =
-    "no reply within the timeout; a pooler in session mode must have two free connections";
-
 /// Configures a [`PostgresStore`].
 ///
 /// ```no_run
@@ -126,6 +123,9 @@ impl PostgresStoreBuilder {
     /// Calls this function for the password of each new connection, and once more if the server
     /// refuses it: for passwords that are replaced while the application runs, such as the tokens
     /// of AWS IAM. If it fails, connecting fails with `Unavailable`; open connections stay in use.
+    ///
+    /// Connections share one call at a time, which may take up to 30 s. The result of a call that
+    /// took more than 100 ms is reused for 30 s, unless the server refuses it.
     ///
     /// This and [`login_from`](Self::login_from) replace each other: the later call wins.
     pub fn password_from<F, P>(mut self, password: F) -> Self
@@ -252,6 +252,7 @@ impl PostgresStoreBuilder {
         tokio::time::timeout(migrate::TIMEOUT, migration)
             .await
             .unwrap_or_else(|_| Err(Failure::timed_out(Applied::Unknown)))
+            .map_err(|error| self.server.name_in(error))
     }
 
     /// The SQL that [`migrate`](Self::migrate) runs, for `psql` or a tool for migrations. It
@@ -286,7 +287,16 @@ impl PostgresStoreBuilder {
     /// UTF-8; if the server is a standby; or if there is a transaction pooler and
     /// [`through_transaction_pooler`](Self::through_transaction_pooler) was not called.
     /// `Unavailable`.
-    pub async fn connect(mut self) -> Result<PostgresStore, StoreError> {
+    pub async fn connect(self) -> Result<PostgresStore, StoreError> {
+        if let Some(logins) = &self.server.logins {
+            logins.warm_up(NAME).await?;
+        }
+
+        let server = self.server.clone();
+        self.start().await.map_err(|error| server.name_in(error))
+    }
+
+    async fn start(mut self) -> Result<PostgresStore, StoreError> {
         let names = Names::new(&self.schema, &self.table_prefix)?;
         self.check_feed()?;
         if let Some(server) = &mut self.listen_server
@@ -296,10 +306,12 @@ impl PostgresStoreBuilder {
         }
         let timeout = self.facts.time_limit;
         // What would fail on the first visitor fails here, with a sentence that says what to do.
+        self.prepares_sessions =
+            pooler::check(&self.server, self.prepares_sessions, timeout).await?;
+        let connection = pooler::log_in(&self.server, timeout).await?;
         let check = async {
-            self.prepares_sessions =
-                pooler::check(&self.server, self.prepares_sessions, timeout).await?;
-            let mut connection = self.server.connect().await.map_err(unapplied)?;
+            // Moved, so that it is closed before the feed connects.
+            let mut connection = connection;
             // A busy pooler may have passed by chance. Outside a transaction, it could execute
             // another client's prepared statement, whose rows make sqlx panic.
             connection.execute("BEGIN").await.map_err(unapplied)?;
@@ -310,7 +322,7 @@ impl PostgresStoreBuilder {
         };
         tokio::time::timeout(timeout, check)
             .await
-            .unwrap_or_else(|_| Err(Failure::timed_out(Applied::No).because(NO_REPLY)))?;
+            .unwrap_or_else(|_| Err(Failure::timed_out(Applied::No)))?;
         let driver = PostgresDriver {
             server: self.server.clone(),
             timeout,
@@ -324,8 +336,9 @@ impl PostgresStoreBuilder {
             let server = self.listen_server.as_ref().unwrap_or(&self.server);
             let channel = names.channel();
             let is_own = self.feed_keeps_its_connection().await;
-            let feed =
-                FeedListener::start(server.clone(), channel.clone(), is_own, timeout).await?;
+            let feed = FeedListener::start(server.clone(), channel.clone(), is_own, timeout)
+                .await
+                .map_err(|error| server.name_in(error))?;
             (feed, Some(channel))
         } else {
             (FeedListener::off(), None)
@@ -366,13 +379,11 @@ impl PostgresStoreBuilder {
         let Some(server) = &self.listen_server else {
             return self.prepares_sessions;
         };
-        let timeout = self.facts.time_limit;
-        let detecting = pooler::detect(server, timeout);
-        let pooling = tokio::time::timeout(timeout, detecting).await;
-        if matches!(pooling, Ok(Ok(Pooling::Transaction | Pooling::Unknown))) {
+        let pooling = pooler::detect(server, self.facts.time_limit).await;
+        if matches!(pooling, Ok(Pooling::Transaction | Pooling::Unknown)) {
             tracing::warn!("the feed loses notifications: `listen_on` needs a direct connection");
         }
-        matches!(pooling, Ok(Ok(Pooling::Session)))
+        matches!(pooling, Ok(Pooling::Session))
     }
 }
 

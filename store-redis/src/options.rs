@@ -142,6 +142,9 @@ impl RedisStoreBuilder {
     /// It is called once more if the server refuses the password, and every minute for each open
     /// connection, which logs in again: some services close those whose token has expired.
     ///
+    /// Connections share one call at a time, which may take up to 30 s. The result of a call that
+    /// took more than 100 ms is reused for 30 s, unless the server refuses it.
+    ///
     /// This and [`login_from`](Self::login_from) replace each other: the later call wins.
     ///
     /// ```
@@ -266,7 +269,9 @@ impl RedisStoreBuilder {
         let location = Location::parse(&self.url)
             .map_err(|why| config(format!("the URL cannot be used: {why}")))?;
         let may_need_tls = !location.tls && !self.url.contains("unix://");
-        let explain = |error| {
+        let servers = location.servers();
+        let explain = |error: StoreError| {
+            let error = error.at_server(&servers);
             if may_need_tls {
                 suggest_tls(error)
             } else {
@@ -275,6 +280,10 @@ impl RedisStoreBuilder {
         };
         let keys = Keys::new(&self.prefix).map_err(config)?;
         let client = Arc::new(self.client(location)?);
+        if let Some(logins) = &self.logins {
+            logins.warm_up(NAME).await?;
+        }
+
         let channel = keys.feed();
         let clock = ServerClock::new(self.facts.clock.clone());
         let mut store = Shared {

@@ -17,15 +17,20 @@ pub struct StoreError {
     applied: Applied,
     is_contention: bool,
     store: &'static str,
+    /// Behind one pointer, because every call's result has room for this error.
+    details: Option<Arc<Details>>,
+}
+
+#[derive(Clone, Default)]
+struct Details {
+    server: Option<String>,
     source: Option<Arc<dyn Error + Send + Sync>>,
 }
 
 /// Shows the message and its causes, because `main` prints its error with `Debug`.
 impl fmt::Debug for StoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")?;
-        std::iter::successors(self.source(), |&cause| cause.source())
-            .try_for_each(|cause| write!(f, ": {cause}"))
+        f.write_str(&self.in_words())
     }
 }
 
@@ -70,7 +75,7 @@ impl StoreError {
             applied: Applied::No,
             is_contention: false,
             store,
-            source: None,
+            details: None,
         }
     }
 
@@ -118,8 +123,31 @@ impl StoreError {
     #[must_use]
     #[doc(alias = "with_source")]
     pub fn because(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
-        self.source = Some(Arc::from(source.into()));
+        self.details_mut().source = Some(Arc::from(source.into()));
         self
+    }
+
+    /// Names the server in the message of an [`Unavailable`](ErrorKind::Unavailable), unless it
+    /// names one already. Pass a host and a port, never a URL: that may have a password.
+    ///
+    /// ```
+    /// use session_core::{ErrorKind, StoreError};
+    ///
+    /// let error = StoreError::new("redis", ErrorKind::Unavailable).at_server("cache:6379");
+    /// assert_eq!(error.to_string(), "redis store: out of reach at cache:6379");
+    /// ```
+    #[must_use]
+    pub fn at_server(mut self, address: impl fmt::Display) -> Self {
+        if self.kind == ErrorKind::Unavailable {
+            self.details_mut()
+                .server
+                .get_or_insert_with(|| address.to_string());
+        }
+        self
+    }
+
+    fn details_mut(&mut self) -> &mut Details {
+        Arc::make_mut(self.details.get_or_insert_default())
     }
 
     /// The error for a session that would exceed a bound.
@@ -177,6 +205,11 @@ impl fmt::Display for StoreError {
             ErrorKind::Config => "configuration refused",
         };
         write!(f, "{} store: {problem}", self.store)?;
+        if let Some(details) = &self.details
+            && let Some(server) = &details.server
+        {
+            write!(f, " at {server}")?;
+        }
         match self.applied {
             Applied::No => Ok(()),
             Applied::Unknown => f.write_str(" (the change may have been applied)"),
@@ -186,7 +219,7 @@ impl fmt::Display for StoreError {
 
 impl Error for StoreError {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.source.as_ref().map(|source| &**source as _)
+        Some(self.details.as_ref()?.source.as_deref()?)
     }
 }
 

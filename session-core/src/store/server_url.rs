@@ -34,6 +34,15 @@ pub fn fault(url: &str, scheme: &str) -> Option<String> {
     }
 }
 
+/// Returns whether what reads as the host and the port may be part of a password that has a `/`, a
+/// `?` or a `#`. Errors must not show them then.
+#[must_use]
+pub fn is_host_ambiguous(url: &str) -> bool {
+    let (_, rest) = url.split_once("://").unwrap_or_default();
+    let (_, after_host) = rest.split_once(['/', '?', '#']).unwrap_or_default();
+    after_host.contains('@')
+}
+
 /// Returns whether a password has become part of a name, which the server would quote in its error.
 fn has_stray_password(after_host: &str) -> bool {
     let (database, query) = after_host.split_once('?').unwrap_or((after_host, ""));

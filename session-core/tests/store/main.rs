@@ -14,6 +14,7 @@ mod batching;
 mod commit;
 mod database;
 mod identifiers;
+mod logins;
 mod optimistic;
 mod record;
 mod spellings;

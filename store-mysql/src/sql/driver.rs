@@ -1,7 +1,9 @@
 //! The pool's driver for MySQL: connections, and their settings.
 
+use std::io;
 use std::time::Duration;
 
+use session_core::store::login::Login;
 use session_core::store::pool::{ConnectError, Driver, Role};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _, MySqlConnection, Row as _};
@@ -41,12 +43,7 @@ impl Driver for MySqlDriver {
             SELECT {READ_ONLY}"
         );
         let connect = || async {
-            let mut connection = match self.log_in().await {
-                Err(error) if self.server.logins.is_some() && is_login_refused(&error) => {
-                    self.log_in().await?
-                }
-                connection => connection?,
-            };
+            let mut connection = self.log_in().await?;
             let role = role(&connection.fetch_all(AssertSqlSafe(&*settings)).await?)?;
             Ok((connection, role))
         };
@@ -78,7 +75,19 @@ impl Driver for MySqlDriver {
 
 impl MySqlDriver {
     async fn log_in(&self) -> Result<MySqlConnection, sqlx::Error> {
-        let options = self.server.login_options().await?;
+        let Some(logins) = &self.server.logins else {
+            return self.log_in_with(None).await;
+        };
+
+        let connect = |login| self.log_in_with(Some(login));
+        logins
+            .log_in(connect, is_login_refused)
+            .await
+            .map_err(io::Error::other)?
+    }
+
+    async fn log_in_with(&self, login: Option<Login>) -> Result<MySqlConnection, sqlx::Error> {
+        let options = self.server.options_with(login)?;
         // The store needs no `sql_mode`, and Vitess refuses the one that sqlx sets.
         let options = options.pipes_as_concat(false).no_engine_substitution(false);
         // Sessions must not appear in the application's log.

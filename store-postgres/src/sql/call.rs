@@ -62,23 +62,40 @@ impl Call {
     ///
     /// The server may have closed the connection a moment ago. A statement that is safe to
     /// repeat is then sent once more, on another connection.
+    ///
+    /// Vault revokes a role without closing its connections. So if logins change, a statement that
+    /// is denied is sent again, until a new connection denies it, too.
     pub(crate) async fn rows(mut self, mut statement: Statement) -> Result<Vec<PgRow>, Failure> {
-        if self.purpose == Purpose::Change {
+        let logins = self.lease.pool().driver().server.logins.clone();
+        if self.purpose == Purpose::Change && logins.is_none() {
             return self.send(statement).await;
         }
         let arguments = statement.take_arguments().map_err(sqlx::Error::Encode);
         let arguments = arguments.map_err(|error| Failure::in_use(error, Applied::No))?;
         let (arguments, text) = (arguments.unwrap_or_default(), statement.sql());
-        let first = sqlx::query_with(text.clone(), arguments.clone());
-        let reply = self.send(first).await;
-        if self.lease.release != Release::Close {
-            return reply;
+
+        let mut is_first = true;
+        let mut may_be_lost = self.purpose != Purpose::Change;
+        loop {
+            let attempt = sqlx::query_with(text.clone(), arguments.clone());
+            let failure = match self.send(attempt).await {
+                Err(failure) if self.lease.release == Release::Close => failure,
+                reply => return reply,
+            };
+
+            match &logins {
+                Some(logins) if failure.is_denied && is_first => logins.clear_cache(),
+                Some(_) if failure.is_denied && self.lease.is_reused() => {}
+                _ if may_be_lost => may_be_lost = false,
+                _ => return Err(failure),
+            }
+            is_first = false;
+
+            let connections = Connections(self.lease.pool().clone());
+            drop(self.lease);
+            // Boxed, because the future is large and rarely needed.
+            self = Box::pin(connections.call(self.purpose, self.deadline)).await?;
         }
-        let connections = Connections(self.lease.pool().clone());
-        drop(self.lease);
-        // Boxed, because the future is large and rarely needed.
-        let mut again = Box::pin(connections.call(self.purpose, self.deadline)).await?;
-        again.send(sqlx::query_with(text, arguments)).await
     }
 
     async fn send(&mut self, statement: Statement) -> Result<Vec<PgRow>, Failure> {

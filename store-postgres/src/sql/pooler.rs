@@ -5,14 +5,21 @@
 
 use std::time::Duration;
 
-use session_core::store::{SessionId, Shard, StoreError};
+use session_core::store::{Applied, SessionId, Shard, StoreError};
 use sqlx::postgres::{PgListener, PgPoolOptions};
 use sqlx::{AssertSqlSafe, Executor as _, PgConnection, PgExecutor, Row as _};
 
-use crate::error::{POOLER_ADVICE, refused, unapplied};
+use crate::error::{Failure, POOLER_ADVICE, refused, unapplied};
 use crate::sql::server::PostgresServer;
 
 const ADVICE: &str = "call `through_transaction_pooler`, or give store-url `pooler=transaction`";
+
+const NO_REPLY: &str =
+    "no reply within the timeout; a pooler in session mode must have two free connections";
+
+/// RDS Proxy shares a connection until its client sets something, and then pins it. This has that
+/// effect, and leaves no setting on the connection of a pooler that does not pin.
+const PIN: &str = "SET sessions.probe = 1; RESET sessions.probe";
 
 /// The codes of errors about prepared statements that are missing, or that another client created.
 const MIXED_UP: [&str; 2] = ["26000", "42P05"];
@@ -39,7 +46,7 @@ pub(crate) async fn check(
     timeout: Duration,
 ) -> Result<bool, StoreError> {
     if wants_settings {
-        match detect(server, timeout).await.map_err(unapplied)? {
+        match detect(server, timeout).await? {
             Pooling::Session => return Ok(true),
             Pooling::Transaction => {
                 let why = "a pooler uses another connection for each transaction";
@@ -50,7 +57,10 @@ pub(crate) async fn check(
             ),
         }
     }
-    let Err(error) = reuse_statement(server).await else {
+
+    let first = log_in(server, timeout).await?;
+    let second = step(timeout, server.connect()).await?.map_err(unapplied)?;
+    let Err(error) = step(timeout, reuse_statement(first, second)).await? else {
         return Ok(false);
     };
     let code = error.as_database_error().and_then(|error| error.code());
@@ -65,16 +75,40 @@ pub(crate) async fn check(
 pub(crate) async fn detect(
     server: &PostgresServer,
     timeout: Duration,
-) -> Result<Pooling, sqlx::Error> {
-    let mut sender = server.connect().await?;
+) -> Result<Pooling, StoreError> {
+    let mut sender = log_in(server, timeout).await?;
     // sqlx only listens on connections of a pool.
     let connect = |options| PgPoolOptions::new().connect_with(options);
-    let pool = server.log_in(connect).await?;
-    let listener = PgListener::connect_with(&pool).await?;
-    let pooling = probe(&mut sender, listener, timeout).await;
-    // The server may grant few connections.
-    pool.close().await;
-    pooling
+    let pool = step(timeout, server.log_in(connect))
+        .await?
+        .map_err(unapplied)?;
+
+    let probing = async {
+        let listener = PgListener::connect_with(&pool).await?;
+        let pooling = probe(&mut sender, listener, timeout).await;
+        // The server may grant few connections.
+        pool.close().await;
+        pooling
+    };
+    step(timeout, probing).await?.map_err(unapplied)
+}
+
+/// Opens a connection while the store has no other.
+pub(crate) async fn log_in(
+    server: &PostgresServer,
+    timeout: Duration,
+) -> Result<PgConnection, StoreError> {
+    match tokio::time::timeout(timeout, server.connect()).await {
+        Ok(connected) => connected.map_err(unapplied),
+        Err(_) => Err(Failure::timed_out(Applied::No)),
+    }
+}
+
+/// Runs a step that needs a second connection. Each has the whole timeout, because a login to a
+/// distant server takes many round trips.
+async fn step<F: Future>(timeout: Duration, work: F) -> Result<F::Output, StoreError> {
+    let output = tokio::time::timeout(timeout, work).await;
+    output.map_err(|_| Failure::timed_out(Applied::No).because(NO_REPLY))
 }
 
 async fn probe(
@@ -82,6 +116,9 @@ async fn probe(
     mut listener: PgListener,
     timeout: Duration,
 ) -> Result<Pooling, sqlx::Error> {
+    pin(&mut *sender).await?;
+    pin(&mut listener).await?;
+
     // This order exposes both last-in-first-out and round robin. But other clients, or several
     // poolers behind one address, can make the server's processes look right.
     let (first, second) = (process(&mut *sender).await?, process(&mut listener).await?);
@@ -114,6 +151,14 @@ async fn probe(
     Ok(Pooling::Unknown)
 }
 
+async fn pin(connection: impl PgExecutor<'_>) -> Result<(), sqlx::Error> {
+    match connection.execute(PIN).await {
+        // A proxy may forbid settings.
+        Ok(_) | Err(sqlx::Error::Database(_)) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
 async fn process(connection: impl PgExecutor<'_>) -> Result<i32, sqlx::Error> {
     connection
         .fetch_one("SELECT pg_backend_pid()")
@@ -123,9 +168,10 @@ async fn process(connection: impl PgExecutor<'_>) -> Result<i32, sqlx::Error> {
 
 /// Executes a prepared statement again, while a second client holds the server connection that a
 /// pooler has probably prepared it on.
-async fn reuse_statement(server: &PostgresServer) -> Result<(), sqlx::Error> {
-    let mut first = server.connect().await?;
-    let mut second = server.connect().await?;
+async fn reuse_statement(
+    mut first: PgConnection,
+    mut second: PgConnection,
+) -> Result<(), sqlx::Error> {
     sqlx::query("SELECT 1").execute(&mut first).await?;
     second.execute("BEGIN").await?;
     let reused = sqlx::query("SELECT 1").execute(&mut first).await;

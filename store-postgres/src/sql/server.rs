@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use parking_lot::Mutex;
-use session_core::store::login::LoginProvider;
+use session_core::store::StoreError;
+use session_core::store::login::{Login, LoginProvider};
+use session_core::store::server_url::is_host_ambiguous;
 use sqlx::ConnectOptions as _;
 use sqlx::PgPool;
 use sqlx::postgres::{PgConnectOptions, PgConnection};
@@ -37,7 +39,8 @@ use crate::error::{is_login_refused, is_tls_refused};
 /// | `sslmode=verify-full` | the same, and it has the host's name |
 /// | `sslrootcert=FILE`, `ssl-ca=FILE` | an authority to trust; implies `verify-ca` |
 /// | `sslcert=FILE`, `sslkey=FILE` | the client's certificate and key; imply `require` |
-/// | `host`, `hostaddr`, `port`, `dbname`, `user`, `password`, `application_name`, `options` | as in libpq |
+/// | `host`, `hostaddr`, `port`, `dbname`, `user`, `password`, `options` | as in libpq |
+/// | `application_name` | the name in `pg_stat_activity`, `sessions` by default |
 /// | `target_session_attrs=any`, `primary` or `read-write` | the store always refuses a standby |
 ///
 /// **Prefer `verify-full`.** sqlx trusts the authorities of the operating system besides that of
@@ -95,12 +98,18 @@ impl PostgresServer {
     }
 
     pub(crate) fn options(&self) -> Result<PgConnectOptions, sqlx::Error> {
-        let options = match &self.kind {
+        let mut options = match &self.kind {
             Kind::Url(url) => super::url::read_files(&url.text, url.options()?)
                 .map_err(|why| sqlx::Error::Configuration(why.into()))?,
             Kind::Options(options) => PgConnectOptions::clone(options),
             Kind::Pool(pool) => PgConnectOptions::clone(&pool.connect_options()),
         };
+
+        // It is sent with the login. A `SET` would stay on a pooler's connection, or pin it.
+        let settings = options.get_options().unwrap_or_default().replace('-', "_");
+        if options.get_application_name().is_none() && !settings.contains("application_name") {
+            options = options.application_name("sessions");
+        }
         Ok(options.statement_cache_capacity(STATEMENTS))
     }
 
@@ -108,17 +117,27 @@ impl PostgresServer {
         matches!(&self.kind, Kind::Url(url) if !super::url::has_password(&url.text))
     }
 
-    /// The options, with the provider's current login.
-    async fn login_options(&self) -> Result<PgConnectOptions, sqlx::Error> {
-        let mut options = self.options()?;
-        if let Some(logins) = &self.logins {
-            let (user, password) = logins.current().await.map_err(io::Error::other)?;
-            options = options.password(&password);
-            if let Some(user) = user {
-                options = options.username(&user);
-            }
+    /// Adds the server's address to an error of the start.
+    pub(crate) fn name_in(&self, error: StoreError) -> StoreError {
+        let Ok(options) = self.options() else {
+            return error;
+        };
+        if matches!(&self.kind, Kind::Url(url) if is_host_ambiguous(&url.text)) {
+            return error;
         }
-        Ok(options)
+
+        match options.get_socket() {
+            Some(socket) => error.at_server(socket.display()),
+            None => error.at_server(format!("{}:{}", options.get_host(), options.get_port())),
+        }
+    }
+
+    fn options_with(&self, (user, password): Login) -> Result<PgConnectOptions, sqlx::Error> {
+        let options = self.options()?.password(&password);
+        Ok(match user {
+            Some(user) => options.username(&user),
+            None => options,
+        })
     }
 
     pub(crate) async fn connect(&self) -> Result<PgConnection, sqlx::Error> {
@@ -132,13 +151,20 @@ impl PostgresServer {
         &self,
         connect: impl Fn(PgConnectOptions) -> F,
     ) -> Result<T, sqlx::Error> {
-        match connect(self.login_options().await?).await {
-            Err(error) if is_login_refused(&error) || is_tls_refused(&error) => {
-                self.clear_password();
-            }
+        let is_refused = |error: &sqlx::Error| is_login_refused(error) || is_tls_refused(error);
+        if let Some(logins) = &self.logins {
+            let connect = |login| async { connect(self.options_with(login)?).await };
+            return logins
+                .log_in(connect, is_refused)
+                .await
+                .map_err(io::Error::other)?;
+        }
+
+        match connect(self.options()?).await {
+            Err(error) if is_refused(&error) => self.clear_password(),
             outcome => return outcome,
         }
-        connect(self.login_options().await?).await
+        connect(self.options()?).await
     }
 
     fn clear_password(&self) {

@@ -86,3 +86,29 @@ async fn the_feed_takes_the_providers_login_unless_its_url_has_a_password() {
     let error = listen_as("nobody:own@").connect().await.unwrap_err();
     assert!(format!("{error:?}").contains("nobody"), "{error:?}");
 }
+
+#[tokio::test]
+async fn connections_have_an_application_name_unless_the_url_gives_one() {
+    let server = PostgresServer::start(&["fsync=off"]);
+    let mut admin = PgConnection::connect(&server.url()).await.unwrap();
+    let names = "SELECT application_name FROM pg_stat_activity
+        WHERE backend_type = 'client backend' ORDER BY backend_start DESC LIMIT 2";
+
+    for (query, expected) in [
+        ("", "sessions"),
+        ("?application_name=shop", "shop"),
+        ("?options=-c%20application_name%3Dblog", "blog"),
+    ] {
+        let builder = PostgresStore::builder(format!("{}{query}", server.url()));
+        builder.migrate().await.unwrap();
+        let store = builder.time_limit(TIMEOUT).connect().await.unwrap();
+        store.ticket(&Subject::new("alice").unwrap()).await.unwrap();
+
+        // The feed's connection, and that of the call.
+        let names: Vec<String> = sqlx::query_scalar(names)
+            .fetch_all(&mut admin)
+            .await
+            .unwrap();
+        assert_eq!(names, [expected; 2]);
+    }
+}

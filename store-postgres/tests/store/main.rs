@@ -18,6 +18,7 @@ mod migration;
 mod outages;
 mod poolers;
 mod privileges;
+mod rds_proxy;
 mod scale;
 mod support;
 mod tables;

@@ -10,8 +10,10 @@ use test_servers::{Pooler, PostgresServer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
+use crate::rds_proxy;
 use crate::support::postgres::Schema;
 use crate::support::sessions::visitor;
+use crate::support::time::{TIME_LIMIT, skip};
 
 const POOL_SIZE: usize = 3;
 
@@ -126,4 +128,36 @@ async fn behind_a_session_pooler_the_store_has_its_settings() {
     );
     let store = schema.builder_at(pooler.url()).connect().await.unwrap();
     visitor(&store).await;
+}
+
+#[tokio::test]
+async fn behind_rds_proxy_the_store_starts_and_has_its_settings() {
+    let (server, schema) = server().await;
+    let check = "ALTER TABLE {}.session_records ADD CHECK (current_setting('lock_timeout') <> '0')";
+    schema.run(check).await;
+
+    let builder = schema.builder_at(rds_proxy::start(server.port()).await);
+    builder.migrate().await.unwrap();
+    visitor(&builder.connect().await.unwrap()).await;
+}
+
+/// With TLS and SCRAM, a login takes seven round trips.
+#[tokio::test]
+async fn slow_logins_are_not_taken_for_a_full_pooler() {
+    let (server, schema) = server().await;
+    let port = server.port();
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = relay.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = relay.accept().await {
+            skip(TIME_LIMIT * 2 / 5).await;
+            let mut server = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
+        }
+    });
+
+    let builder = schema.builder_at(format!("postgres://postgres@{address}/postgres"));
+    visitor(&builder.connect().await.unwrap()).await;
 }

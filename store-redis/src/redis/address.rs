@@ -34,6 +34,16 @@ const PORT: u16 = 6379;
 const SENTINEL_PORT: u16 = 26379;
 
 impl Location {
+    /// The addresses, for an error.
+    pub(crate) fn servers(&self) -> String {
+        match &self.topology {
+            Topology::Single(address) => address.to_string(),
+            Topology::Sentinel(addresses, _) | Topology::Cluster(addresses) => {
+                Vec::from_iter(addresses.iter().map(Address::to_string)).join(", ")
+            }
+        }
+    }
+
     /// Parses a URL: `redis://`, `redis-sentinel://` or `redis-cluster://`, with `rediss` for TLS;
     /// or `unix://`.
     pub(crate) fn parse(url: &str) -> Result<Self, String> {

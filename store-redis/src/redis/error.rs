@@ -162,7 +162,10 @@ pub(crate) fn of_login(error: RedisError) -> StoreError {
 pub(crate) fn suggest_tls(error: StoreError) -> StoreError {
     let cause: Option<&RedisError> = error.source().and_then(|cause| cause.downcast_ref());
     match cause.filter(|cause| matches!(cause.kind(), DriverKind::Io | DriverKind::Parse)) {
-        Some(cause) => unavailable(format!("{cause}: if the port expects TLS, write rediss://")),
+        Some(cause) => {
+            let why = format!("{cause}: if the port expects TLS, write rediss://");
+            error.unchanged().because(why)
+        }
         None => error,
     }
 }

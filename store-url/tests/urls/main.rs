@@ -111,6 +111,45 @@ async fn what_is_wrong_is_named_and_no_password_is_shown() {
 }
 
 #[tokio::test]
+async fn a_server_that_is_down_is_named_and_the_cause_is_given_once() {
+    // A port that is ours, and on which nothing listens.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap().to_string();
+
+    for (scheme, path) in [
+        ("postgres", "app"),
+        ("mysql", "app"),
+        ("redis", "0"),
+        ("redis-cluster", "0"),
+        ("redis-sentinel", "main"),
+    ] {
+        let url = format!("{scheme}://me:hunter2@{address}/{path}");
+        for opened in [
+            AnyStore::open(&url).await,
+            AnyStore::open_existing(&url).await,
+        ] {
+            let error = opened.unwrap_err();
+
+            // As `main` prints it, and as anyhow does.
+            for text in [format!("{error:?}"), error_chain(&error)] {
+                assert_eq!(text.matches(&address).count(), 1, "{text}");
+                assert_eq!(text.matches("refused").count(), 1, "{text}");
+                assert!(!text.contains("hunter2"), "{text}");
+                assert!(!text.contains("applied"), "{text}");
+            }
+        }
+    }
+
+    // A `/` in a password makes its beginning look like the address.
+    for scheme in ["postgres", "mysql"] {
+        let url = format!("{scheme}://me:p@{address}/word@db/app");
+        let text = open(&url).await.unwrap_err();
+        assert!(!text.contains(&address), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn files_open_by_every_form_of_their_url() {
     let forms: [fn(&str, &str) -> String; 4] = [
         |plain, _| format!("sqlite:{plain}"),

@@ -1,11 +1,13 @@
-//! A password changes again and again, while connections are closed: no request fails.
+//! Logins change again and again, and the old ones are revoked: no request fails.
 //!
-//! It changes every second, three times; for a release, every ten seconds for two minutes.
+//! A password changes every second, three times; for a release, every ten seconds for two minutes.
 
 use std::fs::{self, Permissions};
+use std::future::{Ready, ready};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -18,14 +20,23 @@ use store_postgres::PostgresStore;
 use store_postgres::sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use store_redis::RedisStore;
 use test_servers::{MySqlServer, Pooler, PostgresServer, RedisServer, eventually};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 
-use crate::GENEROUS;
 use crate::tier::Tier;
 use crate::user::User;
+use crate::{GENEROUS, MIXED};
 
-tests![on_redis, on_postgres, behind_pgbouncer, on_mysql];
+tests![
+    on_redis,
+    on_postgres,
+    behind_pgbouncer,
+    on_mysql,
+    dynamic_roles_on_redis,
+    dynamic_roles_on_postgres,
+    dynamic_roles_on_mysql,
+    a_lookup_that_outlasts_the_timeout_is_finished_once_for_all,
+];
 
 /// The numbers of the password that is handed out next, and of the valid one. After each change
 /// one caller gets the old password, as if it had asked a moment too early.
@@ -183,6 +194,128 @@ async fn rotate<S: SessionStore>(
         () = changing => {}
         _ = join_all(load) => {}
     }
+}
+
+async fn dynamic_roles_on_redis() {
+    let server = RedisServer::start(&[]);
+    let run = async |command: String| drop(server.ask(&Vec::from_iter(command.split(' '))));
+    let open = async |role: Role| {
+        let builder = RedisStore::builder(&server.url()).login_from(move || role.login());
+        builder.time_limit(GENEROUS).connect().await.unwrap()
+    };
+
+    let create = "ACL SETUSER {} on >secret ~* &* +@all";
+    replace_roles(create, "ACL DELUSER {}", run, open).await;
+}
+
+async fn dynamic_roles_on_postgres() {
+    let server = PostgresServer::start(&["fsync=off"]);
+    let builder = PostgresStore::builder(server.url()).time_limit(GENEROUS);
+    builder.migrate().await.unwrap();
+    let run = async |statement: String| drop(psql(&server.url(), &statement).unwrap());
+    let open = async |role: Role| {
+        let builder = builder.login_from(move || role.login());
+        builder.connect().await.unwrap()
+    };
+
+    // Vault leaves the role's connections open.
+    let create = "CREATE ROLE {} LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO {}";
+    let revoke = "REVOKE ALL PRIVILEGES ON ALL TABLES IN SCHEMA public FROM {};
+        REVOKE USAGE ON SCHEMA public FROM {}; DROP ROLE {}";
+    replace_roles(create, revoke, run, open).await;
+}
+
+async fn dynamic_roles_on_mysql() {
+    let server = MySqlServer::start(&[]);
+    let builder = MySqlStore::builder(server.url()).time_limit(GENEROUS);
+    builder.migrate().await.unwrap();
+    let run = async |statement: String| {
+        let mut root = MySqlConnection::connect(&server.url()).await.unwrap();
+        root.execute(AssertSqlSafe(statement)).await.unwrap();
+    };
+    let open = async |role: Role| {
+        let builder = builder.login_from(move || role.login());
+        builder.connect().await.unwrap()
+    };
+
+    let create = "CREATE USER {} IDENTIFIED BY 'secret'; GRANT ALL ON app.* TO {}";
+    let revoke = "REVOKE ALL PRIVILEGES, GRANT OPTION FROM {}; DROP USER {}";
+    replace_roles(create, revoke, run, open).await;
+}
+
+/// The name of the role that Vault has issued last.
+struct Role(watch::Receiver<&'static str>);
+
+impl Role {
+    fn login(&self) -> Ready<Result<(String, String), LookupError>> {
+        ready(Ok((self.0.borrow().to_string(), "secret".to_owned())))
+    }
+}
+
+async fn replace_roles<S: SessionStore>(
+    create: &str,
+    revoke: &str,
+    run: impl AsyncFn(String),
+    open: impl AsyncFnOnce(Role) -> S,
+) {
+    let (issue, issued) = watch::channel("v1");
+    run(create.replace("{}", "v1")).await;
+    let sessions = Sessions::new(open(Role(issued)).await);
+
+    for role in ["v2", "v3"] {
+        // Fills the pool with connections of the old role.
+        join_all((0..10).map(|_| visit(&sessions, "alice"))).await;
+        let user = User::sign_in(&sessions, "bob").await.unwrap();
+        let session = user.session(&sessions);
+        session.insert("cart", &1).await.unwrap();
+
+        run(create.replace("{}", role)).await;
+        run(revoke.replace("{}", issue.send_replace(role))).await;
+
+        // A read is the first to meet them in one round, and a write in the other.
+        if role == "v2" {
+            visit(&sessions, "carol").await;
+        }
+        session.save().await.unwrap();
+    }
+}
+
+async fn a_lookup_that_outlasts_the_timeout_is_finished_once_for_all() {
+    let redis = RedisServer::start(&[]);
+    let postgres = PostgresServer::start(&["fsync=off"]);
+    let mysql = MySqlServer::start(&[]);
+    let on_redis = RedisStore::builder(&redis.url()).username("default");
+    let on_postgres = PostgresStore::builder(postgres.url());
+    let on_mysql = MySqlStore::builder(mysql.url());
+    on_postgres.migrate().await.unwrap();
+    on_mysql.migrate().await.unwrap();
+
+    let lookups = Arc::new(AtomicUsize::new(0));
+    let slow = || {
+        let lookups = Arc::clone(&lookups);
+        move || {
+            lookups.fetch_add(1, Ordering::SeqCst);
+            async {
+                sleep(MIXED * 6 / 5).await;
+                Ok(String::new())
+            }
+        }
+    };
+    let (on_redis, on_postgres, on_mysql) = tokio::join!(
+        Box::pin(on_redis.password_from(slow()).time_limit(MIXED).connect()),
+        Box::pin(
+            on_postgres
+                .password_from(slow())
+                .time_limit(MIXED)
+                .connect()
+        ),
+        Box::pin(on_mysql.password_from(slow()).time_limit(MIXED).connect()),
+    );
+
+    visit(&Sessions::new(on_redis.unwrap()), "alice").await;
+    visit(&Sessions::new(on_postgres.unwrap()), "alice").await;
+    visit(&Sessions::new(on_mysql.unwrap()), "alice").await;
+    assert_eq!(lookups.load(Ordering::SeqCst), 3);
 }
 
 async fn visit(sessions: &Sessions, name: &str) {

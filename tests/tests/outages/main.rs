@@ -8,7 +8,8 @@
 //! | [`late_changes`] | changes that arrive after their caller has given up |
 //! | [`bursts`] | many changes of one session at once, far from the store |
 //! | [`workers`] | workers of actix-web that are blocked, or have ended |
-//! | [`logins`] | passwords that change all the time |
+//! | [`context`] | the application's closures on actix-web |
+//! | [`logins`] | passwords and users that change all the time, or are slow to look up |
 //! | [`hosted`] | imitations of the services in `docs/hosted-services.md` |
 //! | [`sharded`] | several servers as one store, of which one stops or is new |
 //! | [`reasons`] | what the log says is wrong |
@@ -33,6 +34,7 @@ macro_rules! tests {
 }
 
 mod bursts;
+mod context;
 mod environments;
 mod hosted;
 mod late_changes;
@@ -82,6 +84,7 @@ fn main() -> ExitCode {
         hosted::trials(),
         logins::trials(),
         workers::trials(),
+        context::trials(),
     ];
     libtest_mimic::run(&arguments, trials.into_iter().flatten().collect()).exit_code()
 }

@@ -194,6 +194,12 @@ impl<D: Driver> Pool<D> {
         }))
     }
 
+    /// The driver.
+    #[must_use]
+    pub fn driver(&self) -> &D {
+        &self.0.driver
+    }
+
     /// The timeout of the store's calls.
     #[must_use]
     pub fn timeout(&self) -> Duration {

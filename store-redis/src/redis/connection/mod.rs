@@ -16,9 +16,10 @@ use redis::aio::PubSub;
 use redis::{Cmd, ProtocolVersion, RedisConnectionInfo, RedisResult, Value};
 use session_core::store::batch::{Batcher, Batching};
 use session_core::store::commit::ServerClock;
-use session_core::store::login::LoginProvider;
+use session_core::store::login::{Login, LoginProvider};
 use session_core::store::wait::Deadline;
 use session_core::store::{ClockSource, StoreError};
+use session_core::{Clock as _, SystemClock, Timestamp};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -112,12 +113,12 @@ impl Connector {
             }
             Ok(connection)
         };
-        self.with_timeout(connecting).await
+        self.with_timeout(address, connecting).await
     }
 
     /// Connects to a server without checking its configuration.
     pub(crate) async fn open(&self, address: &Address) -> Result<Connection, StoreError> {
-        let socket = self.with_timeout(self.socket(address)).await?;
+        let socket = self.with_timeout(address, self.socket(address)).await?;
         Ok(Connection::new(self, address, socket))
     }
 
@@ -127,7 +128,7 @@ impl Connector {
         address: &Address,
         channel: &str,
     ) -> Result<PubSub, StoreError> {
-        self.with_timeout(async {
+        self.with_timeout(address, async {
             let open = |login, stream| async move {
                 PubSub::new(&login, stream).await.map_err(of_connecting)
             };
@@ -166,22 +167,31 @@ impl Connector {
         address: &Address,
         open: impl Fn(RedisConnectionInfo, Box<dyn Stream>) -> F,
     ) -> Result<T, StoreError> {
-        let mut may_retry = self.logins.is_some();
-        loop {
-            let (mut login, stream) = (self.login.clone(), self.stream(address).await?);
-            if let Some(logins) = &self.logins {
-                let current = logins.current().await;
-                let (user, password) = current.map_err(unavailable)?;
-                login = login.set_password(password);
-                if let Some(user) = user {
-                    login = login.set_username(user);
-                }
+        let stream = self.stream(address).await?;
+        let Some(logins) = &self.logins else {
+            return open(self.login.clone(), stream).await;
+        };
+
+        // The first stream comes before the lookup, so that a server that is down causes none.
+        let first = Mutex::new(Some(stream));
+        let connect = |(user, password): Login| {
+            let mut login = self.login.clone().set_password(password);
+            if let Some(user) = user {
+                login = login.set_username(user);
             }
-            match open(login, stream).await {
-                Err(_) if may_retry => may_retry = false,
-                opened => return opened,
+            async {
+                let unused = first.lock().take();
+                let stream = match unused {
+                    Some(stream) => stream,
+                    None => self.stream(address).await?,
+                };
+                open(login, stream).await
             }
-        }
+        };
+        logins
+            .log_in(connect, |_| true)
+            .await
+            .map_err(unavailable)?
     }
 
     async fn stream(&self, address: &Address) -> Result<Box<dyn Stream>, StoreError> {
@@ -203,11 +213,15 @@ impl Connector {
 
     async fn with_timeout<T>(
         &self,
+        address: &Address,
         connecting: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        timeout(self.timeout, connecting)
-            .await
-            .unwrap_or_else(|_| Err(unavailable("timed out connecting")))
+        let connected = timeout(self.timeout, connecting).await;
+        match connected.unwrap_or_else(|_| Err(unavailable("timed out connecting"))) {
+            // Sentinels and clusters lead to servers that the URL does not name.
+            Err(error) if !self.in_use.has_begun() => Err(error.at_server(address)),
+            connected => connected,
+        }
     }
 }
 
@@ -228,6 +242,8 @@ pub(crate) struct Connection {
     memory: Mutex<(usize, Deadline)>,
     /// The time from which both sockets are pinged.
     ping_at: Mutex<Deadline>,
+    /// The last use by the wall clock, which goes on while a process is frozen, as on AWS Lambda.
+    used_at: Mutex<Timestamp>,
     in_use: Arc<InUse>,
 }
 
@@ -262,6 +278,7 @@ impl Connection {
             is_retired: AtomicBool::new(false),
             memory: Mutex::new((0, Deadline::after(Duration::ZERO))),
             ping_at: Mutex::new(Deadline::after(MAX_IDLE / 2)),
+            used_at: Mutex::new(SystemClock.now()),
         }
     }
 
@@ -286,6 +303,8 @@ impl Connection {
     /// Returns whether the next call may use the connection. While there are calls, both sockets
     /// are pinged now and then, because a firewall would silently drop the idle one.
     pub(crate) fn is_ready(&self) -> bool {
+        self.retire_if_idle(SystemClock.now());
+
         let now = Deadline::after(Duration::ZERO);
         let is_open = self.is_open_at(now);
         let mut ping_at = self.ping_at.lock();
@@ -294,6 +313,14 @@ impl Connection {
             self.sockets().for_each(Socket::ping);
         }
         is_open
+    }
+
+    fn retire_if_idle(&self, now: Timestamp) {
+        let mut used_at = self.used_at.lock();
+        if now.since(*used_at) > MAX_IDLE {
+            self.retire();
+        }
+        *used_at = now;
     }
 
     /// Returns whether `SET … IFEQ` can be used. Asks in the background whether it still can.
@@ -421,6 +448,17 @@ mod tests {
         };
         let address = Address::new("127.0.0.1", server.port());
         (connector, address)
+    }
+
+    #[tokio::test]
+    async fn a_connection_is_not_reused_after_the_process_was_frozen() {
+        let server = RedisServer::start(&[]);
+        let (connector, address) = to(&server);
+        let connection = connector.connect(&address).await.unwrap();
+        assert!(connection.is_ready());
+
+        *connection.used_at.lock() = Timestamp::from_millis(0);
+        assert!(!connection.is_ready());
     }
 
     /// It has two sockets, and a night without a sign-in leaves only one of them idle.

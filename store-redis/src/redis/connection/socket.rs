@@ -142,11 +142,19 @@ async fn renew_login(
     loop {
         tokio::time::sleep(LOGIN_INTERVAL).await;
         // A write would put an idle connection back in use, though a firewall may have dropped it.
-        if traffic.usable.lock().until.has_passed() {
+        let is_idle = || traffic.usable.lock().until.has_passed();
+        if is_idle() {
             continue;
         }
+
+        // The lookup has a longer timeout than the server.
+        let login = logins.current().await;
+        if is_idle() {
+            continue;
+        }
+
         let renewing = async {
-            let (user, password) = logins.current().await.ok()?;
+            let (user, password) = login.ok()?;
             let mut auth = redis::cmd("AUTH");
             auth.arg(user.as_deref().or(first.username())).arg(password);
             auth.exec_async(&mut driver).await.ok()
