@@ -63,7 +63,8 @@ impl Transport {
     ) -> (Exchange<'_>, SessionHandle) {
         let exchange = self.exchange(head, iter::empty());
         let (client, presented) = self.parse(sessions, &exchange.request);
-        (exchange, sessions.for_client(client).open(presented))
+        let read = move |_: &Sessions| (client.clone(), presented.clone());
+        (exchange, sessions.clone().open_lazily(read))
     }
 
     /// Decides what cannot wait: an access token must be valid on arrival.
