@@ -66,7 +66,7 @@ async fn start(clock: ManualClock) -> (TestApp, Db) {
     let sessions = Sessions::builder(store).users(db.clone()).build();
     let routes = routes::routes().with_state(db.clone());
     let app = TestApp::with_sessions(sessions, |sessions| {
-        routes.layer(SessionLayer::new(sessions))
+        routes.layer(SessionLayer::for_site(sessions, &crate::site()))
     });
     (app, db)
 }

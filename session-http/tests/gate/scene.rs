@@ -116,7 +116,7 @@ async fn sign_in(credential: Credential, server: &Server) -> Client {
     owner
 }
 
-async fn bridge(session: &SessionHandle) -> Result<Mirror, SessionError> {
+pub(crate) async fn bridge(session: &SessionHandle) -> Result<Mirror, SessionError> {
     let settings = Settings::new(Expiry::OnInactivity(MINUTE));
     Mirror::open(session.clone(), Arc::new(settings)).await
 }

@@ -1,5 +1,7 @@
 //! Each store call of each operation fails in turn, before and after it takes effect.
 
+mod features;
+
 use std::time::Duration;
 
 use session_core::{SessionHandle, SessionId, SignIn};
