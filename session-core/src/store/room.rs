@@ -4,10 +4,9 @@ use super::{Change, Record};
 
 /// The entries that revoking credentials, refreshing tokens and changing a password write. They are
 /// few and small, so they cannot take a session far beyond a bound.
-const ALWAYS_FIT: [&str; 9] = [
+const ALWAYS_FIT: [&str; 8] = [
     "session:confirmed",
     "session:cookie",
-    "session:csrf",
     "session:generation",
     "session:refresh",
     "session:refreshed",
@@ -22,9 +21,13 @@ impl Change {
     /// that by filling either.
     #[must_use]
     pub fn needs_room(&self) -> bool {
-        self.edits().iter().any(|(name, value)| {
-            !name.is_reserved() || value.is_some() && !ALWAYS_FIT.contains(&name.as_str())
-        })
+        // Any visitor can ask for a CSRF token, so only its replacement always fits.
+        let revokes = || self.renewal().is_some_and(|renewal| !renewal.soft);
+        let fits = |name| ALWAYS_FIT.contains(&name) || (name == "session:csrf" && revokes());
+
+        self.edits()
+            .iter()
+            .any(|(name, value)| !name.is_reserved() || value.is_some() && !fits(name.as_str()))
     }
 }
 

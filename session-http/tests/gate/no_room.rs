@@ -111,3 +111,18 @@ async fn a_phone_refreshes_without_room() {
     fill(&scene, scene.id).await;
     scene.phone.refresh(&scene.tokens).await.unwrap();
 }
+
+/// SECURITY 131
+#[tokio::test(start_paused = true)]
+async fn a_visitors_first_csrf_token_needs_room() {
+    let scene = Box::pin(Scene::before(Credential::Cookie, Ending::Nothing, true)).await;
+    let mut visitor = crate::client::Client::default();
+    visitor
+        .post(&scene.server, async |session| session.insert("n", &1).await)
+        .await
+        .unwrap();
+
+    fill_store(&scene).await;
+    let token = visitor.post(&scene.server, async |session| session.csrf_token().await);
+    assert_eq!(token.await, None);
+}
