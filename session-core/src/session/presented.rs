@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use sha2::{Digest, Sha256};
+
 use super::adoption::Adoptable;
 use super::binding::BoundCookies;
 use crate::id::SessionId;
@@ -44,6 +46,7 @@ pub struct Presented {
     pub(crate) origin: RequestOrigin,
     pub(crate) origin_detail: &'static str,
     pub(crate) compared: Option<Box<str>>,
+    path: Option<Box<str>>,
 }
 
 /// The content of a signed token.
@@ -237,6 +240,20 @@ impl Presented {
     pub fn with_compared(mut self, compared: impl Into<Box<str>>) -> Self {
         self.compared = Some(compared.into());
         self
+    }
+
+    /// Sets the path to which a form was posted, by which a repetition of it is recognised.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn posted_to(mut self, path: &str) -> Self {
+        self.path = Some(path.into());
+        self
+    }
+
+    /// Returns a fingerprint of the path, which itself may be long, or hold a secret.
+    pub(crate) fn route(&self) -> u64 {
+        let digest = Sha256::digest(self.path.as_deref().unwrap_or_default());
+        u64::from_be_bytes(digest.first_chunk().copied().unwrap_or_default())
     }
 
     /// Returns `true` if a text was presented that is not a token.

@@ -108,10 +108,16 @@ impl Transport {
     /// Returns the client of a request, and what it presents.
     pub(crate) fn parse(&self, sessions: &Sessions, request: &Request) -> (Client, Presented) {
         let head = &request.head;
-        let presented = (request.by_token.clone())
+        let is_safe = head.method.is_safe();
+
+        let mut presented = (request.by_token.clone())
             .unwrap_or_else(|| self.session_tokens(sessions, request))
             .leaving_idle(head.has(Name::XSessionIdle))
-            .with_safe_method(head.method.is_safe());
+            .with_safe_method(is_safe);
+        if !is_safe {
+            presented = presented.posted_to(head.path());
+        }
+
         (self.client(sessions.client().address, head), presented)
     }
 

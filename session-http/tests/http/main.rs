@@ -16,6 +16,7 @@ mod previous_cookie;
 mod problems;
 mod requests;
 mod responses;
+mod resubmit;
 mod site;
 mod sticky;
 mod world;

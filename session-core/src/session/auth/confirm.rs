@@ -148,7 +148,7 @@ impl SessionHandle {
         let Some((form, live)) = Box::pin(self.resubmitted()).await? else {
             return Ok(None);
         };
-        let Some(factors) = form.into_confirmed() else {
+        let Some(factors) = form.into_confirmed(self.opened().presented.route()) else {
             return Ok(None);
         };
 
@@ -181,7 +181,7 @@ impl SessionHandle {
             let change = Change::new().set_reserved(CONFIRMED, &confirmed)?;
 
             let so_far = session.confirmed_with(factor, &live);
-            let form = Form::confirming(&so_far.factors);
+            let form = Form::confirming(&so_far.factors, session.opened().presented.route());
             if !session.renew_for(Some(form), change).await? {
                 return Err(SessionError::NoCookie);
             }

@@ -19,22 +19,29 @@ pub(crate) enum Form {
     FirstFactor(Subject),
     /// A confirmation of several factors. Released servers cannot read it, and so do not recover
     /// the session for just one of them.
-    Confirmations(BTreeSet<String>),
+    Confirmations {
+        factors: BTreeSet<String>,
+        route: u64,
+    },
 }
 
 impl Form {
-    pub(crate) fn confirming(factors: &BTreeSet<String>) -> Self {
+    pub(crate) fn confirming(factors: &BTreeSet<String>, route: u64) -> Self {
         match factors.first() {
             Some(factor) if factors.len() == 1 => Self::Confirmation(factor.clone()),
-            _ => Self::Confirmations(factors.clone()),
+            _ => Self::Confirmations {
+                factors: factors.clone(),
+                route,
+            },
         }
     }
 
-    /// Returns the factors of a confirmation.
-    pub(crate) fn into_confirmed(self) -> Option<BTreeSet<String>> {
+    /// Returns the factors of a confirmation that a request for `requested` may repeat.
+    pub(crate) fn into_confirmed(self, requested: u64) -> Option<BTreeSet<String>> {
         match self {
             Self::Confirmation(factor) => Some([factor].into()),
-            Self::Confirmations(factors) => Some(factors),
+            // The handler of another route might act after just one of the factors.
+            Self::Confirmations { factors, route } => (route == requested).then_some(factors),
             Self::FirstFactor(_) => None,
         }
     }
