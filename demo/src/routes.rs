@@ -49,6 +49,8 @@ fn router(app: App) -> Router {
     let same_origin = SameOrigin::new()
         .with_unsafe_methods(true)
         .with_json_programs(true);
+    // The demo has no public address: it runs on any host, and its flags choose the cookie. Your
+    // application has one, so use `for_site` there.
     let mut without_csrf_check = SessionLayer::new(app.sessions().clone())
         .with_cookie(app.cookie().clone())
         .with_tokens(app.tokens().clone())

@@ -10,7 +10,7 @@ use axum::routing::get;
 use axum::{Form, Router};
 use maud::{Markup, html};
 use session_tower::{
-    Current, Error, InPerson, LinkPurpose, Problem, RecentlySignedIn, require_sign_in,
+    Current, Error, InPerson, LinkPurpose, Problem, RecentlySignedIn, Site, require_sign_in,
 };
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -55,7 +55,7 @@ async fn request(
     let token = session.sessions().issue_link(CHANGE, &user).await?;
     let notice = "Somebody asked to change your address. Not you? Reset your password now.";
     mail(&user.email, notice);
-    mail(email, &format!("http://127.0.0.1:3000/email/{token}"));
+    mail(email, &Site::from_env()?.url(&format!("/email/{token}")));
 
     session.flash("Open the link that we have sent.").await?;
     Ok(Redirect::to("/"))

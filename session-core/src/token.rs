@@ -207,6 +207,12 @@ impl TokenFormat {
             }
         }
 
+        if format.keys.is_empty() && !cfg!(debug_assertions) {
+            tracing::warn!(
+                "the cookie key is `plain`, so forged cookies reach the store: make a key with \
+                 `openssl rand -hex 32`"
+            );
+        }
         Ok(format)
     }
 
