@@ -148,6 +148,9 @@ async fn a_providers_token_is_refreshed_once() {
             let post = async |scene: &mut Scene| scene.owner.post(&scene.server, refresh).await;
 
             failure.during(&mut scene, post).await;
+            // A task gives the lease back while the response travels. A request that came before
+            // that would wait for the lease, and share the failure.
+            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
             scene.clock.advance(pause);
 
             ensure(
