@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use session_core::Timeouts;
+use session_core::store::wait::Deadline;
 use session_core::store::{Consistency, Record, SessionId, SessionStore};
 
 use crate::case::Case;
@@ -127,8 +128,15 @@ pub(super) async fn purge_all(store: &dyn SessionStore, batch: usize) -> Vec<(Se
 
     let mut all = Vec::new();
     let mut seen = BTreeSet::new();
+    let backlog = Deadline::after(mins(1));
     loop {
-        let purged = purge.purge_expired(batch).await.unwrap();
+        let timeout = Deadline::after(store.facts().time_limit);
+        let purged = match purge.purge_expired(batch).await {
+            // The tombstones of other cases can take a whole call. It must then fail, because an
+            // empty result would say that no session has expired.
+            Err(_) if timeout.has_passed() && !backlog.has_passed() => continue,
+            purged => purged.unwrap(),
+        };
         let count = purged.len();
         if count == 0 {
             return all;
