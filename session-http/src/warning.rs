@@ -190,7 +190,8 @@ pub(crate) fn of_another_cookie_key() {
         tracing::warn!(
             "a cookie was refused because it does not fit this server's cookie key. If users are \
              being signed out, give all servers the same key (`token_format`), and change it in \
-             three steps: `OLD,NEW`, `NEW,OLD`, `NEW`, where OLD is `plain` if there was none"
+             three steps: `OLD,NEW`, `NEW,OLD` and, once all older sessions have ended, `NEW`. \
+             OLD is `plain` if there was no key"
         );
     });
 }

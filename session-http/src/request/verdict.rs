@@ -38,8 +38,8 @@ impl OriginVerdict {
             ),
             Self::Refused(CrossOrigin::FetchSite) => (
                 RequestOrigin::Foreign,
-                "its header `Sec-Fetch-Site` says that a page of another origin sent it. On the \
-                 outermost session layer, name your own other origins with \
+                "its header `Sec-Fetch-Site` says that a page of another origin sent it. In the \
+                 outermost session layer's `with_same_origin`, name your own other origins with \
                  `SameOrigin::with_origins`, or a route to which a provider posts with \
                  `with_exemption`. To sign in there, after a provider's redirect, or from a link \
                  in a mail, use `SignIn::from_any_origin`",
