@@ -146,8 +146,11 @@ pub(crate) const BOUNDED: Gap = Gap {
 
 const NEVER_CHECKED: &str = "\
 - No set-up checks power cuts, lagging replicas, locks or clocks that differ between machines,
-  locks that expire under their holder, or rows that the database evicts by itself.
-  Risk: sessions or sign-outs are lost. Review these yourself.";
+  locks that expire under their holder, rows that the database evicts by itself, or a purge that
+  fails halfway. Risk: sessions, sign-outs or expiry events are lost. Review these yourself.
+- The proxy loses a commit once. If the driver repeats it safely, its error never reaches the store.
+  Risk: a failed write reports success, or is applied twice. To check: turn that retry off,
+  or let the server fail commits.";
 
 /// The gaps of a run.
 #[derive(Debug, Default)]

@@ -29,7 +29,8 @@ const ROUNDS: usize = 30;
 /// The most calls of this process in one race, so that the other is not starved of the lock.
 const CALLS: usize = 12;
 
-pub(super) const LOCK_HINT: &str = "The lock must be in the database, not in the process.";
+pub(super) const LOCK_HINT: &str =
+    "Is the lock in the database, and does it stop every other writer of the shard?";
 
 /// Repeats `ours` while the second process makes one call. Returns the results of both.
 async fn race<T: Future<Output = usize>>(
