@@ -27,8 +27,8 @@ type Predicate = dyn Fn(&str) -> bool + Send + Sync;
 /// CSRF protection, which tells the application's own requests from those of other sites. It uses
 /// `Sec-Fetch-Site`, else `Origin` (OWASP Cross-Site Request Forgery Prevention, "Fetch Metadata").
 ///
-/// A layer that was made for a [`Site`] has [`SameOrigin::for_browsers`]. You need this type only to
-/// add origins or exemptions.
+/// A layer that was made for a [`Site`] has [`SameOrigin::for_browsers`]. You need this type only
+/// to add origins or exemptions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "CSRF", alias = "XSRF", alias = "CsrfProtection")]
 pub struct SameOrigin {
