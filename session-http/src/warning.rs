@@ -206,8 +206,13 @@ pub(crate) fn of_unknown_proxy() {
     });
 }
 
-pub(crate) fn of_missing_forwarded_for(proxies: usize) {
+/// `is_mistake` reads headers, so it is no longer called once the warning is out.
+pub(crate) fn of_missing_forwarded_for(proxies: usize, is_mistake: impl FnOnce() -> bool) {
     static ONCE: Once = Once::new();
+    if ONCE.is_completed() || !is_mistake() {
+        return;
+    }
+
     ONCE.call_once(|| {
         tracing::warn!(
             proxies,

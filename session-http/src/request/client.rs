@@ -25,9 +25,10 @@ impl Transport {
     pub(crate) fn client(&self, peer: Option<IpAddr>, head: &Head) -> Client {
         let address = if self.proxies > 0 {
             let address = forwarded(head, self.proxies);
-            // Health checks, and a developer's browser, bypass the proxy.
-            if address.is_none() && head.is_browser() && !self.is_direct(head) {
-                warning::of_missing_forwarded_for(self.proxies);
+            if address.is_none() {
+                // Health checks, and a developer's browser, bypass the proxy.
+                let is_mistake = || head.is_browser() && !self.is_direct(head);
+                warning::of_missing_forwarded_for(self.proxies, is_mistake);
             }
             address.or(peer)
         } else {
