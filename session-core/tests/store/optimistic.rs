@@ -30,6 +30,7 @@ struct Contested {
 struct State {
     /// The method that is overtaken, and how many more times.
     conflicts: Option<(Method, usize)>,
+    commits: usize,
     most_shards: usize,
     most_rows: usize,
     most_bytes: usize,
@@ -108,6 +109,7 @@ impl Transaction for Measured {
         self.work.commit().await?;
 
         let mut state = self.database.state.lock();
+        state.commits += 1;
         state.most_shards = state.most_shards.max(self.shards);
         state.most_rows = state.most_rows.max(self.rows);
         state.most_bytes = state.most_bytes.max(self.bytes);
@@ -148,6 +150,22 @@ async fn a_decision_to_change_nothing_is_made_again_if_it_was_overtaken() {
     database.overtake(Method::Commit, 3);
     assert!(!store.delete(id, Remember::Id).await.unwrap());
     assert_eq!(database.conflicts_left(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_stays_together_after_a_conflict() {
+    let database = Contested::default();
+    let store = database.store();
+    let id = create(&store).await;
+    let change = set();
+
+    database.overtake(Method::Commit, 4);
+    for outcome in join_all((0..50).map(|_| store.apply(id, &change, None))).await {
+        outcome.unwrap();
+    }
+
+    let commits = database.state.lock().commits;
+    assert!(commits < 10, "{commits} commits for 50 changes");
 }
 
 #[tokio::test(start_paused = true)]

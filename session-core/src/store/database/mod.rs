@@ -148,8 +148,9 @@ pub type Failure = Box<dyn Error + Send + Sync>;
 
 /// The [`Failure`] of a transaction that the database aborted in favour of another one: a deadlock,
 /// a serialization failure, a write conflict, a version that differs, or a lock timeout. Any method
-/// may return it, as `Err(Overtaken.into())`. The store then retries each of its changes in a
-/// transaction of its own, with backoff, until the timeout.
+/// may return it, as `Err(Overtaken.into())`. The store then retries with backoff, until the
+/// timeout: the whole batch after a conflict in `commit`, and each change alone if that keeps
+/// happening or another method was overtaken.
 ///
 /// Return it only if the transaction has certainly not been applied, or a change is applied twice.
 /// A conditional write that a driver has sent again after a lost reply conflicts with itself, so

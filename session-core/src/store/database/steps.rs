@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::id::{SessionId, Shard};
 use crate::name::Subject;
 use crate::store::batch::{BatchFailure, BatchSender};
-use crate::store::database::retry::{retry, unless_overtaken};
+use crate::store::database::retry::{Backoff, retry, unless_overtaken};
 use crate::store::database::rows;
 use crate::store::database::{
     Database, Failure, Row, Select, Swap, Transaction, timed_out, unavailable, within,
@@ -24,6 +24,8 @@ use crate::time::Timestamp;
 const FIXED_BYTES: usize = 512;
 /// The largest number of bytes of rows that are written at once, unless it is a single one.
 const MAX_WRITE_BYTES: usize = 1 << 20;
+/// The number of times that a batch is tried as a whole if its commit conflicts.
+const BATCH_ATTEMPTS: usize = 8;
 
 /// The most that a transaction writes if several calls share it.
 #[derive(Clone, Copy, Debug)]
@@ -76,6 +78,16 @@ pub(super) struct Step {
     pub(super) deadline: Deadline,
     /// Runs the rules, and returns `false` if nothing of what they decided must be written.
     pub(super) decide: Box<dyn Fn(&mut Snapshot) -> bool + Send + Sync>,
+}
+
+/// The end of a transaction that did not fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Attempt {
+    Committed,
+    /// Overtaken before the commit: another transaction may still hold a lock.
+    Blocked,
+    /// Overtaken in the commit: another transaction has committed first.
+    Conflicted,
 }
 
 /// Takes the steps of several callers, one after the other, in one transaction.
@@ -168,15 +180,26 @@ impl<D: Database> Steps<D> {
                 Err(error) => return Err(BatchFailure::All(error.unknown())),
             }
         }
-        self.take(steps, deadline).await
+
+        // Breaking up the batch costs a transaction for each step, one after the other. That pays
+        // only if one of its shards is locked, or conflicts again and again.
+        let mut backoff = Backoff::new();
+        for _ in 0..BATCH_ATTEMPTS {
+            match self.take(steps, deadline).await? {
+                Attempt::Committed => return Ok(true),
+                Attempt::Blocked => break,
+                Attempt::Conflicted => backoff.pause().await,
+            }
+        }
+        Ok(false)
     }
 
-    /// Takes steps in one transaction. Returns `false` if another one came first.
+    /// Takes steps in one transaction.
     pub(super) async fn take(
         &self,
         steps: &[Arc<Step>],
         deadline: Deadline,
-    ) -> Result<bool, BatchFailure> {
+    ) -> Result<Attempt, BatchFailure> {
         // Up to the commit, a transaction that fails or is late is dropped, and leaves nothing
         // behind.
         let writes = AtomicBool::new(false);
@@ -193,14 +216,14 @@ impl<D: Database> Steps<D> {
                 }
             });
         let Some((transaction, has_changes)) = prepared? else {
-            return Ok(false);
+            return Ok(Attempt::Blocked);
         };
         match within(self.name, deadline, unless_overtaken(transaction.commit())).await {
             // Even without changes: the steps may have decided on rows that were out of date.
-            Ok(None) => Ok(false),
+            Ok(None) => Ok(Attempt::Conflicted),
             Err(error) if has_changes => Err(BatchFailure::All(error.unknown())),
             // Without changes, it only released the locks.
-            _ => Ok(true),
+            _ => Ok(Attempt::Committed),
         }
     }
 }

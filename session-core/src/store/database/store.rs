@@ -16,7 +16,7 @@ use crate::store::contract::SessionStore;
 use crate::store::database::retry::{Backoff, retry};
 use crate::store::database::rows;
 use crate::store::database::sharding::IfMissing;
-use crate::store::database::steps::{self, Find, Finds, Limits, Needs, Step, Steps};
+use crate::store::database::steps::{self, Attempt, Find, Finds, Limits, Needs, Step, Steps};
 use crate::store::database::{Database, Failure, Row, Select, Transaction, timed_out, within};
 use crate::store::error::{Applied, StoreError, skip_corrupt};
 use crate::store::facts::{ClockSource, StoreFacts};
@@ -215,8 +215,8 @@ impl<D: Database> DatabaseStore<D> {
         let mut backoff = Backoff::new();
         while turn.is_some() && !deadline.has_passed() {
             match self.steps.sender().take(&alone, deadline).await {
-                Ok(true) => return Ok(()),
-                Ok(false) => {
+                Ok(Attempt::Committed) => return Ok(()),
+                Ok(Attempt::Blocked | Attempt::Conflicted) => {
                     deadline.within(backoff.pause()).await;
                 }
                 Err(BatchFailure::All(failure) | BatchFailure::OneOfThem(failure)) => {
