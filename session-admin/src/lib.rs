@@ -12,6 +12,7 @@
 //! its requests, on a socket in the file system:
 //!
 //! ```no_run
+//! # #[cfg(unix)]
 //! # async fn start(sessions: session_core::Sessions) -> std::io::Result<()> {
 //! let _answers = session_admin::Answers::new(sessions).listen("/run/shop/sessions.sock").await?;
 //! // ... serve the application, as long as `_answers` exists

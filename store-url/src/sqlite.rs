@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use session_core::StoreError;
+use session_core::store::server_url::local_path;
 use store_sqlite::SqliteStore;
 
 use crate::target::refused;
@@ -54,7 +55,7 @@ fn file(url: &str) -> String {
         .replace('&', "%26")
         .replace('=', "%3D");
     let decoded = url::form_urlencoded::parse(path.as_bytes()).next();
-    decoded.map_or_else(String::new, |(path, _)| path.into_owned())
+    decoded.map_or_else(String::new, |(path, _)| local_path(&path).to_owned())
 }
 
 #[cfg(test)]

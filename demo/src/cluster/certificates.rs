@@ -70,6 +70,11 @@ impl Certificates {
         for (file, text) in FILES.iter().zip(&texts) {
             write(&new.path().join(file), text).map_err(cannot)?;
         }
+
+        // Windows does not replace a directory, even an empty one.
+        if cfg!(windows) {
+            let _ = fs::remove_dir(&dir);
+        }
         match fs::rename(new.path(), &dir) {
             Ok(()) => {
                 // The directory was renamed, so the temporary one must not be removed.

@@ -64,15 +64,22 @@ impl Storage {
         let folder = folder
             .tempdir()
             .map_err(|error| format!("cannot create a temporary folder: {error}"))?;
-        match PROGRAMS.into_iter().find(|program| is_installed(program)) {
+
+        // The program runs under a POSIX shell.
+        match PROGRAMS
+            .into_iter()
+            .find(|program| cfg!(unix) && is_installed(program))
+        {
             Some(program) => Self::program(program, folder),
             None => Ok(Self {
                 name: "one file (SQLite)".to_owned(),
                 url: format!("sqlite:{}", folder.path().join("sessions.db").display()),
-                note: Some(
+                note: Some(if cfg!(windows) {
+                    "On Windows, the three servers share a file, which cannot be killed."
+                } else {
                     "The three servers share a file, because neither valkey-server nor redis-server is installed. \
-                     A file cannot be killed: install one of the two, and start the lab again.",
-                ),
+                     A file cannot be killed: install one of the two, and start the lab again."
+                }),
                 folder: Some(folder),
                 shell: None,
             }),

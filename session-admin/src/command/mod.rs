@@ -162,10 +162,12 @@ impl Author {
     fn here(by: Option<String>, reason: Option<String>) -> Self {
         let variable = |name| std::env::var(name).ok().filter(|text| !text.is_empty());
         let user = by.filter(|name| !name.is_empty()).or_else(|| {
-            let mut names = ["SUDO_USER", "USER", "LOGNAME"].into_iter();
+            let mut names = ["SUDO_USER", "USER", "LOGNAME", "USERNAME"].into_iter();
             names.find_map(variable).or_else(user_id)
         });
-        let host = variable("HOSTNAME").or_else(|| std::fs::read_to_string("/etc/hostname").ok());
+        let host = variable("HOSTNAME")
+            .or_else(|| variable("COMPUTERNAME"))
+            .or_else(|| std::fs::read_to_string("/etc/hostname").ok());
         let name = format!(
             "{}@{}",
             user.as_deref().unwrap_or("somebody"),

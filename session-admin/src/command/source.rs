@@ -52,6 +52,11 @@ pub(super) fn check(url: &str) -> Result<(), Failure> {
     if is_application(url) || AnyStore::knows(url) {
         return Ok(());
     }
+    if after_scheme(url, "app").is_some() {
+        let why = "app:PATH needs Unix sockets, which this system lacks";
+        return Err(Failure::Refused(why.to_owned()));
+    }
+
     Err(Failure::Refused(format!(
         "the store's URL does not begin with a known scheme. The accepted forms are {ACCEPTED}"
     )))

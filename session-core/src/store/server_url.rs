@@ -98,3 +98,31 @@ pub fn obey_options<M: Copy>(
 pub fn plain(text: &str) -> String {
     text.replace(['-', '_', ' '], "").to_ascii_lowercase()
 }
+
+/// The path of a URL as this system spells it: on Windows, `/C:/app.db` is `C:/app.db`.
+#[must_use]
+pub fn local_path(path: &str) -> &str {
+    from_drive_letter(path)
+        .filter(|_| cfg!(windows))
+        .unwrap_or(path)
+}
+
+fn from_drive_letter(path: &str) -> Option<&str> {
+    let rest = path.strip_prefix('/')?;
+    matches!(rest.as_bytes(), [letter, b':', ..] if letter.is_ascii_alphabetic()).then_some(rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_windows_drops_the_slash_before_a_drive_letter() {
+        assert_eq!(from_drive_letter("/C:/app.db"), Some("C:/app.db"));
+        assert_eq!(local_path("/C:/app.db").starts_with('C'), cfg!(windows));
+
+        for unchanged in ["/data/app.db", r"C:\app.db", "/", "/1:"] {
+            assert_eq!(from_drive_letter(unchanged), None, "{unchanged}");
+        }
+    }
+}

@@ -11,7 +11,7 @@ use session_core::store::{Applied, Sharding, StoreError};
 use sqlx::{AssertSqlSafe, Executor as _, PgConnection};
 
 use crate::error::{Failure, refused, unapplied};
-use crate::sql::names::Names;
+use crate::sql::names::{Names, with_lf};
 
 /// The version of the tables.
 const VERSION: i64 = 1;
@@ -36,7 +36,7 @@ const OTHER_SHARDING: &str =
 
 /// The tables, indices and functions of version 1. Released, and therefore never edited.
 fn version_1(is_unlogged: bool) -> String {
-    include_str!("version_1/tables.sql")
+    with_lf(include_str!("version_1/tables.sql"))
         .replace("{begin}\n", include_str!("version_1/begin.sql"))
         .replace("{revoke}\n", include_str!("version_1/revoke.sql"))
         .replace("{purge}\n", include_str!("version_1/purge.sql"))
@@ -57,7 +57,7 @@ pub(crate) fn script(
         )
     });
     let fingerprint = u64::from_be_bytes(sharding.fingerprint());
-    let script = include_str!("migrate.sql")
+    let script = with_lf(include_str!("migrate.sql"))
         .replace("{schema_name}", names.schema())
         .replace("{sharding}", &format!("\\x{fingerprint:016x}"))
         .replace("{other_sharding}", OTHER_SHARDING)
@@ -157,6 +157,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "it needs PostgreSQL: cargo xtask test"]
     async fn servers_with_and_without_an_addition_share_the_tables() {
         let url = test_servers::postgres().url();
         let mut connection = PgConnection::connect(url).await.unwrap();

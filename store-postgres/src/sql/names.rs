@@ -90,8 +90,13 @@ impl Names {
             let qualified = format!("\"{}\".\"{}{name}\"", self.schema, self.prefix);
             text = text.replace(&format!("{{{name}}}"), &qualified);
         }
-        text
+        with_lf(&text)
     }
+}
+
+/// Gives the text of a file Unix's line endings, whichever it was checked out with.
+pub(crate) fn with_lf(text: &str) -> String {
+    text.replace("\r\n", "\n")
 }
 
 fn check(what: &'static str, name: &str, max: usize) -> Result<(), StoreError> {
@@ -110,6 +115,12 @@ fn check(what: &'static str, name: &str, max: usize) -> Result<(), StoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn line_endings_do_not_change_a_statement() {
+        let names = Names::new("public", "session_").unwrap();
+        assert_eq!(names.text("TABLE\r\n{meta}"), names.text("TABLE\n{meta}"));
+    }
 
     #[test]
     fn only_plain_names_are_taken() {

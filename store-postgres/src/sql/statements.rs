@@ -2,7 +2,7 @@
 
 use sqlx::SqlStr;
 
-use crate::sql::names::Names;
+use crate::sql::names::{Names, with_lf};
 
 /// The statements that a store sends while it is in use.
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ impl Statements {
             names.statement(&format!("{}{template}", names.tag()))
         };
         let insert = |time: &str, more: &str| {
-            let insert = include_str!("insert.sql");
+            let insert = with_lf(include_str!("insert.sql"));
             tagged(&insert.replace("{time}", time).replace("{more}\n", more))
         };
         Self {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
 use rusqlite::{Connection, OpenFlags};
-use session_core::store::server_url::FRAGMENT;
+use session_core::store::server_url::{FRAGMENT, local_path};
 
 /// The path of a file in memory.
 const IN_MEMORY: &str = ":memory:";
@@ -23,7 +23,7 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
         "" => IN_MEMORY.into(),
         // SQLite reads these itself, with the same meaning.
         encoded if encoded.contains(['?', '%']) => format!("file:{encoded}").into(),
-        plain => plain.into(),
+        plain => local_path(plain).into(),
     }
 }
 
@@ -156,6 +156,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(windows, ignore = "a name cannot contain a colon")]
     fn a_file_whose_name_looks_like_a_url_is_opened() {
         let name = PathBuf::from(format!("sqlite:{}.db", std::process::id()));
         std::fs::write(&name, "").unwrap();
