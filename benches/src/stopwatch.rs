@@ -2,8 +2,6 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use rustix::time::{ClockId, clock_gettime};
-
 /// Measures the time since its start.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stopwatch(Instant);
@@ -41,8 +39,16 @@ impl ProcessorTime {
         Self::so_far().saturating_sub(self.0).as_secs_f64()
     }
 
+    #[cfg(unix)]
     fn so_far() -> Duration {
+        use rustix::time::{ClockId, clock_gettime};
+
         clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap()
+    }
+
+    #[cfg(not(unix))]
+    fn so_far() -> Duration {
+        panic!("the benchmarks need Linux")
     }
 }
 

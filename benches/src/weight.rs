@@ -168,6 +168,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "it needs /proc")]
     async fn a_store_is_filled_with_so_many_sessions_and_this_process_has_a_size() {
         for signed_in in [false, true] {
             let filled = fill(roomy(), 100, Payload::of(SIZE), signed_in).await;

@@ -10,7 +10,7 @@
     reason = "a test fails by panicking"
 )]
 
-use libtest_mimic::{Arguments, Failed, Trial};
+use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use serde_json::Value;
 use session_token::{Algorithm, VerifyingKey};
 
@@ -34,9 +34,10 @@ fn main() {
     let arguments = Arguments::from_args();
     let trials = match std::env::var(VARIABLE) {
         Ok(path) => read(&path),
-        Err(_) => vec![
-            Trial::test(format!("{VARIABLE} names no file"), || Ok(())).with_ignored_flag(true),
-        ],
+        Err(_) => vec![ignored(
+            "vectors".to_owned(),
+            format!("{VARIABLE} names no file"),
+        )],
     };
     libtest_mimic::run(&arguments, trials).exit();
 }
@@ -64,10 +65,10 @@ fn trials(group: &Value) -> Vec<Trial> {
             let jws = test["jws"].as_str().map(str::to_owned);
             let algorithm = key["alg"].as_str().unwrap_or("none").to_owned();
             let known = ALGORITHMS.into_iter().find(|it| it.name() == algorithm);
-            let name = match known {
-                None if is_valid => format!("{name}: {algorithm} is not supported"),
-                _ => name,
-            };
+            if is_valid && known.is_none() {
+                return ignored(name, format!("{algorithm} is not supported"));
+            }
+
             let key = key.to_string();
             let check = move || {
                 let is_accepted = known.is_some_and(|algorithm| {
@@ -80,7 +81,11 @@ fn trials(group: &Value) -> Vec<Trial> {
                     Err(Failed::from(if is_valid { "refused" } else { "accepted" }))
                 }
             };
-            Trial::test(name, check).with_ignored_flag(is_valid && known.is_none())
+            Trial::test(name, check)
         })
         .collect()
+}
+
+fn ignored(name: String, reason: String) -> Trial {
+    Trial::ignorable_test(name, || Ok(Completion::ignored_with(reason)))
 }

@@ -158,6 +158,7 @@ pub(crate) struct Report {
     /// Each with the name of its suite.
     gaps: Vec<(Gap, String)>,
     pub(crate) is_filtered: bool,
+    pub(crate) has_ignored_suites: bool,
 }
 
 impl Report {
@@ -173,6 +174,9 @@ impl fmt::Display for Report {
         writeln!(f, "Not checked by this run:")?;
         if self.is_filtered {
             writeln!(f, "- The tests that were filtered out.")?;
+        }
+        if self.has_ignored_suites {
+            writeln!(f, "- The stores for which `all_cases` was ignored.")?;
         }
 
         for gap in ALL {

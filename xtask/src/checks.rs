@@ -1,4 +1,4 @@
-//! The steps that are one call to cargo.
+//! The steps that are one call to a program.
 
 use std::process::Command;
 
@@ -9,6 +9,7 @@ use crate::links;
 use crate::process;
 use crate::reference;
 use crate::steps::{Context, Report};
+use crate::tools::ACTIONLINT;
 use crate::workspace::Workspace;
 
 /// Builds the documentation of the public crates.
@@ -74,6 +75,12 @@ pub(crate) fn docs(context: &Context) -> Report {
         .and_then(|()| links::in_guides(target))
         .and_then(|()| reference::check(target));
     Report::check(checked)
+}
+
+pub(crate) fn workflow(context: &Context) -> Report {
+    let workspace = &context.workspace;
+    let lint = |program| run(Command::new(program).current_dir(&workspace.root));
+    Report::check(ACTIONLINT.ensure(workspace).and_then(lint))
 }
 
 fn run(command: &mut Command) -> Result<(), String> {

@@ -46,13 +46,7 @@ pub(crate) fn check(context: &Context) -> Report {
 }
 
 fn compile(workspace: &Workspace, members: &[&Package], unpinned: &[&str]) -> Result<(), String> {
-    let mut dependencies = String::new();
-    for member in members {
-        let (name, path) = (&member.name, member.manifest_path.with_file_name(""));
-        let features = member.features.keys();
-        let features: Vec<_> = features.filter(|name| *name != NEWEST_PEER).collect();
-        dependencies += &format!("{name} = {{ path = {path:?}, features = {features:?} }}\n");
-    }
+    let mut dependencies: String = members.iter().copied().map(with_features).collect();
 
     // No target matches, so a pin chooses the version without compiling anything.
     dependencies += "[target.'cfg(any())'.dependencies]\n";
@@ -78,6 +72,20 @@ fn compile(workspace: &Workspace, members: &[&Package], unpinned: &[&str]) -> Re
     let mut command = workspace.cargo(&["check", "--quiet", "--keep-going", "--manifest-path"]);
     process::show(command.arg(manifest))
         .map_err(|why| format!("a dependency's floor is too low ({why}): see above"))
+}
+
+/// The line by which an application depends on a crate, with all features but [`NEWEST_PEER`].
+pub(crate) fn with_features(member: &Package) -> String {
+    let path = member.manifest_path.with_file_name("");
+    let features: Vec<_> = member
+        .features
+        .keys()
+        .filter(|name| *name != NEWEST_PEER)
+        .collect();
+    format!(
+        "{} = {{ path = {path:?}, features = {features:?} }}\n",
+        member.name
+    )
 }
 
 /// The oldest version that a requirement admits. Its lower bound comes first.

@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -136,7 +135,7 @@ impl Image {
         for file in files {
             for path in files::all(file).map_err(describe(file))? {
                 let found = path.metadata().map_err(describe(file))?;
-                (path, found.len(), found.mtime()).hash(&mut hasher);
+                (path, found.len(), found.modified().ok()).hash(&mut hasher);
             }
         }
         Ok(format!("{:016x}", hasher.finish()))
@@ -155,12 +154,11 @@ impl Image {
         let users = etc.join("passwd");
         fs::write(&users, USERS).map_err(describe(&users))?;
         fs::copy(entry_point, &entry).map_err(describe(&entry))?;
-        fs::set_permissions(&entry, fs::Permissions::from_mode(0o755)).map_err(describe(&entry))?;
+        chmod("755", &entry)?;
         for name in ["tmp", self.data] {
             let folder = root.join(name);
             fs::create_dir_all(&folder).map_err(describe(&folder))?;
-            fs::set_permissions(&folder, fs::Permissions::from_mode(0o1777))
-                .map_err(describe(&folder))?;
+            chmod("1777", &folder)?;
         }
         let archive = scratch.join("image.tar");
         let mut tar = Command::new("tar");
@@ -274,6 +272,10 @@ fn said(mut command: Command, limit: Duration) -> Result<String, String> {
         let last = text.lines().rfind(|line| !line.trim().is_empty());
         Err(last.unwrap_or("it failed and said nothing").to_owned())
     }
+}
+
+fn chmod(mode: &str, path: &Path) -> Result<(), String> {
+    process::show(Command::new("chmod").arg(mode).arg(path))
 }
 
 #[cfg(test)]

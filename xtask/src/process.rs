@@ -2,7 +2,6 @@
 
 use std::ffi::OsStr;
 use std::io::{self, BufRead as _, BufReader};
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -10,8 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The timeout of a program that is given no other. The slowest, a cold build, needs a third of
-/// it.
+/// The timeout of a program that is given no other. The slowest is a cold build.
 const LIMIT: Duration = Duration::from_secs(30 * 60);
 
 /// The interval between two looks at a running program.
@@ -182,7 +180,9 @@ fn wait(
     on_line: impl FnMut(&str),
 ) -> Result<ExitStatus, String> {
     let name = command.get_program().to_string_lossy().into_owned();
-    let child = command.process_group(0).spawn();
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(command, 0);
+    let child = command.spawn();
     // Our ends of the pipe, which would keep it open.
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let mut child = child.map_err(|error| format!("cannot start {name}: {error}"))?;
@@ -253,6 +253,12 @@ fn running() -> MutexGuard<'static, Vec<u32>> {
 
 /// Ends a program and all that it has started.
 fn kill(group: u32) {
+    if cfg!(windows) {
+        let tree = ["/F", "/T", "/PID", &group.to_string()];
+        let _ = Command::new("taskkill").args(tree).status();
+        return;
+    }
+
     // A shell's own `kill`: the program of that name is not on every machine.
     let _ = Command::new("sh")
         .args(["-c", &format!("kill -KILL -{group}")])
@@ -260,6 +266,7 @@ fn kill(group: u32) {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

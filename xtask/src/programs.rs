@@ -94,9 +94,19 @@ pub(crate) fn build(context: &Context) -> Result<Build, String> {
         if !clippy.is_ok_and(|output| output.status.success()) {
             return Err("clippy is missing: run `rustup component add clippy`".to_owned());
         }
-        // `--all-targets` would build each binary twice, also those that have no tests.
-        command.args(["--tests", "--examples"]);
+
+        // `--tests` would leave out the programs that run on request, and `--bins` would build each
+        // binary twice, also those that have no tests.
+        command.args(["--lib", "--test", "*", "--examples"]);
+        let targets = context
+            .workspace
+            .members()
+            .flat_map(|member| &member.targets);
+        for binary in targets.filter(|target| target.is_bin() && target.test) {
+            command.args(["--bin", &binary.name]);
+        }
     }
+
     command.args(["--no-run", "--message-format", "json-render-diagnostics"]);
     let mut build = Build::default();
     process::read(&mut command, |line| {
@@ -333,6 +343,7 @@ mod tests {
     }
 
     /// Programs of a shell, as if cargo had built them.
+    #[cfg(unix)]
     fn script(name: &str, text: &str) -> Program {
         let file = std::env::temp_dir().join(format!("program-{}-{name}", std::process::id()));
         std::fs::write(&file, format!("#!/bin/sh\n{text}\n")).expect("a file");
@@ -349,6 +360,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn programs_run_at_the_same_time_and_their_counts_are_added_up() {
         let meeting = std::env::temp_dir().join(format!("meeting-{}", std::process::id()));
         std::fs::create_dir_all(&meeting).expect("a folder");

@@ -1,5 +1,6 @@
 //! `cargo xtask test`: runs the steps, and prints the result of each and one line of counts.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, available_parallelism};
@@ -66,7 +67,7 @@ fn step_names() -> Vec<&'static str> {
 ///
 /// # Errors
 ///
-/// When the workspace cannot be read.
+/// When the workspace cannot be read, or a program is missing.
 pub(crate) fn test(options: &Options) -> Result<bool, String> {
     if options.list {
         print!("{}", list());
@@ -84,12 +85,34 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
     context.verbose = options.verbose;
 
     let started = now();
+    install_tools(&chosen, &context.workspace)?;
     let results = run(&chosen, &context, |line| println!("{line}"));
     println!();
     for line in summary(&results, started.elapsed(), options.reasons) {
         println!("{line}");
     }
     Ok(results.iter().all(|(_, report, _)| report.failed == 0))
+}
+
+/// Installs what the steps need, or names all that is missing before minutes go into the build.
+fn install_tools(steps: &[&Step], workspace: &Workspace) -> Result<(), String> {
+    let tools: BTreeMap<_, _> = steps
+        .iter()
+        .flat_map(|step| step.needs)
+        .map(|tool| (tool.name, tool))
+        .collect();
+    let missing: Vec<_> = tools
+        .values()
+        .filter_map(|tool| tool.ensure(workspace).err())
+        .collect();
+
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(format!(
+        "these tests need more programs; plain `cargo test` needs none.\n  {}",
+        missing.join("\n  ")
+    ))
 }
 
 /// The steps with their reasons.
@@ -137,7 +160,7 @@ fn run<'a>(steps: &[&'a Step], context: &Context, say: impl Fn(String) + Sync) -
     results
 }
 
-/// Installs what a step needs, runs it, and prints its result.
+/// Runs a step, and prints its result.
 fn run_step(
     step: &Step,
     label: &str,
@@ -146,14 +169,7 @@ fn run_step(
 ) -> (Report, Duration) {
     say(format!("{label} ..."));
     let started = now();
-    let missing = step
-        .needs
-        .iter()
-        .find_map(|tool| tool.ensure(&context.workspace).err());
-    let report = match missing {
-        None => (step.run)(context),
-        Some(why) => Report::check(Err(why)),
-    };
+    let report = (step.run)(context);
     let time = started.elapsed();
     // The summary has room for only a few of them.
     if report.failures.len() > 1 {

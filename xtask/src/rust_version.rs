@@ -1,73 +1,48 @@
-//! The minimum Rust version of each public crate: no crate that it depends on may need a newer one.
+//! Compiles each public crate with the oldest Rust that it promises.
 //!
-//! Whether its own code needs a newer one is checked by clippy (`incompatible_msrv`), as far as the
-//! standard library is concerned.
+//! Our lock file is for a newer Rust. So the old cargo chooses the dependencies, as it would for a
+//! new application.
 
-use cargo_metadata::Package;
+use std::collections::BTreeMap;
+use std::fs;
 
+use crate::files::describe;
 use crate::steps::{Context, Report};
 use crate::workspace::Workspace;
+use crate::{floors, process, tools};
+
+/// What cargo does not find out by itself: docs/compatibility.md tells users.
+const HELD_BACK: &str = "tokio = \">=1.39, <1.55\"\n";
 
 pub(crate) fn check(context: &Context) -> Report {
-    judge(&context.workspace)
-}
+    let workspace = &context.workspace;
+    let mut report = Report::default();
 
-fn judge(workspace: &Workspace) -> Report {
-    let members = workspace.public();
-    members
-        .map(|member| Report::check(judge_one(workspace, member)))
-        .fold(Report::default(), Report::and)
-}
-
-fn judge_one(workspace: &Workspace, member: &Package) -> Result<(), String> {
-    let name = &member.name;
-    let stated = member.rust_version.as_ref();
-    let stated = stated.ok_or_else(|| format!("{name} states no rust-version"))?;
-    let newer: Vec<String> = workspace
-        .tree(member)
-        .into_iter()
-        .filter_map(|package| {
-            let needs = package.rust_version.as_ref()?;
-            (needs > stated).then(|| format!("{} {} needs {needs}", package.name, package.version))
-        })
-        .collect();
-    if newer.is_empty() {
-        Ok(())
-    } else {
-        Err(format!(
-            "{name} states Rust {stated}, but {}",
-            newer.join(", ")
-        ))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::workspace::tests::example;
-
-    #[test]
-    fn a_dependency_that_needs_a_newer_rust_is_named_through_the_whole_tree() {
-        assert_eq!(
-            judge(&example()),
-            Report {
-                passed: 2,
-                ..Report::default()
+    let mut by_version = BTreeMap::<_, String>::new();
+    for member in workspace.public() {
+        match &member.rust_version {
+            Some(version) => {
+                *by_version.entry(version).or_default() += &floors::with_features(member);
             }
-        );
-        let report = judge(&example().with_rust_version("dep", Some("1.95.1")));
-        // `app` depends on it through `core`.
-        assert_eq!(report.failed, 2);
-        let failures = report.failures.concat();
-        assert!(failures.contains("app states Rust 1.95.0, but dep 0.1.0 needs 1.95.1"));
-        assert_eq!(judge(&example().with_rust_version("dep", None)).passed, 2);
+            None => report.fail(format!("{} states no rust-version", member.name)),
+        }
     }
 
-    #[test]
-    fn crates_may_state_different_versions_but_each_must_state_one() {
-        let newer = example().with_rust_version("app", Some("1.96.0"));
-        assert_eq!(judge(&newer).failed, 0);
-        let report = judge(&example().with_rust_version("app", None));
-        assert_eq!(report.failures, ["app states no rust-version"]);
+    for (version, dependencies) in by_version {
+        let version = format!("{}.{}", version.major, version.minor);
+        report = report.and(Report::check(compile(workspace, &version, &dependencies)));
     }
+    report
+}
+
+fn compile(workspace: &Workspace, version: &str, dependencies: &str) -> Result<(), String> {
+    let dependencies = format!("{dependencies}{HELD_BACK}");
+    let manifest = workspace.application(&format!("rust-{version}"), &dependencies)?;
+    let lock_file = manifest.with_extension("lock");
+    fs::remove_file(&lock_file).map_err(describe(&lock_file))?;
+
+    let mut cargo = tools::cargo_of(workspace, version, &[])?;
+    cargo.args(["check", "--quiet", "--keep-going", "--manifest-path"]);
+    process::show(cargo.arg(manifest))
+        .map_err(|why| format!("Rust {version} is too old ({why}): see above"))
 }

@@ -5,14 +5,14 @@ use std::sync::OnceLock;
 use crate::programs::{self, Build, Kind, Program};
 use crate::tier::Tier;
 use crate::tools::{
-    AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE, KILL,
-    MARIADB, NGINX, OAUTHLIB, OPENSSL, PGBOUNCER, POSTGRES, PROMTOOL, PYJWT, PYTHON_CRYPTOGRAPHY,
-    REDIS, Tool, VALGRIND,
+    ACTIONLINT, AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE,
+    KILL, MARIADB, NGINX, OAUTHLIB, OPENSSL, PGBOUNCER, POSTGRES, PROMTOOL, PYJWT,
+    PYTHON_CRYPTOGRAPHY, REDIS, Tool, VALGRIND,
 };
 use crate::workspace::Workspace;
 use crate::{
-    checks, dependencies, floors, footprint, fuzz, instructions, links, releases, rust_version,
-    statements, suites,
+    checks, dependencies, floors, footprint, fuzz, instructions, links, newest, releases,
+    rust_version, statements, suites, targets,
 };
 
 /// One step of `cargo xtask test`.
@@ -25,7 +25,7 @@ pub(crate) struct Step {
     /// The lowest tier that has it.
     pub(crate) tier: Tier,
     pub(crate) stage: Stage,
-    /// Programs that are installed before it runs.
+    /// Programs that are installed before the first step runs.
     pub(crate) needs: &'static [Tool],
     pub(crate) run: fn(&Context) -> Report,
 }
@@ -198,7 +198,7 @@ pub(crate) const STEPS: &[Step] = &[
         why: "the unit tests pass",
         tier: Tier::Quick,
         stage: Stage::Tests,
-        needs: &[REDIS, POSTGRES, MARIADB],
+        needs: &[REDIS, POSTGRES, MARIADB, KILL],
         run: suites::unit,
     },
     Step {
@@ -333,14 +333,6 @@ pub(crate) const STEPS: &[Step] = &[
         run: footprint::check,
     },
     Step {
-        name: "floors",
-        why: "the public crates compile with the oldest version of each dependency that they ask for",
-        tier: Tier::Ci,
-        stage: Stage::Background,
-        needs: &[],
-        run: floors::check,
-    },
-    Step {
         name: "dependencies",
         why: "licences, sources, and which crate may depend on which, follow deny.toml",
         tier: Tier::Ci,
@@ -355,14 +347,6 @@ pub(crate) const STEPS: &[Step] = &[
         stage: Stage::Background,
         needs: &[CARGO_DENY],
         run: dependencies::advisories,
-    },
-    Step {
-        name: "rust-version",
-        why: "no dependency of a public crate needs a newer Rust than that crate states",
-        tier: Tier::Ci,
-        stage: Stage::Background,
-        needs: &[],
-        run: rust_version::check,
     },
     Step {
         name: "statements",
@@ -395,6 +379,62 @@ pub(crate) const STEPS: &[Step] = &[
         stage: Stage::Last,
         needs: &[CARGO_HACK],
         run: checks::features,
+    },
+    Step {
+        name: "floors",
+        why: "the public crates compile with the oldest version of each dependency that they ask for",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[],
+        run: floors::check,
+    },
+    Step {
+        name: "rust-version",
+        why: "each public crate compiles with the oldest Rust that it promises",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[],
+        run: rust_version::check,
+    },
+    Step {
+        name: "targets",
+        why: "all that plain `cargo test` builds compiles for Windows, macOS and Linux on Arm",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[],
+        run: targets::check,
+    },
+    Step {
+        name: "newest",
+        why: "the quick tier passes with the newest dependencies that this Rust can build",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[],
+        run: newest::check,
+    },
+    Step {
+        name: "comparison",
+        why: "the README's comparison with other projects is true",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[REDIS],
+        run: suites::comparison,
+    },
+    Step {
+        name: "recipes",
+        why: "the manual's recipes for other frameworks compile and work",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[],
+        run: suites::recipes,
+    },
+    Step {
+        name: "workflow",
+        why: "actionlint accepts the GitHub workflow",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[ACTIONLINT],
+        run: checks::workflow,
     },
     Step {
         name: "timing",

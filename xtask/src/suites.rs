@@ -54,12 +54,15 @@ const HTMX_VARIABLE: &str = "SESSION_TEST_HTMX";
 /// Most cases wait for a clock or a server.
 const MANY_AT_ONCE: [&str; 2] = ["--test-threads", "8"];
 
-/// Chooses the tests that measure time. They are ignored in all other steps.
+/// Adds the tests that plain `cargo test` ignores, because they need a program.
+const WITH_PROGRAMS: [&str; 3] = ["--include-ignored", "--skip", "timing::"];
+
+/// Chooses the tests that measure time, which no other step runs.
 const TIMING: [&str; 4] = ["--ignored", "timing::", "--test-threads", "1"];
 
 pub(crate) fn unit(context: &Context) -> Report {
     let is_unit = |program: &Program| program.kind == Kind::Unit;
-    run(context, is_unit, &[], &Vec::new())
+    run(context, is_unit, &WITH_PROGRAMS, &Vec::new())
 }
 
 pub(crate) fn suite(context: &Context) -> Report {
@@ -100,7 +103,7 @@ fn ordinary(context: &Context, tier: Tier) -> Report {
         run(
             context,
             is_chosen,
-            &[],
+            &WITH_PROGRAMS,
             &[&variables[..], &threads].concat(),
         )
     })
@@ -218,9 +221,36 @@ pub(crate) fn doctests(context: &Context) -> Report {
         Ok(command) => command,
         Err(why) => return Report::check(Err(why)),
     };
-    command.args(["--doc", "--no-fail-fast"]);
+    cargo_tests(context, command.args(["--doc", "--no-fail-fast"]))
+}
+
+/// The tests behind the README's comparison with other projects.
+pub(crate) fn comparison(context: &Context) -> Report {
+    let mut command = outside(context, "benches/peers");
+    cargo_tests(context, command.args(["--test", "comparison"]))
+}
+
+/// The manual's recipes for other frameworks.
+pub(crate) fn recipes(context: &Context) -> Report {
+    cargo_tests(context, &mut outside(context, "tests/recipes"))
+}
+
+/// `cargo test` on a package that is no member of the workspace, with clippy's lints.
+fn outside(context: &Context, folder: &str) -> Command {
+    let workspace = &context.workspace;
+    let mut command = workspace.cargo(&["test", "--locked", "--no-fail-fast"]);
+    command
+        .current_dir(workspace.root.join(folder))
+        .env("CARGO_TARGET_DIR", workspace.target.join(folder))
+        .env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")
+        .env("CARGO_TERM_COLOR", "never");
+    command
+}
+
+/// Runs a `cargo test`, and counts its tests.
+fn cargo_tests(context: &Context, command: &mut Command) -> Report {
     let mut counts = Counts::default();
-    let outcome = process::read(&mut command, |line| {
+    let outcome = process::read(command, |line| {
         if counts.add(line) == Line::Notable || context.verbose {
             println!("{line}");
         }

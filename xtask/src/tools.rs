@@ -1,12 +1,13 @@
 //! The programs that the steps need, and how to get those that are not there.
 
 mod install;
+mod remedy;
 
 use std::env;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::Duration;
 
 pub(crate) use self::install::is_root;
 use self::install::{
@@ -44,6 +45,13 @@ pub(crate) const CARGO_DENY: Tool = Tool {
     name: "cargo-deny",
     programs: &["cargo-deny"],
     sources: &[Source::Conda("cargo-deny=0.19"), Source::Crate("0.20.2")],
+};
+
+/// Checks the workflows of GitHub.
+pub(crate) const ACTIONLINT: Tool = Tool {
+    name: "actionlint",
+    programs: &["actionlint"],
+    sources: &[Source::Conda("actionlint=1.7")],
 };
 
 /// Every feature alone.
@@ -203,7 +211,7 @@ impl Tool {
         }
         if plan.is_empty() {
             return Err(format!(
-                "{} is not on this machine, and {}",
+                "{} is missing: {}",
                 self.name,
                 obstacles.join("; ")
             ));
@@ -247,9 +255,8 @@ impl Source {
         match self {
             Self::Debian => install_package(name, is_root(), &folders),
             Self::Conda(package) => {
-                let manager = find(&["micromamba", "mamba", "conda"], &folders)
-                    .ok_or("neither micromamba, mamba nor conda is there to install it")?;
-                Ok(vec![install_conda(workspace, package, &manager)])
+                let folder = conda_folder(workspace, package);
+                Ok(vec![install_conda(&conda(workspace)?, &folder, &[package])])
             }
             Self::Python(package) => {
                 let pip = PIP.ensure(workspace)?;
@@ -258,6 +265,50 @@ impl Source {
             Self::Crate(version) => Ok(vec![install_crate(workspace, name, version)]),
         }
     }
+}
+
+/// A call to the cargo of another version of Rust, which has the standard library of these targets
+/// besides this machine's. It is installed from conda-forge if it is missing.
+///
+/// # Errors
+///
+/// When it could not be installed.
+pub(crate) fn cargo_of(
+    workspace: &Workspace,
+    version: &str,
+    targets: &[&str],
+) -> Result<Command, String> {
+    let folder = conda_folder(workspace, &format!("rust-{version}"));
+    let has_target = |target: &&str| folder.join("lib/rustlib").join(target).exists();
+
+    if !folder.join("bin/cargo").exists() || !targets.iter().all(has_target) {
+        let host = process::output(
+            Command::new("rustc").args(["--print", "host-tuple"]),
+            Duration::from_secs(30),
+        )?;
+        let mut packages = vec![format!("rust={version}")];
+        for target in targets.iter().chain([&host.trim()]) {
+            packages.push(format!("rust-std-{target}={version}"));
+        }
+
+        // The machine's own C compiler will do.
+        process::show(install_conda(&conda(workspace)?, &folder, &packages).arg("--no-deps"))
+            .map_err(|why| format!("Rust {version} could not be installed: {why}"))?;
+    }
+
+    let mut cargo = Command::new(folder.join("bin/cargo"));
+    cargo
+        .env("RUSTC", folder.join("bin/rustc"))
+        .current_dir(&workspace.root);
+    Ok(cargo)
+}
+
+fn conda(workspace: &Workspace) -> Result<PathBuf, &'static str> {
+    find(
+        &["micromamba", "mamba", "conda"],
+        &machine_folders(workspace),
+    )
+    .ok_or("neither micromamba, mamba nor conda is there to install it")
 }
 
 /// The folders in which this machine's programs are looked for.
@@ -269,8 +320,27 @@ fn machine_folders(workspace: &Workspace) -> Vec<PathBuf> {
         .chain([PathBuf::from("/usr/sbin")])
         .chain(postgres_folders(Path::new("/usr/lib/postgresql")))
         .chain([PathBuf::from("/usr/lib/python3/dist-packages")])
+        .chain(PYTHON_FOLDERS.iter().cloned())
         .collect()
 }
+
+/// The folders in which the system's Python looks for modules.
+static PYTHON_FOLDERS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
+    let program = if cfg!(target_os = "linux") {
+        "/usr/bin/python3"
+    } else {
+        "python3"
+    };
+    let mut python = Command::new(program);
+    python.args(["-c", "import sys; print(*sys.path[1:], sep='\\n')"]);
+
+    let folders = process::output(&mut python, Duration::from_secs(30));
+    folders
+        .unwrap_or_default()
+        .lines()
+        .map(PathBuf::from)
+        .collect()
+});
 
 /// Debian's folders for the programs of Postgres, the newest version first.
 fn postgres_folders(home: &Path) -> Vec<PathBuf> {
@@ -299,13 +369,24 @@ fn is_module(file: &Path) -> bool {
     file.extension().is_some_and(|extension| extension == "py") && file.is_file()
 }
 
+#[cfg(windows)]
 fn is_executable(file: &Path) -> bool {
+    file.with_extension("exe").is_file()
+}
+
+#[cfg(unix)]
+fn is_executable(file: &Path) -> bool {
+    use std::os::unix::fs::PermissionsExt as _;
+
     file.metadata()
         .is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
     use super::*;
     use crate::workspace::tests::example;
 
@@ -346,7 +427,8 @@ mod tests {
 
     #[test]
     fn a_server_of_conda_forge_is_installed_into_the_checkout_alone() {
-        let install = install_conda(&example(), "redis-server=6.2", Path::new("micromamba"));
+        let folder = conda_folder(&example(), "redis-server=6.2");
+        let install = install_conda(Path::new("micromamba"), &folder, &["redis-server=6.2"]);
         let command = process::shown(&install);
         assert!(command.starts_with("micromamba create "), "{command}");
         let folder = "/checkout/target/tools/conda/redis-server=6.2";
@@ -364,11 +446,5 @@ mod tests {
             "pip3 install --quiet --no-deps django-htmx==1.29.0 --target \
              /checkout/target/tools/python/django-htmx==1.29.0"
         );
-    }
-
-    #[test]
-    fn without_apt_get_the_error_names_what_is_missing() {
-        let error = install_package("chromium", true, &[]).expect_err("nothing to install with");
-        assert!(error.contains("apt-get"), "{error}");
     }
 }

@@ -1,14 +1,13 @@
 //! This workspace, as `cargo metadata` describes it.
 
-use std::collections::BTreeSet;
 use std::env;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
+use cargo_metadata::{Metadata, MetadataCommand, Package};
 
-/// This workspace, its packages and those it depends on.
+/// This workspace and its packages.
 #[derive(Debug)]
 pub(crate) struct Workspace {
     metadata: Metadata,
@@ -24,7 +23,10 @@ impl Workspace {
     /// When cargo cannot be run, or cannot make out the workspace.
     pub(crate) fn load() -> Result<Self, String> {
         let mut command = MetadataCommand::new();
-        let metadata = command.current_dir(env!("CARGO_MANIFEST_DIR")).exec();
+        let metadata = command
+            .no_deps()
+            .current_dir(env!("CARGO_MANIFEST_DIR"))
+            .exec();
         metadata.map(Self::new).map_err(|error| error.to_string())
     }
 
@@ -45,27 +47,6 @@ impl Workspace {
     pub(crate) fn public(&self) -> impl Iterator<Item = &Package> {
         let members = self.members();
         members.filter(|member| member.publish.as_ref().is_none_or(|to| !to.is_empty()))
-    }
-
-    /// All packages that a package is built of, but not those that only its tests need.
-    pub(crate) fn tree(&self, package: &Package) -> Vec<&Package> {
-        let mut found = BTreeSet::from([&package.id]);
-        let mut next = vec![&package.id];
-        while let Some(id) = next.pop() {
-            let nodes = self.metadata.resolve.iter().flat_map(|it| &it.nodes);
-            for edge in nodes
-                .filter(|node| node.id == *id)
-                .flat_map(|node| &node.deps)
-            {
-                let mut kinds = edge.dep_kinds.iter();
-                let is_built = kinds.any(|it| it.kind != DependencyKind::Development);
-                if is_built && found.insert(&edge.pkg) {
-                    next.push(&edge.pkg);
-                }
-            }
-        }
-        let packages = self.metadata.packages.iter();
-        packages.filter(|other| found.contains(&other.id)).collect()
     }
 
     /// The folder of the tools that are installed for this checkout alone.
@@ -135,28 +116,13 @@ pub(crate) mod tests {
     pub(crate) fn example() -> Workspace {
         let mut packages = ["app", "core", "tool", "dep"].map(|name| package(name, "0.1.0"));
         packages[2].publish = Some(Vec::new());
-        let edge = |to, kind| json!({ "name": to, "pkg": to, "dep_kinds": [{ "kind": kind }] });
         let metadata = json!({
             "packages": packages,
-            "resolve": { "nodes": [
-                { "id": "app", "dependencies": [], "deps": [edge("core", "normal")] },
-                { "id": "core", "dependencies": [], "deps": [edge("dep", "build"), edge("tool", "dev")] },
-            ]},
             "workspace_members": ["app", "core", "tool"],
             "workspace_root": "/checkout", "target_directory": "/checkout/target", "version": 1,
         });
         let metadata = serde_json::from_str(&metadata.to_string());
         Workspace::new(metadata.expect("valid metadata"))
-    }
-
-    impl Workspace {
-        /// The same workspace with another minimum Rust version for one package.
-        pub(crate) fn with_rust_version(mut self, name: &str, version: Option<&str>) -> Self {
-            let mut packages = self.metadata.packages.iter_mut();
-            let package = packages.find(|it| it.name == name).expect("a package");
-            package.rust_version = version.map(|it| it.parse().expect("a version"));
-            self
-        }
     }
 
     fn names<'a>(packages: impl IntoIterator<Item = &'a Package>) -> Vec<&'a str> {
@@ -169,13 +135,5 @@ pub(crate) mod tests {
         let workspace = example();
         assert_eq!(names(workspace.members()), ["app", "core", "tool"]);
         assert_eq!(names(workspace.public()), ["app", "core"]);
-    }
-
-    #[test]
-    fn what_only_tests_need_is_not_in_the_tree_of_a_package() {
-        let workspace = example();
-        let mut members = workspace.members();
-        let app = members.next().expect("a member");
-        assert_eq!(names(workspace.tree(app)), ["app", "core", "dep"]);
     }
 }

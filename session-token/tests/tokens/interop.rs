@@ -58,6 +58,7 @@ print(jwt.encode(case["claims"], private, algorithm=algorithm, headers={"typ": "
 
 /// PyJWT, from Debian's `python3-jwt`, accepts our tokens, and we accept its.
 #[tokio::test]
+#[ignore = "it needs PyJWT: cargo xtask test"]
 async fn pyjwt_agrees_both_ways() {
     let mut keys = vec![("HS256", SECRET.to_owned())];
     keys.extend(pems());
@@ -99,6 +100,7 @@ pub(crate) fn python() -> String {
 
 /// José, from Debian's `jose`, accepts our tokens, and we accept its.
 #[tokio::test]
+#[ignore = "it needs jose: cargo xtask test"]
 async fn jose_agrees_both_ways() {
     let folder = std::env::temp_dir().join(format!("session-token-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();

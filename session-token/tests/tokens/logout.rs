@@ -395,6 +395,7 @@ print(json.dumps({
 "#;
 
 #[test]
+#[ignore = "it needs PyJWT: cargo xtask test"]
 fn keys_may_share_a_kid_and_leave_out_their_algorithm() {
     let world = World::new();
     let made = run(&python(), &["-c", SIGNER], &world.claims().to_string());

@@ -178,6 +178,7 @@ fn a_set_with_a_key_twice_or_a_secret_is_refused() {
 
 /// RFC 7517, 5: an issuer publishes keys of kinds that we do not know yet, and keys for other uses.
 #[tokio::test]
+#[ignore = "it needs OpenSSL 3: cargo xtask test"]
 async fn keys_that_are_not_for_us_are_left_out_of_a_set() {
     let key = SigningKey::from_pem(&pems()[0].1).unwrap();
     let world = World::with(|tokens| tokens.sign_with(key));
@@ -213,6 +214,7 @@ async fn keys_that_are_not_for_us_are_left_out_of_a_set() {
 
 /// SECURITY 65, 69: what is published has no private part, and services check our tokens by it.
 #[tokio::test]
+#[ignore = "it needs OpenSSL 3: cargo xtask test"]
 async fn services_check_tokens_by_the_published_keys() {
     for (algorithm, pem) in pems() {
         let key = SigningKey::from_pem(&pem).unwrap();
@@ -249,6 +251,7 @@ async fn services_check_tokens_by_the_published_keys() {
 
 /// Keys as OpenSSL 1 and 3 write them, and as files, environment variables and settings carry them.
 #[test]
+#[ignore = "it needs OpenSSL 3: cargo xtask test"]
 fn a_private_key_is_read_however_it_was_saved() {
     let traditional = |pem: &str| run("openssl", &["rsa", "-traditional"], pem);
     let curve = ["ecparam", "-name", "prime256v1", "-genkey"];
@@ -278,6 +281,7 @@ fn a_private_key_is_read_however_it_was_saved() {
 }
 
 #[test]
+#[ignore = "it needs OpenSSL 3: cargo xtask test"]
 fn an_encrypted_key_is_refused_with_the_way_to_decrypt_it() {
     let [_, _, (_, rsa)] = pems();
     let password = ["-aes256", "-passout", "pass:secret"];
@@ -291,6 +295,7 @@ fn an_encrypted_key_is_refused_with_the_way_to_decrypt_it() {
 }
 
 #[test]
+#[ignore = "it needs OpenSSL 3: cargo xtask test"]
 fn what_is_no_private_key_is_refused() {
     let curve = [
         "genpkey",

@@ -153,6 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "it needs MariaDB: cargo xtask test"]
     async fn servers_with_and_without_an_addition_share_the_tables() {
         let prefix = format!("grow_{}_", std::process::id());
         let (names, sharding) = (Names::new(&prefix).unwrap(), Sharding::default());

@@ -6,6 +6,7 @@
 
 mod container;
 mod servers;
+#[cfg_attr(windows, path = "watchdog_windows.rs")]
 mod watchdog;
 
 use std::process::ExitCode;

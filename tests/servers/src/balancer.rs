@@ -1,11 +1,9 @@
 //! Load balancers in front of an application.
 
-use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::os::unix::net::UnixStream;
 
-use crate::debian;
 use crate::process::{Directory, Process, until};
+use crate::programs;
 
 /// A load balancer for one test, on this machine. Dropped, it ends and its files are removed.
 #[derive(Debug)]
@@ -77,7 +75,7 @@ impl Balancer {
         arguments: &[&str],
         address: &str,
     ) -> Result<Self, String> {
-        let program = debian::program(name, name, &[])?;
+        let program = programs::program(name, name, &[])?;
         let directory = Directory::new(Some("www-data"))?;
         for (name, text) in files {
             directory.write(name, text)?;
@@ -99,7 +97,11 @@ impl Balancer {
     ///
     /// If it does not answer.
     #[must_use]
+    #[cfg(unix)]
     pub fn order(&self, order: &str) -> String {
+        use std::io::{Read as _, Write as _};
+        use std::os::unix::net::UnixStream;
+
         let mut stream = UnixStream::connect(self.process.path("admin.sock")).unwrap();
         writeln!(stream, "{order}").unwrap();
         let mut answer = String::new();

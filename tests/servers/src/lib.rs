@@ -12,7 +12,8 @@
 //! them, of the image that `SESSION_TEST_REDIS_IMAGE` or `SESSION_TEST_POSTGRES_IMAGE` names, if
 //! one is set. The package `test-containers` starts them.
 //!
-//! Where there is none of them the test fails, and says what would help. Nothing is installed.
+//! Where there is none of them the test fails, and says what would help, unless it has asked
+//! [`missing`] first. Nothing is installed. On Windows, the second way is not available.
 //!
 //! A [`Balancer`], a [`Pooler`] and [`mysql`] are always this machine's programs. An [`Authority`]
 //! issues certificates, for these servers and for the nodes of a cluster, and a [`Provider`] signs
@@ -36,7 +37,6 @@
 
 mod authority;
 mod balancer;
-mod debian;
 mod device;
 mod disk;
 pub mod images;
@@ -45,12 +45,16 @@ pub mod nodes;
 mod pooler;
 mod postgres;
 mod process;
+mod programs;
 mod provider;
 mod redis;
 mod redis_cluster;
 mod redis_sentinel;
 mod resp;
 mod server;
+#[cfg_attr(unix, path = "system/unix.rs")]
+#[cfg_attr(windows, path = "system/windows.rs")]
+mod system;
 
 pub use authority::Authority;
 pub use balancer::Balancer;
@@ -66,13 +70,22 @@ pub use redis_cluster::{RedisCluster, redis_cluster};
 pub use redis_sentinel::{RedisSentinel, redis_sentinel};
 pub use server::Server;
 
+/// Says why a test cannot run here, if its name mentions a kind of server that is not to be had.
+#[must_use]
+pub fn missing(test: &str) -> Option<String> {
+    [redis::KIND, postgres::KIND, mysql::KIND]
+        .iter()
+        .filter(|kind| test.contains(kind.argument))
+        .find_map(server::Kind::missing)
+}
+
 /// Returns the path of a program.
 ///
 /// # Errors
 ///
 /// If it is missing. The message names the Debian package that has it.
 pub fn program(name: &str, package: &str) -> Result<std::path::PathBuf, String> {
-    debian::program(name, package, &[])
+    programs::program(name, package, &[])
 }
 
 /// A port that nobody listens on, and that no other test gets.

@@ -7,16 +7,16 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-use crate::debian;
 use crate::process::{Directory, Process, free_port, on_free_port, until};
+use crate::programs;
 use crate::server::{Kind, Server};
 
-const KIND: Kind = Kind {
+pub(crate) const KIND: Kind = Kind {
     name: "MySQL",
     argument: "mysql",
     variable: "SESSION_TEST_MYSQL_URL",
     images: &[],
-    is_installed: || true,
+    is_installed: || program().is_ok(),
     local: || {
         let server = MySqlServer::try_start(&["innodb-flush-log-at-trx-commit=2"])?;
         Ok((server.url(), Box::new(server)))
@@ -224,5 +224,5 @@ fn program() -> Result<PathBuf, String> {
 }
 
 fn mariadb() -> Result<PathBuf, String> {
-    debian::program("mariadbd", "mariadb-server", &[])
+    programs::program("mariadbd", "mariadb-server", &[])
 }

@@ -3,8 +3,8 @@
 use std::net::TcpStream;
 use std::process::Command;
 
-use crate::debian;
 use crate::process::{Directory, Process, on_free_port, until};
+use crate::programs;
 
 /// A PgBouncer for one test, on this machine, in front of a Postgres of this machine. Dropped, it
 /// ends and its files are removed.
@@ -35,7 +35,7 @@ impl Pooler {
     /// If it prints no version.
     #[must_use]
     pub fn version() -> (u32, u32) {
-        let program = debian::program("pgbouncer", "pgbouncer", &[]).unwrap();
+        let program = programs::program("pgbouncer", "pgbouncer", &[]).unwrap();
         let output = Command::new(program).arg("--version").output().unwrap();
         let printed = String::from_utf8_lossy(&output.stdout);
         let version = printed.split_whitespace().nth(1).unwrap_or_default();
@@ -44,7 +44,7 @@ impl Pooler {
     }
 
     fn start_on(port: u16, server: u16, settings: &[&str]) -> Result<Self, String> {
-        let program = debian::program("pgbouncer", "pgbouncer", &[])?;
+        let program = programs::program("pgbouncer", "pgbouncer", &[])?;
         let directory = Directory::new(Some("postgres"))?;
         let file = format!(
             "[databases]\n* = host=127.0.0.1 port={server} user=postgres\n[pgbouncer]\n\

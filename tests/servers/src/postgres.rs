@@ -1,21 +1,20 @@
 //! Postgres.
 
-use std::fs::Permissions;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
 use crate::process::{Directory, Process, on_free_port, until};
 use crate::server::{Kind, Server};
-use crate::{debian, images};
+use crate::{images, programs, system};
 
-const KIND: Kind = Kind {
+pub(crate) const KIND: Kind = Kind {
     name: "Postgres",
     argument: "postgres",
     variable: "SESSION_TEST_POSTGRES_URL",
     images: images::POSTGRES,
-    is_installed: || debian::find("initdb", &installed()).is_some(),
+    // Homebrew's client package has `initdb`, too.
+    is_installed: || programs::find("postgres", &installed()).is_some(),
     local: || {
         let server = PostgresServer::try_start(&["fsync=off"])?;
         Ok((server.url(), Box::new(server)))
@@ -40,6 +39,8 @@ pub fn postgres() -> &'static Server {
 const START: &str = r#"
 initdb=$1 postgres=$2 primary=$3
 shift 3
+# On macOS, it does not start without a locale.
+export LC_ALL=C
 if ! [ -e made ]; then
     if [ "$primary" ]; then
         "${initdb%/*}/pg_basebackup" --pgdata=data --dbname="$primary" \
@@ -90,11 +91,14 @@ impl PostgresServer {
     }
 
     fn start_on(port: u16, primary: &str, settings: &[&str]) -> Result<Self, String> {
-        let initdb = debian::program("initdb", "postgresql", &installed())?;
-        let programs = initdb.parent().ok_or("initdb is in no folder")?.to_owned();
+        let postgres = programs::program("postgres", "postgresql", &installed())?;
+        let programs = postgres
+            .parent()
+            .ok_or("postgres is in no folder")?
+            .to_owned();
         // It refuses to run as root.
         let directory = Directory::new(Some("postgres"))?;
-        let postgres = programs.join("postgres");
+        let initdb = programs.join("initdb");
         let mut command: Vec<String> = ["sh", "-c", START, "start"].map(str::to_owned).into();
         command.extend([initdb, postgres].map(|path| path.to_string_lossy().into_owned()));
         command.push(primary.to_owned());
@@ -181,17 +185,13 @@ impl PostgresServer {
     /// If it does not start.
     pub fn restart_with_tls(&mut self, chain: &str, key: &str) {
         let data = self.process.path("data");
-        let owner = data.metadata().unwrap().uid();
         for (name, text) in [
             ("server.crt", chain),
             ("server.key", key),
             ("postgresql.auto.conf", "ssl = on\n"),
         ] {
             // It refuses a key that others may read.
-            let file = data.join(name);
-            std::fs::write(&file, text).unwrap();
-            std::fs::set_permissions(&file, Permissions::from_mode(0o600)).unwrap();
-            chown(&file, Some(owner), None).unwrap();
+            system::write_private(&data, name, text).unwrap();
         }
         self.restart();
     }

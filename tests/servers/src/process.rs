@@ -3,13 +3,39 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Seek, Write};
 use std::net::{Ipv4Addr, TcpListener};
-use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
+
+use crate::system::{self, User};
+
+/// The supervisor's view of processes on Linux, which also sees threads.
+const BY_PROC: &str = r#"
+all() {
+    echo $pid $(cat /proc/$pid/task/$pid/children)
+}
+runs() {
+    grep -qs '^State:[[:space:]]*[^ZX[:space:]]' /proc/$1/status
+}
+is_awake() {
+    grep -hs '^State:' /proc/$1/task/*/status | grep -qv '[TZX] ('
+}
+"#;
+
+/// The same on other systems.
+const BY_PS: &str = r#"
+all() {
+    [ "$pid" ] && echo $pid $(pgrep -P $pid)
+}
+runs() {
+    [ "$1" ] && ps -o stat= -p $1 | grep -qv Z
+}
+is_awake() {
+    ps -o stat= -p $1 | grep -qv '[TZ]'
+}
+"#;
 
 /// Runs the program and executes commands, one a line. When the pipe is closed, or its holder is
 /// gone, it ends the program and removes the directory.
@@ -31,15 +57,6 @@ cd "$directory" || exit
 start() {
     "$@" >>log 2>&1 </dev/null &
     pid=$!
-}
-all() {
-    echo $pid $(cat /proc/$pid/task/$pid/children)
-}
-runs() {
-    grep -qs '^State:[[:space:]]*[^ZX]' /proc/$1/status
-}
-is_awake() {
-    grep -hs '^State:' /proc/$1/task/*/status | grep -qv '[TZX] ('
 }
 wait_while() {
     condition=$1 tries=6000
@@ -71,6 +88,9 @@ done
 exec 2>/dev/null
 kill -CONT $(all)
 kill -$signal $(all)
+# A program that is still starting may ignore that signal.
+wait_while runs $pid
+runs $pid && kill -KILL $(all)
 wait $pid
 cd /
 rm -rf "$directory" || { sleep 1; rm -rf "$directory"; }
@@ -95,13 +115,6 @@ pub(crate) struct Directory {
     is_taken: bool,
 }
 
-/// Another user than this process's.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct User {
-    uid: u32,
-    gid: u32,
-}
-
 impl Directory {
     /// A new one. If this process is root's, it is given to `user` when there is one of that name,
     /// else to nobody; without a name it stays root's.
@@ -112,11 +125,11 @@ impl Directory {
             std::env::temp_dir().join(format!("session-test-{}-{count}", std::process::id()));
         let describe = |what: std::io::Error| format!("{}: {what}", path.display());
         fs::create_dir(&path).map_err(describe)?;
-        let is_root = fs::metadata(&path).map_err(describe)?.uid() == 0;
-        let user = user.filter(|_| is_root).and_then(User::of);
-        if let Some(user) = user {
-            std::os::unix::fs::chown(&path, Some(user.uid), Some(user.gid)).map_err(describe)?;
-        }
+
+        let user = match user {
+            Some(name) => system::hand_over(&path, name).map_err(describe)?,
+            None => None,
+        };
         Ok(Self {
             path,
             user,
@@ -134,7 +147,7 @@ impl Directory {
         let mut command = Command::new(program);
         command.current_dir(&self.path);
         if let Some(user) = self.user {
-            command.uid(user.uid).gid(user.gid);
+            system::run_as(&mut command, user);
         }
         command
     }
@@ -148,40 +161,38 @@ impl Drop for Directory {
     }
 }
 
-impl User {
-    fn of(name: &str) -> Option<Self> {
-        let users = fs::read_to_string("/etc/passwd").ok()?;
-        let find = |wanted: &str| {
-            users.lines().find_map(|line| {
-                let mut fields = line.split(':');
-                let is_wanted = fields.next() == Some(wanted);
-                let uid = fields.nth(1)?.parse().ok()?;
-                let gid = fields.next()?.parse().ok()?;
-                is_wanted.then_some(Self { uid, gid })
-            })
-        };
-        find(name).or_else(|| find("nobody"))
-    }
-}
-
 impl Process {
     /// Runs `command` in `directory`. `signal` ends it.
     pub(crate) fn start(
+        directory: Directory,
+        signal: &str,
+        command: &[String],
+    ) -> Result<Self, String> {
+        let view = if cfg!(target_os = "linux") {
+            BY_PROC
+        } else {
+            BY_PS
+        };
+        Self::start_with(view, directory, signal, command)
+    }
+
+    fn start_with(
+        view: &str,
         mut directory: Directory,
         signal: &str,
         command: &[String],
     ) -> Result<Self, String> {
-        let mut supervisor = directory
-            .command("sh")
-            .args(["-c", SUPERVISOR, "supervisor"])
+        let mut shell = directory.command("sh");
+        shell
+            .args(["-c", &[view, SUPERVISOR].concat(), "supervisor"])
             .arg(&directory.path)
             .arg(signal)
             .args(command)
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .process_group(0)
-            .spawn()
-            .map_err(|error| format!("sh: {error}"))?;
+            .stdout(Stdio::piped());
+        system::in_own_group(&mut shell);
+
+        let mut supervisor = shell.spawn().map_err(|error| format!("sh: {error}"))?;
         directory.is_taken = true;
         let input = supervisor.stdin.take();
         let answers = BufReader::new(supervisor.stdout.take().ok_or("sh has no output")?);
@@ -311,14 +322,32 @@ pub async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
 mod tests {
     use super::*;
 
-    /// Like PostgreSQL, which starts a process for each new connection.
+    #[cfg(target_os = "linux")]
     #[test]
     fn a_program_is_paused_while_it_starts_children() {
-        let forks = "for each in $(seq 300); do sleep 100 & done; wait";
-        let command = ["sh", "-c", forks].map(str::to_owned);
-        let mut process = Process::start(Directory::new(None).unwrap(), "TERM", &command).unwrap();
-        for action in ["pause", "resume"].repeat(4).into_iter().chain(["kill"]) {
+        pause_and_kill(BY_PROC, 300);
+    }
+
+    #[test]
+    #[cfg_attr(
+        not(target_os = "macos"),
+        ignore = "it needs ps and pgrep: cargo xtask test"
+    )]
+    fn a_program_is_paused_without_proc() {
+        pause_and_kill(BY_PS, 3);
+    }
+
+    /// The program is like PostgreSQL, which starts a process for each new connection.
+    fn pause_and_kill(view: &str, children: usize) {
+        let forks = format!("for each in $(seq {children}); do sleep 100 & done; wait");
+        let command = ["sh", "-c", &forks].map(str::to_owned);
+        let directory = Directory::new(None).unwrap();
+        let mut process = Process::start_with(view, directory, "TERM", &command).unwrap();
+
+        for action in ["pause", "resume"].repeat(4) {
             assert_eq!(process.control(action), Ok(()));
         }
+        assert!(!process.log().contains("not found"), "{}", process.log());
+        assert_eq!(process.control("kill"), Ok(()));
     }
 }

@@ -9,12 +9,12 @@ use std::sync::OnceLock;
 use crate::process::{Directory, Process, on_free_port, until};
 use crate::resp::{ask, asked};
 use crate::server::{Kind, Server};
-use crate::{Authority, debian, free_port, images};
+use crate::{Authority, free_port, images, programs};
 
 /// The arguments for a server without persistence.
 const DEFAULTS: [&str; 4] = ["--save", "", "--appendonly", "no"];
 
-const KIND: Kind = Kind {
+pub(crate) const KIND: Kind = Kind {
     name: "Redis",
     argument: "redis",
     variable: "SESSION_TEST_REDIS_URL",
@@ -210,7 +210,7 @@ pub(crate) fn follows(replica: SocketAddr) -> bool {
 }
 
 pub(crate) fn is_installed() -> bool {
-    named().is_some() || debian::find("redis-server", &[]).is_some()
+    named().is_some() || programs::find("redis-server", &[]).is_some()
 }
 
 fn named() -> Option<OsString> {
@@ -222,5 +222,5 @@ fn program() -> Result<PathBuf, String> {
         let named = PathBuf::from(named);
         return std::path::absolute(&named).map_err(|error| format!("{PROGRAM}: {error}"));
     }
-    debian::program("redis-server", "redis-server", &[])
+    programs::program("redis-server", "redis-server", &[])
 }

@@ -33,6 +33,34 @@ pub(crate) struct Kind {
     pub(crate) local: fn() -> Result<(String, Guard), String>,
 }
 
+impl Kind {
+    /// Says what to do if there is no way to get such a server.
+    pub(crate) fn missing(&self) -> Option<String> {
+        let is_set = |variable| env::var_os(variable).is_some_and(|value| !value.is_empty());
+        // Whoever asks for containers wants to know if there are none.
+        let is_demanded = is_set("SESSION_TEST_SERVERS") && !self.images.is_empty();
+        if is_set(self.variable) || is_demanded || (self.is_installed)() {
+            return None;
+        }
+
+        let mut remedies = vec![format!("set {}", self.variable)];
+        if let Some(official) = self.images.get(1) {
+            if images::first_there(self.images).is_some() {
+                return None;
+            }
+            remedies.push(format!("run `docker pull {official}`"));
+        }
+        if cfg!(unix) {
+            remedies.push("install it".to_owned());
+        }
+        Some(format!(
+            "it needs {}: {}",
+            self.name,
+            remedies.join(", or ")
+        ))
+    }
+}
+
 impl Server {
     /// The URL to connect to, as the server's own tools take it.
     #[must_use]

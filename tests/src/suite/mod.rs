@@ -38,6 +38,8 @@ pub struct Suite {
     backend: Option<Arc<Backend>>,
     /// Tells the second process which suite of the program this is. `main` sets it.
     id: Option<String>,
+    /// The reason why no case runs.
+    ignored: Option<String>,
     neighbour: Option<Once>,
     bounded: Option<OpenBounded>,
     run_scenario: Option<RunScenario>,
@@ -104,6 +106,7 @@ impl Suite {
             open: Once::new(open),
             backend: None,
             id: None,
+            ignored: None,
             neighbour: None,
             bounded: None,
             run_scenario: None,
@@ -216,6 +219,13 @@ impl Suite {
         self
     }
 
+    /// Runs no case, and reports the suite as ignored: for example, if this machine has no server.
+    #[doc(alias = "skip")]
+    pub fn ignored(mut self, reason: impl Into<String>) -> Self {
+        self.ignored = Some(reason.into());
+        self
+    }
+
     /// Runs one case by its name: for tests of a suite itself.
     ///
     /// # Panics
@@ -247,6 +257,10 @@ impl Suite {
     }
 
     fn run(&self, case: &Case) -> Outcome {
+        if let Some(reason) = &self.ignored {
+            return Outcome::Ignored(reason.clone());
+        }
+
         self.runtime()
             .block_on(self.run_in_turn(case))
             .unwrap_or_else(Outcome::Failed)

@@ -31,6 +31,12 @@ impl Suite {
     }
 
     fn trials(self, prefix: &str, report: &Arc<Mutex<Report>>) -> Vec<Trial> {
+        if let Some(reason) = self.ignored.clone() {
+            report.lock().has_ignored_suites = true;
+            let ignore = || Ok(Completion::ignored_with(reason));
+            return vec![Trial::ignorable_test(format!("{prefix}all_cases"), ignore)];
+        }
+
         let suite = Arc::new(self);
         let mut trials = Vec::new();
 

@@ -36,7 +36,7 @@ use support::postgres::Schema;
 use support::redis;
 use support::sqlite::File;
 use test_histories::{ReferenceStore, with_histories};
-use tier::Tier::{Ci, Quick, Release};
+use tier::Tier::{self, Ci, Quick, Release};
 
 /// The timeout of a case. Random histories make thousands of calls, here beside the cases of
 /// other stores.
@@ -114,8 +114,12 @@ fn main() -> ExitCode {
     suites.extend(encrypted::suites(redis));
     suites.extend(sharded::suites());
     suites.extend(draining::suites());
-    suites.retain(|(tier, name, _)| tier.runs(name));
+
     Suite::main_of(suites.into_iter().map(|(tier, name, suite)| {
+        if let Some(reason) = reason_to_ignore(tier, name) {
+            return (name.to_owned(), suite.ignored(reason));
+        }
+
         let suite = suite.time_limit(CASE_TIMEOUT).across_workers();
         // Random histories take as long as all other cases together.
         let histories = match tier {
@@ -130,6 +134,21 @@ fn main() -> ExitCode {
         };
         (name.to_owned(), suite)
     }))
+}
+
+fn reason_to_ignore(tier: Tier, name: &str) -> Option<String> {
+    if !tier.runs(name) {
+        return Some(format!(
+            "it is in a higher tier: cargo test --test stores -- {name}::"
+        ));
+    }
+
+    // If a tier or this configuration was asked for, a missing server is a failure.
+    let is_asked_for = std::env::var_os("SESSION_TEST_TIER").is_some() || Release.runs(name);
+    if is_asked_for {
+        return None;
+    }
+    test_servers::missing(name)
 }
 
 /// The suite on a store that goes by a test clock, beside another that is opened alike.

@@ -1,9 +1,10 @@
 //! The commands that install a program from each kind of source.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::find;
+use super::remedy::System;
 use crate::workspace::Workspace;
 
 pub(super) fn install_crate(workspace: &Workspace, name: &str, version: &str) -> Command {
@@ -23,13 +24,17 @@ pub(super) fn python_folder(workspace: &Workspace, package: &str) -> PathBuf {
     workspace.tools().join("python").join(package)
 }
 
-pub(super) fn install_conda(workspace: &Workspace, package: &str, manager: &Path) -> Command {
+pub(super) fn install_conda(
+    manager: &Path,
+    folder: &Path,
+    packages: &[impl AsRef<OsStr>],
+) -> Command {
     let mut command = Command::new(manager);
     command
         .args(["create", "--yes", "--quiet", "--override-channels"])
         .args(["--channel", "conda-forge", "--prefix"])
-        .arg(conda_folder(workspace, package))
-        .arg(package);
+        .arg(folder)
+        .args(packages);
     command
 }
 
@@ -45,27 +50,30 @@ pub(super) fn install_package(
     root: bool,
     folders: &[PathBuf],
 ) -> Result<Vec<Command>, String> {
-    let prefix: &[&str] = if root {
-        &["apt-get"]
-    } else {
-        &["sudo", "-n", "apt-get"]
-    };
-    if prefix
-        .iter()
-        .any(|word| !word.starts_with('-') && find(&[word], folders).is_none())
-    {
-        return Err(format!("{} is not there to install it", prefix.join(" ")));
+    let system = System::detect(folders);
+    if system != System::Debian || !(root || may_use_sudo()) {
+        return Err(system.remedy(name));
     }
+
+    let sudo: &[&str] = if root { &[] } else { &["sudo", "-n"] };
     let apt_get = |args: &[&str]| {
         let mut command = Command::new("env");
         command
             .arg("DEBIAN_FRONTEND=noninteractive")
-            .args(prefix)
+            .args(sudo)
+            .arg("apt-get")
             .args(args);
         command
     };
     let install = apt_get(&["install", "-y", "--no-install-recommends", name]);
     Ok(vec![apt_get(&["update"]), install])
+}
+
+fn may_use_sudo() -> bool {
+    let attempt = Command::new("sudo")
+        .args(["-n", "apt-get", "--version"])
+        .output();
+    attempt.is_ok_and(|output| output.status.success())
 }
 
 /// Returns true if this process runs as root.

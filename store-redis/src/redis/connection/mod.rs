@@ -451,6 +451,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "it needs Redis: cargo xtask test"]
     async fn a_connection_is_not_reused_after_the_process_was_frozen() {
         let server = RedisServer::start(&[]);
         let (connector, address) = to(&server);
@@ -463,6 +464,7 @@ mod tests {
 
     /// It has two sockets, and a night without a sign-in leaves only one of them idle.
     #[tokio::test]
+    #[ignore = "it needs Redis: cargo xtask test"]
     async fn a_connection_that_a_firewall_may_have_dropped_is_not_reused() {
         let server = RedisServer::start(&[]);
         let (connector, address) = to(&server);

@@ -5,6 +5,11 @@ use std::path::PathBuf;
 
 /// Finds a program in these folders, or in those of `PATH`.
 pub(crate) fn find(name: &str, folders: &[PathBuf]) -> Option<PathBuf> {
+    // Servers run under a POSIX shell.
+    if cfg!(windows) {
+        return None;
+    }
+
     let path = env::var_os("PATH").unwrap_or_default();
     let folders = folders.iter().cloned().chain(env::split_paths(&path));
     folders
@@ -17,8 +22,8 @@ pub(crate) fn find(name: &str, folders: &[PathBuf]) -> Option<PathBuf> {
 pub(crate) fn program(name: &str, package: &str, folders: &[PathBuf]) -> Result<PathBuf, String> {
     find(name, folders).ok_or_else(|| {
         format!(
-            "{name} is not on this machine: run `sudo apt-get install {package}`, \
-             or `cargo xtask test`, which installs what its tier needs"
+            "{name} is not on this machine (Debian's package is {package}): `cargo xtask test` \
+             installs what its tier needs, or says how to"
         )
     })
 }
@@ -28,6 +33,6 @@ mod tests {
     #[test]
     fn a_missing_program_is_named_with_its_package() {
         let why = super::program("no-such-server", "its-package", &[]).unwrap_err();
-        assert!(why.contains("apt-get install its-package"), "{why}");
+        assert!(why.contains("package is its-package"), "{why}");
     }
 }
