@@ -90,7 +90,7 @@ pub(crate) async fn detect(
         pool.close().await;
         pooling
     };
-    step(timeout, probing).await?.map_err(unapplied)
+    step(timeout, Box::pin(probing)).await?.map_err(unapplied)
 }
 
 /// Opens a connection while the store has no other.

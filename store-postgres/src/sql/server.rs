@@ -151,7 +151,10 @@ impl PostgresServer {
         &self,
         connect: impl Fn(PgConnectOptions) -> F,
     ) -> Result<T, sqlx::Error> {
+        // The driver's future is large, and would become part of every caller's.
+        let connect = |options| Box::pin(connect(options));
         let is_refused = |error: &sqlx::Error| is_login_refused(error) || is_tls_refused(error);
+
         if let Some(logins) = &self.logins {
             let connect = |login| async { connect(self.options_with(login)?).await };
             return logins
