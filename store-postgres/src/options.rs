@@ -293,7 +293,9 @@ impl PostgresStoreBuilder {
         }
 
         let server = self.server.clone();
-        self.start().await.map_err(|error| server.name_in(error))
+        Box::pin(self.start())
+            .await
+            .map_err(|error| server.name_in(error))
     }
 
     async fn start(mut self) -> Result<PostgresStore, StoreError> {

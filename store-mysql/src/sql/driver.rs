@@ -91,7 +91,8 @@ impl MySqlDriver {
         // The store needs no `sql_mode`, and Vitess refuses the one that sqlx sets.
         let options = options.pipes_as_concat(false).no_engine_substitution(false);
         // Sessions must not appear in the application's log.
-        options.disable_statement_logging().connect().await
+        // The driver's future is large, and would become part of every caller's.
+        Box::pin(options.disable_statement_logging().connect()).await
     }
 }
 
