@@ -201,6 +201,11 @@ impl Connector {
             let stream = opened.map_err(unavailable)?;
             return Ok(Box::new(stream));
         }
+        #[cfg(not(unix))]
+        if address.is_socket() {
+            return Err(config("this system has no Unix sockets: use redis://host"));
+        }
+
         let opened = TcpStream::connect((&*address.host, address.port)).await;
         let stream = opened.map_err(unavailable)?;
         stream.set_nodelay(true).map_err(unavailable)?;
