@@ -44,6 +44,7 @@ impl Scan for ClusterStore {
         if !self.is_ready() {
             return Err(unavailable());
         }
+
         Ok(self
             .node()
             .step(|replica, now, _| replica.scan(now, after, limit)))

@@ -1,5 +1,5 @@
-//! The parsers of this crate, and a replica, as functions of any bytes. A test runs them on the
-//! inputs in `fuzz/kept`.
+//! Fuzz targets for the parsers of this crate and for a replica. A test runs them on the corpus in
+//! `fuzz/kept`.
 
 #![allow(
     clippy::expect_used,
@@ -21,10 +21,10 @@ use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaOptions};
 use crate::state::Incarnation;
 use crate::wire::{MAX_FRAME, Message, Protocol, VERSION};
 
-/// A function of any bytes.
+/// A fuzz target, which takes arbitrary bytes.
 pub type Target = fn(&[u8]);
 
-/// The functions, each with the name of the folder of its kept inputs.
+/// The targets, each with the name of its corpus folder.
 pub const TARGETS: [(&str, Target); 2] = [("messages", messages), ("replica", replica)];
 
 /// Parses what nodes send each other: a stream of frames, a handshake, and the body of a message
@@ -32,16 +32,16 @@ pub const TARGETS: [(&str, Target); 2] = [("messages", messages), ("replica", re
 ///
 /// # Panics
 ///
-/// If it matters in which pieces frames arrive, or if a message is not written as it was read.
+/// If the frames depend on how the input is chunked, or if a message changes in a round trip.
 pub fn messages(input: &[u8]) {
     let mut arrived = BytesMut::new();
     let mut in_pieces = Vec::new();
     for piece in input.chunks(7) {
         arrived.extend_from_slice(piece);
-        let Ok(mut some) = frames(&mut arrived) else {
+        let Ok(mut complete) = frames(&mut arrived) else {
             break;
         };
-        in_pieces.append(&mut some);
+        in_pieces.append(&mut complete);
     }
     if let Ok(at_once) = frames(&mut BytesMut::from(input)) {
         assert_eq!(at_once, in_pieces);
@@ -81,10 +81,12 @@ pub fn replica(input: &[u8]) {
         wall: Timestamp::from_millis(2_000_000_000_000),
         uptime: Duration::from_secs(1),
     };
-    let (peer, effects) = (Incarnation(2), &mut Effects::new());
+    let peer = Incarnation(2);
+    let effects = &mut Effects::new();
     let mut node = Replica::new(ReplicaOptions::new(Incarnation(1)));
     node.become_ready(effects);
     node.linked(peer, Protocol::OURS, effects);
+
     // Fixed, simple ids, so that the fuzzer can find frames that refer to these sessions.
     let [lives, ended] = [1, 2].map(|number| SessionId::from_bytes([number; 16]));
     for id in [lives, ended] {
@@ -94,7 +96,8 @@ pub fn replica(input: &[u8]) {
     node.delete(now, ended, Remember::Id, LookedUp::Yes, effects)
         .expect("it can be ended");
 
-    let (mut rest, mut value) = (input, 0_u32);
+    let mut rest = input;
+    let mut value = 0_u32;
     while let Some((length, after)) = rest.split_first() {
         let (frame, after) = after.split_at(usize::from(*length).min(after.len()));
         rest = after;
@@ -102,6 +105,7 @@ pub fn replica(input: &[u8]) {
             // Refusing a frame is fine. What matters is the state that it leaves behind.
             let _ = node.receive(now, peer, *kind, VERSION, body, effects);
         }
+
         now.wall = now.wall + Duration::from_millis(100);
         now.uptime += Duration::from_millis(100);
         node.tick(now, effects);
@@ -118,6 +122,7 @@ pub fn replica(input: &[u8]) {
         if let (Ok(_), Ok(LoadOutcome::Live(record))) = (changed, loaded) {
             assert_eq!(record.get("own"), Some(value.to_string().as_str()));
         }
+
         let loaded = node.load(now, ended, LookedUp::Yes);
         assert!(!matches!(loaded, Ok(LoadOutcome::Live(_))), "it is back");
     }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-/// Limits from here on mean that there is none.
+/// A limit of at least this many bytes is how control groups of version 1 say "unlimited".
 const UNLIMITED: usize = 1 << 60;
 
 /// Returns the lowest memory limit of this process's control groups, in bytes.
@@ -14,26 +14,36 @@ pub(crate) fn limit() -> Option<usize> {
 /// Reads the limits of control groups, version 2 and 1, in a file system with this root.
 fn limit_below(root: &Path) -> Option<usize> {
     let groups = fs::read_to_string(root.join("proc/self/cgroup")).ok()?;
-    let limits = groups.lines().filter_map(|line| {
-        let mut fields = line.splitn(3, ':').skip(1);
-        let (controllers, path) = (fields.next()?, fields.next()?);
-        let (mount, file) = if controllers.is_empty() {
-            ("sys/fs/cgroup", "memory.max")
-        } else if controllers.split(',').any(|it| it == "memory") {
-            ("sys/fs/cgroup/memory", "memory.limit_in_bytes")
-        } else {
-            return None;
-        };
-        // The groups above a group limit it, too. In a container, the path can be the one on the
-        // host, of which only the top exists here.
-        let groups = Path::new(path.trim_start_matches('/')).ancestors();
-        let read = |group: &Path| {
+    groups
+        .lines()
+        .filter_map(|line| group_limit(root, line))
+        .min()
+        .filter(|limit| *limit < UNLIMITED)
+}
+
+/// Reads the limit for one line of `/proc/self/cgroup`, which has the form `id:controllers:path`.
+fn group_limit(root: &Path, line: &str) -> Option<usize> {
+    let mut fields = line.splitn(3, ':').skip(1);
+    let controllers = fields.next()?;
+    let path = fields.next()?;
+
+    let (mount, file) = if controllers.is_empty() {
+        ("sys/fs/cgroup", "memory.max")
+    } else if controllers.split(',').any(|name| name == "memory") {
+        ("sys/fs/cgroup/memory", "memory.limit_in_bytes")
+    } else {
+        return None;
+    };
+
+    // The groups above a group limit it, too. A container may be shown its path on the host, which
+    // does not exist inside it. Its limit is then at the root of the mount.
+    Path::new(path.trim_start_matches('/'))
+        .ancestors()
+        .filter_map(|group| {
             let limit = fs::read_to_string(root.join(mount).join(group).join(file)).ok()?;
             limit.trim().parse().ok()
-        };
-        groups.filter_map(read).min()
-    });
-    limits.min().filter(|limit| *limit < UNLIMITED)
+        })
+        .min()
 }
 
 #[cfg(test)]

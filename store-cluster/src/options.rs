@@ -85,6 +85,7 @@ pub struct ClusterStoreBuilder {
     advertise: Option<Box<str>>,
     node: Option<Box<str>>,
     seeds: Vec<Box<str>>,
+    /// `None` until the application has chosen, and `Some(None)` for plaintext.
     security: Option<Option<Credentials>>,
     certificate_name: Option<Box<str>>,
     acknowledgements: Acknowledgements,
@@ -259,7 +260,8 @@ impl ClusterStoreBuilder {
     pub async fn start(self) -> Result<ClusterStore, StoreError> {
         let cannot_listen =
             |error: std::io::Error| StoreError::new(NAME, ErrorKind::Unavailable).because(error);
-        // Other nodes depend on this one, whichever threads use it here.
+
+        // Other nodes depend on this one, so it must keep running when a worker is blocked.
         let runtime = runtime::shared();
         // The port is needed first: the node announces it to the others, and is named after it by
         // default.
@@ -268,27 +270,14 @@ impl ClusterStoreBuilder {
             listen(parse("listen", &self.listen)?).map_err(cannot_listen)?
         };
         let bound = listener.local_addr().map_err(cannot_listen)?;
+
         let local = self.local_node(bound).await?;
         let seeds = Seeds::parse(self.seeds.iter().map(|seed| &**seed))
             .ok_or_else(|| config("seeds: each must be an address or a DNS name, with a port"))?;
-        let of_container = || memory::limit().map_or(usize::MAX, |limit| limit / 2);
-        let max_bytes = self.max_bytes.unwrap_or_else(of_container);
-        let defaults = ReplicaOptions::new(Incarnation(local.peer.incarnation));
-        let replica = Replica::new(ReplicaOptions {
-            sharding: self.facts.sharding.clone(),
-            bounds: self.facts.bounds,
-            ticket_life: self.facts.ticket_life,
-            max_skew: self.max_skew,
-            max_sessions: self.max_sessions,
-            max_bytes,
-            lookup_timeout: self.facts.time_limit / 2,
-            // What is kept for peers that are behind must fit beside the sessions.
-            ring_bytes: defaults.ring_bytes.min((max_bytes / 8).max(1 << 20)),
-            log_len: defaults.log_len.min((max_bytes / 512).max(1 << 14)),
-            ..defaults
-        });
-        // The node receives events from the mesh and from the membership, and both use the node:
-        // the events between them wait in a queue, so that none holds a lock of another.
+        let replica = Replica::new(self.replica_options(Incarnation(local.peer.incarnation)));
+
+        // The node and the membership call each other. Events for the membership go through a
+        // queue, so that neither holds a lock of the other.
         let mesh = Mesh::new(local);
         let (events, queue) = mpsc::channel(EVENTS);
         let node = Arc::new(Node::new(
@@ -298,6 +287,7 @@ impl ClusterStoreBuilder {
             events,
             self.start,
         ));
+
         let observer = Arc::clone(&node);
         let membership = Membership::new(
             Arc::clone(&mesh),
@@ -305,12 +295,14 @@ impl ClusterStoreBuilder {
             Arc::clone(&node.seeds),
             Box::new(move |peer, presence| observer.set_presence(peer, presence)),
         );
-        // They end with the last clone of the store.
+
+        // The tasks end with the last clone of the store.
         let mut tasks = JoinSet::new();
         let _entered = runtime.enter();
         tasks.spawn(mesh.run(listener, Arc::clone(&node) as Arc<dyn MeshHandler>));
         tasks.spawn(membership.run(queue));
         tasks.spawn(Arc::clone(&node).run());
+
         Ok(ClusterStore(Arc::new(Shared {
             facts: self.facts,
             node,
@@ -319,15 +311,39 @@ impl ClusterStoreBuilder {
         })))
     }
 
+    fn replica_options(&self, incarnation: Incarnation) -> ReplicaOptions {
+        let max_bytes = self
+            .max_bytes
+            .unwrap_or_else(|| memory::limit().map_or(usize::MAX, |limit| limit / 2));
+        let defaults = ReplicaOptions::new(incarnation);
+
+        ReplicaOptions {
+            sharding: self.facts.sharding.clone(),
+            bounds: self.facts.bounds,
+            ticket_life: self.facts.ticket_life,
+            max_skew: self.max_skew,
+            max_sessions: self.max_sessions,
+            max_bytes,
+            lookup_timeout: self.facts.time_limit / 2,
+            // The buffers for lagging peers must fit into memory beside the sessions.
+            ring_bytes: defaults.ring_bytes.min((max_bytes / 8).max(1 << 20)),
+            log_len: defaults.log_len.min((max_bytes / 512).max(1 << 14)),
+            ..defaults
+        }
+    }
+
     /// Checks the options, and returns what the node announces to its peers.
     async fn local_node(&self, bound: SocketAddr) -> Result<LocalNode, StoreError> {
         // Certificates are issued for the cluster's name, so it must be a host name.
         let fits = (1..=MAX_NAME).contains(&self.cluster.len());
-        let cluster = ServerName::try_from(&*self.cluster).ok().filter(|_| fits);
-        let cluster = cluster.ok_or_else(|| config("the cluster's name is not a host name"))?;
+        let cluster = ServerName::try_from(&*self.cluster)
+            .ok()
+            .filter(|_| fits)
+            .ok_or_else(|| config("the cluster's name is not a host name"))?;
         if self.facts.bounds.session_bytes > MAX_SESSION {
             return Err(config("bounds: a session may have at most 6 MiB"));
         }
+
         let addr = match &self.advertise {
             Some(advertised) => parse("advertise", advertised)?,
             None => bound,
@@ -337,33 +353,14 @@ impl ClusterStoreBuilder {
                 "advertise: a node that listens on all interfaces must advertise its address",
             ));
         }
+
         let name = match &self.node {
             Some(name) => NodeName::new(name),
             None => NodeName::new(&addr.to_string()),
         };
         let name = name.ok_or_else(|| config("node: a name has 1 to 64 printable characters"))?;
-        // Plaintext must be asked for: nobody gets it by forgetting the certificates.
-        let security = match &self.security {
-            None => {
-                return Err(config(
-                    "call `credentials`, or `insecure_plaintext` for tests",
-                ));
-            }
-            Some(None) => Security::Plaintext,
-            Some(Some(credentials)) => {
-                let name = match &self.certificate_name {
-                    Some(name) => ServerName::try_from(&**name)
-                        .map_err(|_| config("certificate_name: not a host name"))?,
-                    None => cluster,
-                };
-                let reloading = Reloading::new(credentials.clone(), name.to_owned()).await;
-                Security::Tls(Box::new(reloading.map_err(config)?))
-            }
-        };
-        // Peers compare these, and are sent whole milliseconds.
-        let whole_millis = |duration: Duration| {
-            Duration::from_millis(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
-        };
+        let security = self.load_security(cluster).await?;
+
         // Random, because a node remembers nothing of its last run, and must not be taken for it.
         let incarnation = Revision::random().to_u64();
         let clock = self.facts.clock.local();
@@ -378,6 +375,29 @@ impl ClusterStoreBuilder {
             clock,
             security,
         })
+    }
+
+    /// Loads the certificates, unless the application has chosen plaintext.
+    async fn load_security(&self, cluster: ServerName<'_>) -> Result<Security, StoreError> {
+        // Plaintext must be asked for: nobody gets it by forgetting the certificates.
+        let Some(choice) = &self.security else {
+            return Err(config(
+                "call `credentials`, or `insecure_plaintext` for tests",
+            ));
+        };
+        let Some(credentials) = choice else {
+            return Ok(Security::Plaintext);
+        };
+
+        let name = match &self.certificate_name {
+            Some(name) => ServerName::try_from(&**name)
+                .map_err(|_| config("certificate_name: not a host name"))?,
+            None => cluster,
+        };
+        let reloading = Reloading::new(credentials.clone(), name.to_owned())
+            .await
+            .map_err(config)?;
+        Ok(Security::Tls(Box::new(reloading)))
     }
 }
 
@@ -395,6 +415,11 @@ impl fmt::Debug for ClusterStoreBuilder {
             .field("facts", &self.facts)
             .finish_non_exhaustive()
     }
+}
+
+/// Rounds down to the precision of the handshake, in which peers compare their settings.
+fn whole_millis(duration: Duration) -> Duration {
+    Duration::from_millis(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
 }
 
 fn parse(option: &str, address: &str) -> Result<SocketAddr, StoreError> {

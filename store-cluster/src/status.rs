@@ -7,23 +7,27 @@ use crate::net::RefusalCounts;
 use crate::node::{MemberStatus, Obstacle};
 use crate::store::ClusterStore;
 
-/// It speaks for this node alone, which can serve while others are down.
+/// The status is that of this node alone, which can serve while others are down.
 #[async_trait]
 impl Status for ClusterStore {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
-        let (usage, present) = (self.usage(), self.obstacles());
+        let usage = self.usage();
+        let obstacles = self.obstacles();
+
         let mut status = StoreStatus::default();
         status.sessions = u64::try_from(usage.sessions).ok();
         status.fullness = self
             .max_bytes()
             .map(|max| StoreStatus::share(usage.bytes, max));
+
         status.figures = self.own_metrics();
-        status.figures.extend(obstacles(&present));
+        status.figures.extend(obstacle_metrics(&obstacles));
         status
             .figures
-            .extend(self.members().iter().flat_map(member));
-        status.figures.extend(refused(self.refusals()));
-        status.obstacles = Some(present.iter().map(ToString::to_string).collect());
+            .extend(self.members().iter().flat_map(member_metrics));
+        status.figures.extend(refusal_metrics(self.refusals()));
+
+        status.obstacles = Some(obstacles.iter().map(ToString::to_string).collect());
         status.warnings = self.node().mesh.clock_warnings();
         Ok(status)
     }
@@ -31,7 +35,8 @@ impl Status for ClusterStore {
 
 impl ClusterStore {
     fn own_metrics(&self) -> Vec<Figure> {
-        let (usage, local) = (self.usage(), &self.node().mesh.local);
+        let usage = self.usage();
+        let local = &self.node().mesh.local;
         let mut metrics = vec![
             Figure::new(
                 "session_cluster_ready",
@@ -62,6 +67,7 @@ impl ClusterStore {
             .label("node", local.peer.node.as_str())
             .label("address", self.address().to_string()),
         ];
+
         metrics.extend(self.max_bytes().map(|max| {
             let help = "The bytes beyond which new sessions are refused, and those of visitors at four fifths";
             Figure::new("session_cluster_max_bytes", help, number(max))
@@ -75,8 +81,8 @@ impl ClusterStore {
     }
 }
 
-/// Every reason is always reported, so that it shows when one has passed.
-fn obstacles(present: &[Obstacle]) -> impl Iterator<Item = Figure> {
+/// Returns a gauge for every possible reason, so that one drops to 0 when its obstacle is gone.
+fn obstacle_metrics(present: &[Obstacle]) -> impl Iterator<Item = Figure> {
     const REASONS: [&str; 5] = [
         "copying",
         "looking for nodes",
@@ -91,6 +97,7 @@ fn obstacles(present: &[Obstacle]) -> impl Iterator<Item = Figure> {
         Obstacle::Nodes { .. } => "too few nodes",
         Obstacle::Retired => "replaced or forgotten",
     };
+
     let present: Vec<_> = present.iter().map(reason).collect();
     REASONS.into_iter().map(move |reason| {
         let help = "1 for each reason why this node is not ready";
@@ -99,7 +106,7 @@ fn obstacles(present: &[Obstacle]) -> impl Iterator<Item = Figure> {
     })
 }
 
-fn member(member: &MemberStatus) -> [Figure; 4] {
+fn member_metrics(member: &MemberStatus) -> [Figure; 4] {
     let metric = |name, help, value| Figure::new(name, help, value).label("node", &member.node);
     [
         metric(
@@ -125,7 +132,7 @@ fn member(member: &MemberStatus) -> [Figure; 4] {
     ]
 }
 
-fn refused(counts: RefusalCounts) -> impl Iterator<Item = Figure> {
+fn refusal_metrics(counts: RefusalCounts) -> impl Iterator<Item = Figure> {
     let reasons = [
         ("certificate", counts.certificate),
         ("handshake", counts.handshake),

@@ -105,7 +105,8 @@ impl ClusterStore {
             replica.last_seq()
         });
         let replicated = self.wait_for_acks(last, WriteAck::AllAlive).await;
-        self.0.node.leaves.store(true, Ordering::Relaxed);
+
+        self.0.node.is_leaving.store(true, Ordering::Relaxed);
         let (done, is_done) = oneshot::channel();
         let leaving = async {
             // Both fail only if the membership has already stopped.
@@ -113,6 +114,7 @@ impl ClusterStore {
             let _ = is_done.await;
         };
         let _ = timeout(self.0.facts.time_limit, leaving).await;
+
         self.0.node.mesh.say_goodbye(self.0.facts.time_limit).await;
         replicated
     }
@@ -129,6 +131,7 @@ impl ClusterStore {
     #[doc(alias = "remove_node")]
     pub async fn forget(&self, node: &str) -> Result<bool, StoreError> {
         let node = NodeName::new(node).ok_or_else(|| config("the node's name is invalid"))?;
+
         let (done, is_done) = oneshot::channel();
         let forgetting = async {
             let event = Event::Forget(node, done);
@@ -186,8 +189,11 @@ impl ClusterStore {
     #[doc(alias = "version_vector")]
     pub fn known(&self) -> BTreeMap<u64, u64> {
         self.0.node.step(|replica, _, _| {
-            let known = replica.known.iter();
-            known.map(|(origin, seq)| (origin.0, *seq)).collect()
+            replica
+                .known
+                .iter()
+                .map(|(origin, seq)| (origin.0, *seq))
+                .collect()
         })
     }
 
@@ -220,6 +226,7 @@ impl ClusterStore {
         })
     }
 
+    /// Returns the outcome of a write once enough nodes have acknowledged it.
     async fn replicated<T>(&self, written: Written<T>, ack: WriteAck) -> Result<T, StoreError> {
         if let Some(seq) = written.seq {
             self.wait_for_acks(seq, ack).await?;
@@ -239,11 +246,13 @@ impl ClusterStore {
         if !matches!(first, Err(ReplicaError::Uncertain)) {
             return Ok(first?);
         }
+
         let lookup = node.look_up(|replica, now, effects| replica.look_up(now, id, effects));
         let is_certain = match timeout(self.0.facts.time_limit, lookup).await {
             Ok(is_certain) => is_certain?,
             Err(_) => false,
         };
+
         let looked_up = if is_certain {
             LookedUp::Yes
         } else {
@@ -305,6 +314,7 @@ impl SessionStore for ClusterStore {
         } else {
             self.0.acknowledgements.writes
         };
+
         let written = self
             .with_lookup(id, |replica, now, looked_up, effects| {
                 let mut written = replica.apply(now, id, change, looked_up, effects)?;

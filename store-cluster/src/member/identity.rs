@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::net::{NodeName, Peer};
 
 /// A run of a node, and the number of times that it has returned after the others had declared it
-/// down. Its memory is then still complete.
+/// down. Unlike a restarted node, one that returns still has its sessions.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Member {
     pub(super) peer: Peer,

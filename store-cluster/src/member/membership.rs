@@ -69,7 +69,9 @@ pub(crate) struct Membership {
     roster: Arc<Mutex<Roster>>,
     seeds: Arc<Seeds>,
     on_change: OnChange,
+    /// The number of nodes for which the protocol is configured, including this one.
     size: usize,
+    /// The number of updates in a row that found no live member.
     updates_alone: u32,
 }
 
@@ -109,10 +111,7 @@ impl Membership {
                         log_error(self.foca.handle_timer(timer, &mut self.runtime));
                     }
                     Some(peer) = self.warnings.next(), if !self.has_left => {
-                        let presence = self.roster.lock().presence(&peer);
-                        if presence == Presence::Down {
-                            tracing::warn!(?peer, ?presence, "the state of a node has changed");
-                        }
+                        self.warn_if_still_down(&peer);
                     }
                     _ = updates.tick() => self.update(),
                 }
@@ -127,21 +126,7 @@ impl Membership {
             Event::Datagram(datagram) => {
                 log_error(self.foca.handle_data(&datagram, &mut self.runtime));
             }
-            Event::Found(peer) => {
-                let changes = self.roster.lock().found(&peer);
-                // The protocol will say within a moment that it is up.
-                for change in changes {
-                    if change.1 == Presence::Down {
-                        tracing::info!(peer = ?change.0, "found a node");
-                        (self.on_change)(&change.0, change.1);
-                    } else {
-                        self.report(vec![change]);
-                    }
-                }
-                if !self.is_live(&peer) {
-                    log_error(self.foca.announce(Member::new(peer), &mut self.runtime));
-                }
-            }
+            Event::Found(peer) => self.add_found(peer),
             Event::Left(peer) => {
                 let changes = self.roster.lock().left(&peer);
                 self.report(changes);
@@ -161,6 +146,31 @@ impl Membership {
                 self.perform();
                 let _ = done.send(());
             }
+        }
+    }
+
+    /// Adds a peer that was just reached to the roster, and announces this node to it.
+    fn add_found(&mut self, found: Peer) {
+        let changes = self.roster.lock().found(&found);
+        for (peer, presence) in changes {
+            if presence == Presence::Down {
+                // This deserves no warning: the protocol will report it as up in a moment.
+                tracing::info!(?peer, "found a node");
+                (self.on_change)(&peer, presence);
+            } else {
+                self.report(vec![(peer, presence)]);
+            }
+        }
+
+        if !self.is_live(&found) {
+            log_error(self.foca.announce(Member::new(found), &mut self.runtime));
+        }
+    }
+
+    fn warn_if_still_down(&self, peer: &Peer) {
+        let presence = self.roster.lock().presence(peer);
+        if presence == Presence::Down {
+            tracing::warn!(?peer, ?presence, "the state of a node has changed");
         }
     }
 
@@ -191,13 +201,15 @@ impl Membership {
             .collect();
         let changes = self.roster.lock().set_live(&live);
         self.report(changes);
+
         let mut addrs = self.roster.lock().addrs();
         addrs.extend(self.seeds.addrs());
         addrs.remove(&self.mesh.local.peer.addr);
-        // A run that was replaced and still lives would answer each refusal of the protocol at
-        // once, for ever.
+        // Close the link to a replaced run whose process still lives. Otherwise the protocol would
+        // reject it, and it would try again at once, in an endless loop.
         self.mesh
             .set_addrs(&addrs, |peer| self.roster.lock().admit(peer).is_ok());
+
         self.contact_when_alone();
         self.resize(live.len() + 1);
     }
@@ -208,6 +220,7 @@ impl Membership {
             self.updates_alone = 0;
             return;
         }
+
         self.updates_alone += 1;
         if self.updates_alone.is_multiple_of(CONTACT_WHEN_ALONE) {
             for (peer, _) in self.roster.lock().present() {
@@ -227,6 +240,7 @@ impl Membership {
                 "the cluster has many nodes: each holds every session and applies every change"
             );
         }
+
         self.size = size;
         log_error(self.foca.set_config(config(size)));
     }

@@ -45,6 +45,7 @@ impl Roster {
         for peer in live.values() {
             changes.extend(self.update(peer, Some(Presence::Up)));
         }
+
         for (peer, presence) in self.nodes.values_mut() {
             if *presence == Presence::Up && !live.contains_key(&peer.incarnation) {
                 *presence = Presence::Down;
@@ -56,12 +57,13 @@ impl Roster {
 
     /// Marks a peer as gone.
     pub(crate) fn left(&mut self, peer: &Peer) -> Vec<Change> {
-        let known = self.nodes.get_mut(&peer.node);
-        let Some((known, presence)) = known.filter(|(known, presence)| {
-            known.incarnation == peer.incarnation && *presence != Presence::Gone
-        }) else {
+        let Some((known, presence)) = self.nodes.get_mut(&peer.node) else {
             return Vec::new();
         };
+        if known.incarnation != peer.incarnation || *presence == Presence::Gone {
+            return Vec::new();
+        }
+
         *presence = Presence::Gone;
         let change = (known.clone(), Presence::Gone);
         self.prune();
@@ -85,7 +87,7 @@ impl Roster {
         }
     }
 
-    /// Returns true if the node can never return as it was.
+    /// Returns true if the node's latest run has left or was forgotten.
     pub(crate) fn is_gone(&self, node: &NodeName) -> bool {
         let known = self.nodes.get(node);
         known.is_some_and(|(_, presence)| *presence == Presence::Gone)
@@ -104,23 +106,29 @@ impl Roster {
         self.present().map(|(peer, _)| peer.addr).collect()
     }
 
+    /// Adds or updates a run, which replaces any earlier run of its node. If `presence` is `None`,
+    /// a known run keeps its presence, and a new one is down.
     fn update(&mut self, peer: &Peer, presence: Option<Presence>) -> Vec<Change> {
         if self.admit(peer).is_err() {
             return Vec::new();
         }
+
         let mut changes = Vec::new();
         match self.nodes.get_mut(&peer.node) {
-            Some((known, standing)) if known.incarnation == peer.incarnation => {
+            Some((known, current)) if known.incarnation == peer.incarnation => {
                 known.addr = peer.addr;
-                if let Some(presence) = presence.filter(|presence| presence != standing) {
-                    *standing = presence;
+                if let Some(presence) = presence
+                    && presence != *current
+                {
+                    *current = presence;
                     changes.push((peer.clone(), presence));
                 }
                 return changes;
             }
             Some((_, Presence::Gone)) | None => {}
-            Some((before, _)) => changes.push((before.clone(), Presence::Gone)),
+            Some((replaced, _)) => changes.push((replaced.clone(), Presence::Gone)),
         }
+
         let presence = presence.unwrap_or(Presence::Down);
         changes.push((peer.clone(), presence));
         self.nodes
@@ -137,6 +145,7 @@ impl Roster {
             .map(|(peer, _)| (peer.started_at(), peer.node.clone()))
             .collect();
         gone.sort_unstable();
+
         let surplus = gone.len().saturating_sub(MAX_GONE);
         for (_, node) in gone.into_iter().take(surplus) {
             self.nodes.remove(&node);

@@ -14,8 +14,8 @@ use tokio::time::{sleep, timeout};
 const RESOLVE_EVERY: Duration = Duration::from_secs(10);
 /// The interval while the node starts, or while a name has no answer.
 const RESOLVE_SOON: Duration = Duration::from_secs(1);
-/// The number of times that names are resolved soon after the start.
-const SOON: u32 = 60;
+/// The number of rounds after the start that use [`RESOLVE_SOON`].
+const STARTUP_ROUNDS: u32 = 60;
 /// The timeout for resolving a name.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of addresses of one name.
@@ -50,6 +50,7 @@ impl Seeds {
                 parsed.addrs.push(addr);
                 continue;
             }
+
             let (host, port) = seed.rsplit_once(':')?;
             let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
             if host.is_empty() || !host.bytes().all(is_name) || port.parse::<u16>().is_err() {
@@ -57,6 +58,7 @@ impl Seeds {
             }
             parsed.names.push(seed.into());
         }
+
         let unknown = Err("it is being resolved".to_owned());
         parsed.resolutions = Mutex::new(vec![unknown; parsed.names.len()]);
         Some(parsed)
@@ -67,19 +69,20 @@ impl Seeds {
         self.names.is_empty() && self.addrs.iter().all(|seed| *seed == addr)
     }
 
-    /// Returns whether the DNS may still learn of more nodes. It does not for the names of this
-    /// machine.
+    /// Returns true if the seeds' names may yet resolve to more nodes. Names that resolve only to
+    /// loopback addresses will not.
     pub(crate) fn may_grow(&self) -> bool {
         let seeds = self.addrs();
-        let are_here = !seeds.is_empty() && seeds.iter().all(|seed| seed.ip().is_loopback());
-        !self.names.is_empty() && !are_here
+        let are_local = !seeds.is_empty() && seeds.iter().all(|seed| seed.ip().is_loopback());
+        !self.names.is_empty() && !are_local
     }
 
     /// Returns the names about which the DNS has not answered, with the reason.
     pub(crate) fn unresolved(&self) -> Vec<(String, String)> {
         let resolutions = self.resolutions.lock();
-        let names = self.names.iter().zip(resolutions.iter());
-        names
+        self.names
+            .iter()
+            .zip(resolutions.iter())
             .filter_map(|(name, resolution)| {
                 Some((name.to_string(), resolution.as_ref().err()?.clone()))
             })
@@ -93,7 +96,7 @@ impl Seeds {
         found.chain(&self.addrs).copied().collect()
     }
 
-    /// Records the resolution of the name at this position.
+    /// Records the resolution of the name at this position. A failure never replaces a success.
     pub(crate) fn set_resolution(&self, at: usize, resolution: Resolution) {
         let mut resolutions = self.resolutions.lock();
         if let Some(known) = resolutions.get_mut(at)
@@ -109,6 +112,7 @@ impl Seeds {
         if self.names.is_empty() {
             return;
         }
+
         let mut rounds = 0_u32;
         // Logs a reason once, not at every attempt.
         let mut logged = vec![None; self.names.len()];
@@ -116,14 +120,18 @@ impl Seeds {
             for ((at, name), logged) in self.names.iter().enumerate().zip(&mut logged) {
                 let resolution = resolve(name).await;
                 let problem = resolution.as_ref().err().cloned();
-                if let Some(error) = problem.as_ref().filter(|_| problem != *logged) {
+                if let Some(error) = &problem
+                    && problem != *logged
+                {
                     tracing::warn!(%name, %error, "cannot resolve a seed");
                 }
                 *logged = problem;
+
                 self.set_resolution(at, resolution);
             }
+
             rounds = rounds.saturating_add(1);
-            let is_soon = rounds < SOON || !self.unresolved().is_empty();
+            let is_soon = rounds < STARTUP_ROUNDS || !self.unresolved().is_empty();
             sleep(if is_soon { RESOLVE_SOON } else { RESOLVE_EVERY }).await;
         }
     }
@@ -150,6 +158,7 @@ async fn resolve(name: &str) -> Resolution {
             },
         }
     });
+
     match timeout(RESOLVE_TIMEOUT, lookup).await {
         Ok(resolution) => resolution.unwrap_or_else(|error| Err(error.to_string())),
         Err(_) => Err("the DNS does not answer".to_owned()),

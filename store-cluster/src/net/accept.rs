@@ -12,11 +12,11 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::connection::{self, Established, IDLE_TIMEOUT};
-use super::frame::{self, FrameReader, kind};
+use super::frame::{self, Frame, FrameReader, kind};
 use super::handshake::{Channel, HANDSHAKE_TIMEOUT, Handshake, Refusal};
 use super::link::Link;
 use super::mesh::{MAX_NODES, Mesh, MeshHandler};
-use super::stream;
+use super::stream::{self, Stream};
 use crate::wire::Protocol;
 
 /// The maximum number of connections whose handshake is not complete.
@@ -39,13 +39,17 @@ pub(super) async fn run(mesh: &Arc<Mesh>, listener: TcpListener, handler: &Arc<d
                 continue;
             }
         };
+
+        // Reap the finished tasks, so that only open connections count towards the limit.
         while tasks.try_join_next().is_some() {}
         let permit = Arc::clone(&handshakes).try_acquire_owned();
         let Some(permit) = permit.ok().filter(|_| tasks.len() < MAX_CONNECTIONS) else {
             refuse(mesh, addr, Refusal::TooMany);
             continue;
         };
-        let (mesh, handler) = (Arc::clone(mesh), Arc::clone(handler));
+
+        let mesh = Arc::clone(mesh);
+        let handler = Arc::clone(handler);
         tasks.spawn(async move {
             let accepted = timeout(HANDSHAKE_TIMEOUT, accept(&mesh, &*handler, tcp, addr)).await;
             drop(permit);
@@ -79,35 +83,16 @@ async fn accept(
     tcp: TcpStream,
     addr: SocketAddr,
 ) -> Option<(Arc<Link>, Established)> {
-    let stream = match stream::accept(tcp, &mesh.local.security).await {
-        Ok(stream) => stream,
-        Err(error) => {
-            mesh.counters.count_unverified_peer();
-            // A node that stops hangs up, and so does one that was dialling a node that has left.
-            if ![UnexpectedEof, ConnectionReset, BrokenPipe].contains(&error.kind()) {
-                let reason = format_args!("it has no valid certificate: {error}");
-                mesh.refusal_log.log(addr, reason);
-            }
-            return None;
-        }
-    };
-    // An unverified peer may take a small frame's worth of memory, and a short time.
+    let stream = secure(mesh, tcp, addr).await?;
+
+    // Until it is verified, a peer can only send small frames, so it cannot use much memory.
     let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
-    let first = match frames.next().await {
-        Ok(first) => first?,
-        Err(error) => {
-            if connection::record_peer_error(mesh, &error) {
-                mesh.refusal_log.log(addr, error);
-            }
-            return None;
-        }
-    };
-    let theirs = Some(first)
-        .filter(|frame| frame.kind == kind::HANDSHAKE)
-        .and_then(|frame| Handshake::decode(&frame.body));
-    // A refused peer is told why: its operator reads only its own log.
+    let first = read_first_frame(mesh, &mut frames, addr).await?;
+    let theirs = Handshake::from_frame(&first);
     let level = theirs.as_ref().map_or(0, |theirs| theirs.level);
     let negotiated = negotiate(mesh, handler, theirs);
+
+    // A refused peer is sent the reason, so that it appears in that peer's log, too.
     let mut out = Vec::new();
     match &negotiated {
         Ok((_, theirs, _)) => {
@@ -123,14 +108,15 @@ async fn accept(
     stream.write_all(&out).await.ok()?;
     stream.flush().await.ok()?;
     let (link, theirs, protocol) = negotiated.ok()?;
-    // This connection has reported the peer's address. That was its only purpose if this node has
-    // to open the one that the two keep.
+
+    // If it is this node's job to dial, the peer has only connected to introduce itself.
     handler.peer_found(&theirs.peer);
     if mesh.local.dials(&theirs.peer) {
         link.connect_now(Channel::Control);
         return None;
     }
-    // It belongs to the cluster, whose sessions take larger frames.
+
+    // The peer belongs to the cluster, and sessions need larger frames.
     frames.allow_large_frames();
     let established = Established {
         frames,
@@ -139,6 +125,41 @@ async fn accept(
         protocol,
     };
     Some((link, established))
+}
+
+/// Secures an incoming connection. A failure is counted and logged.
+async fn secure(mesh: &Mesh, tcp: TcpStream, addr: SocketAddr) -> Option<Stream> {
+    match stream::accept(tcp, &mesh.local.security).await {
+        Ok(stream) => Some(stream),
+        Err(error) => {
+            mesh.counters.count_unverified_peer();
+
+            // It is normal for a peer to hang up: it is stopping, or the node that it was dialling
+            // has left.
+            if ![UnexpectedEof, ConnectionReset, BrokenPipe].contains(&error.kind()) {
+                let reason = format_args!("it has no valid certificate: {error}");
+                mesh.refusal_log.log(addr, reason);
+            }
+            None
+        }
+    }
+}
+
+/// Reads the first frame. A failure is counted and logged if the peer has caused it.
+async fn read_first_frame(
+    mesh: &Mesh,
+    frames: &mut FrameReader<Stream>,
+    addr: SocketAddr,
+) -> Option<Frame> {
+    match frames.next().await {
+        Ok(first) => first,
+        Err(error) => {
+            if connection::record_peer_error(mesh, &error) {
+                mesh.refusal_log.log(addr, error);
+            }
+            None
+        }
+    }
 }
 
 /// Checks the handshake of a peer, and agrees on a protocol.

@@ -47,6 +47,7 @@ pub(super) async fn serve(
     let Some(mut guard) = link.claim_slot(established.channel).await else {
         return;
     };
+
     let connection = Connection {
         link,
         mesh,
@@ -56,6 +57,7 @@ pub(super) async fn serve(
     };
     let slot = guard.slot;
     let (frames, writer) = established.frames.split();
+
     connection.open(established.protocol);
     let end = tokio::select! {
         end = connection.read(frames) => end,
@@ -76,8 +78,10 @@ struct Connection<'a> {
 
 impl Connection<'_> {
     fn open(&self, protocol: Protocol) {
-        let (link, peer) = (self.link, self.peer);
+        let link = self.link;
+        let peer = self.peer;
         tracing::info!(?peer, channel = ?self.channel, "opened a connection");
+
         match self.channel {
             Channel::Control => {
                 *link.clock_warning.lock() = None;
@@ -93,18 +97,21 @@ impl Connection<'_> {
     }
 
     async fn read(&self, mut frames: FrameReader<ReadHalf<Stream>>) -> io::Result<()> {
-        let (mut was_apart, mut skew) = (false, Skew::default());
+        let mut skew = Skew::default();
+        let mut was_apart = false;
         while let Some(frame) = frames.next().await? {
             if frame.kind == kind::PING
                 && let Some(wall) = frame.body.first_chunk()
             {
                 let wall = Timestamp::from_millis(u64::from_be_bytes(*wall));
                 let now = self.mesh.local.clock.now();
-                // On the other connection a ping may wait behind a sync.
+
+                // Pings on the data connection may be queued behind a sync, and so arrive late.
                 if self.channel == Channel::Control {
                     self.report_clock(skew.observe(wall, now));
                 }
-                // A single ping may have been on its way while one of the clocks was set.
+
+                // It takes two pings in a row: one may have been in flight while a clock was set.
                 let is_apart = self.is_clock_apart(wall, now);
                 if is_apart && was_apart {
                     return Err(invalid(Refusal::Clock));
@@ -113,6 +120,7 @@ impl Connection<'_> {
             } else {
                 self.receive(frame).map_err(invalid)?;
             }
+
             // Lets other tasks run while a burst is in the buffer.
             tokio::task::consume_budget().await;
         }
@@ -132,18 +140,18 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Returns true if the clocks differ by too much, as they may by now although they did not at
-    /// the handshake.
+    /// Returns true if the clocks have drifted too far apart since the handshake.
     fn is_clock_apart(&self, wall: Timestamp, now: Timestamp) -> bool {
         let max_skew = self.mesh.local.terms.max_skew;
-        // A ping may arrive late by as long as a connection may be silent.
+        // A ping can be delayed by up to the idle timeout, so the peer may only seem to be behind.
         wall.since(now) > max_skew || now.since(wall) > max_skew + IDLE_TIMEOUT
     }
 
-    /// Keeps the difference of the clocks for the status, and logs its beginning and its end.
+    /// Keeps the difference of the clocks for the status, and logs when it appears or disappears.
     fn report_clock(&self, difference: Option<String>) {
         let node = &self.peer.node;
-        let warning = difference.map(|it| format!("the clock of node {node} is {it}"));
+        let warning = difference.map(|offset| format!("the clock of node {node} is {offset}"));
+
         let before = std::mem::replace(&mut *self.link.clock_warning.lock(), warning.clone());
         match (before, warning) {
             (None, Some(warning)) => tracing::warn!("{warning}: synchronise the clocks"),
@@ -157,27 +165,32 @@ impl Connection<'_> {
         mut writer: impl AsyncWrite + Unpin,
         slot: &ConnectionSlot,
     ) -> io::Result<()> {
-        let (mut pings, mut is_due) = (ticks(PING_EVERY), false);
+        let mut pings = ticks(PING_EVERY);
+        let mut is_ping_due = false;
         let mut out = Vec::new();
         loop {
             out.clear();
             out.shrink_to(MAX_IDLE_BUFFER);
-            // A busy connection never waits for the next ping below.
-            if std::mem::take(&mut is_due) || pings.tick().now_or_never().is_some() {
+
+            // Poll the interval here, too: a busy connection never reaches the `select!` below.
+            if std::mem::take(&mut is_ping_due) || pings.tick().now_or_never().is_some() {
                 let now = self.mesh.local.clock.now().as_millis().to_be_bytes();
                 frame::append(&mut out, kind::PING, &now);
             }
+
             match self.channel {
                 Channel::Control => self.link.take_posts(&mut out),
                 Channel::Data => self.handler.next_frames(self.peer, &mut out),
             }
+
             if out.is_empty() {
                 tokio::select! {
                     () = slot.wake.notified() => {}
-                    _ = pings.tick() => is_due = true,
+                    _ = pings.tick() => is_ping_due = true,
                 }
                 continue;
             }
+
             for piece in out.chunks(PIECE) {
                 timeout(IDLE_TIMEOUT, writer.write_all(piece)).await??;
             }
@@ -189,7 +202,8 @@ impl Connection<'_> {
     }
 
     fn log_end(&self, end: io::Result<()>) {
-        let (peer, channel) = (self.peer, self.channel);
+        let peer = self.peer;
+        let channel = self.channel;
         match end {
             Ok(()) => tracing::info!(?peer, ?channel, "the peer has closed a connection"),
             Err(error) if record_peer_error(self.mesh, &error) => {
@@ -209,6 +223,7 @@ pub(super) fn record_peer_error(mesh: &Mesh, error: &io::Error) -> bool {
     let Some(inner) = error.get_ref() else {
         return false;
     };
+
     if inner.is::<Oversized>() {
         mesh.counters.oversized();
     } else if let Some(reason) = inner.downcast_ref::<FrameRejected>() {

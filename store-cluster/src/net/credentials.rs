@@ -145,7 +145,7 @@ pub(crate) enum Unusable {
 pub(crate) struct Tls {
     pub(crate) server: Arc<ServerConfig>,
     pub(crate) client: Arc<ClientConfig>,
-    /// The instant from which on other nodes refuse the certificate.
+    /// The time from which other nodes refuse the certificate.
     pub(crate) expires_at: Timestamp,
     /// The name for which the certificates of the cluster are issued.
     pub(crate) name: ServerName<'static>,
@@ -158,14 +158,16 @@ impl Tls {
             roots.add(certificate)?;
         }
         let roots = Arc::new(roots);
+
         let chain = certificates("node's chain", &bundle.chain)?;
-        // Other nodes would refuse this certificate. Fail here, where the operator reads the
-        // reason.
-        for certificate in chain.iter().take(1) {
+        // Other nodes would refuse a certificate for another name. Fail here instead, where the
+        // operator sees the reason.
+        if let Some(certificate) = chain.first() {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
         let key = PrivateKeyDer::from_pem_slice(&decode(&bundle.key))
             .map_err(|_| Unusable::Pem("node's key"))?;
+
         // Use the provider of the process if the application has installed one.
         let provider = CryptoProvider::get_default()
             .cloned()
@@ -175,19 +177,22 @@ impl Tls {
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
                 .build()?;
         let expires_at = expiry(&*verifier, &chain)?;
+
         let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(versions)?
             .with_client_cert_verifier(verifier)
             .with_single_cert(chain.clone(), key.clone_key())?;
-        // Every connection shows its certificate, never a ticket from before certificates were
-        // replaced.
+        // Without resumption, a peer cannot connect with a TLS ticket that it got before the
+        // certificates were replaced.
         server.send_tls13_tickets = 0;
         server.session_storage = Arc::new(NoServerSessionStorage {});
+
         let mut client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(versions)?
             .with_root_certificates(roots)
             .with_client_auth_cert(chain, key)?;
         client.resumption = Resumption::disabled();
+
         Ok(Self {
             server: Arc::new(server),
             client: Arc::new(client),
@@ -209,18 +214,19 @@ impl Tls {
 }
 
 fn certificates(what: &'static str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Unusable> {
-    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&decode(pem)).collect();
-    let read = read.map_err(|_| Unusable::Pem(what))?;
-    if read.is_empty() {
+    let certificates = CertificateDer::pem_slice_iter(&decode(pem))
+        .collect::<Result<Vec<_>, _>>()
+        .map_err(|_| Unusable::Pem(what))?;
+    if certificates.is_empty() {
         return Err(Unusable::Empty(what));
     }
-    Ok(read)
+    Ok(certificates)
 }
 
 /// The last second of the year 9999, after which no certificate is valid.
 const LAST_SECOND: u64 = 253_402_300_799;
 
-/// Returns the instant from which on other nodes refuse a chain, using the same check as they do.
+/// Returns the time from which other nodes refuse a chain, using the same check as they do.
 fn expiry(
     verifier: &dyn ClientCertVerifier,
     chain: &[CertificateDer<'_>],
@@ -228,11 +234,13 @@ fn expiry(
     let Some((own, others)) = chain.split_first() else {
         return Err(Unusable::Empty("node's chain"));
     };
+
+    // Verify in the far future, then go back to each reported expiry until the chain is valid.
     let mut at = LAST_SECOND;
     loop {
         let time = UnixTime::since_unix_epoch(Duration::from_secs(at));
         match verifier.verify_client_cert(own, others, time) {
-            // The check reports one expired certificate at a time. Try again at its end.
+            // The check reports only one expired certificate at a time.
             Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
                 not_after,
                 ..
@@ -284,6 +292,7 @@ impl Reloading {
         if bundle == self.present.read().bundle {
             return Ok(false);
         }
+
         let tls = Tls::new(&bundle, &self.present().name)?;
         *self.present.write() = Present { bundle, tls };
         Ok(true)
@@ -294,6 +303,7 @@ impl Reloading {
         if matches!(self.credentials.0, Source::Pem(_)) {
             return;
         }
+
         // Logs an error once, not at every attempt.
         let mut logged = None;
         loop {

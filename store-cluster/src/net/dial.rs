@@ -16,13 +16,13 @@ use super::stream;
 
 /// The shortest and the longest time between two attempts to connect, in milliseconds.
 const REDIAL: std::ops::Range<u64> = 50..500;
-/// The time before connecting again to an address that led to this node itself, or to a node with
-/// another address, or one that refuses this node for ever.
+/// The time before connecting again to an address that led to this node itself, to a node that
+/// advertises another address, or to a node that has retired this one.
 const REDIAL_OTHER: Duration = Duration::from_secs(10);
 
 impl Link {
-    /// Opens the connections that this node has to open, again and again. Where the peer has to
-    /// open them, only introduces this node to it.
+    /// Keeps reconnecting the channels that this node has to dial. If it is the peer's job to dial,
+    /// only introduces this node to it.
     pub(super) async fn maintain(self: &Arc<Self>, mesh: &Mesh, handler: &Arc<dyn MeshHandler>) {
         tokio::join!(
             self.maintain_channel(mesh, handler, Channel::Control),
@@ -45,38 +45,53 @@ impl Link {
                     wait
                 }
                 Err(error) => {
-                    if let ConnectError::RefusedPeer(refusal) = error {
-                        mesh.counters.refusal(refusal);
-                    }
-                    if channel == Channel::Control {
-                        self.attempted(error.reachability());
-                        let is_clock_skew = error.refusal() == Some(Refusal::Clock);
-                        *self.clock_warning.lock() = is_clock_skew.then(|| {
-                            let addr = self.addr;
-                            format!("the node at {addr} is not linked: {}", Refusal::Clock)
-                        });
-                    }
+                    self.record_failure(mesh, channel, &error);
+
                     let is_retired = matches!(error, ConnectError::RefusedByPeer(Refusal::Retired));
                     if is_retired {
                         handler.retired();
                     }
-                    let reason = error.to_string();
-                    *self.problem.lock() = Some(reason.clone());
-                    if !error.refusal().is_some_and(Refusal::is_expected)
-                        && logged.as_ref() != Some(&reason)
-                    {
-                        if error.is_shutdown() {
-                            tracing::info!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
-                        } else {
-                            tracing::warn!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
-                        }
-                        logged = Some(reason);
-                    }
+
+                    self.report_problem(channel, &error, &mut logged);
                     if is_retired { REDIAL_OTHER } else { redial() }
                 }
             };
             self.pause(channel, wait).await;
         }
+    }
+
+    /// Updates the counters, the reachability and the clock warning after a failed attempt.
+    fn record_failure(&self, mesh: &Mesh, channel: Channel, error: &ConnectError) {
+        if let ConnectError::RefusedPeer(refusal) = error {
+            mesh.counters.refusal(*refusal);
+        }
+
+        if channel == Channel::Control {
+            self.attempted(error.reachability());
+            let is_clock_skew = error.refusal() == Some(Refusal::Clock);
+            *self.clock_warning.lock() = is_clock_skew.then(|| {
+                let addr = self.addr;
+                format!("the node at {addr} is not linked: {}", Refusal::Clock)
+            });
+        }
+    }
+
+    /// Keeps the reason for a failed attempt, and logs it unless it is expected or already logged.
+    fn report_problem(&self, channel: Channel, error: &ConnectError, logged: &mut Option<String>) {
+        let reason = error.to_string();
+        *self.problem.lock() = Some(reason.clone());
+
+        let is_expected = error.refusal().is_some_and(Refusal::is_expected);
+        if is_expected || logged.as_ref() == Some(&reason) {
+            return;
+        }
+
+        if error.is_shutdown() {
+            tracing::info!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
+        } else {
+            tracing::warn!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
+        }
+        *logged = Some(reason);
     }
 
     /// Opens a connection if this node has to, and serves it until it closes. Returns the time to
@@ -87,12 +102,17 @@ impl Link {
         handler: &Arc<dyn MeshHandler>,
         channel: Channel,
     ) -> Result<Duration, ConnectError> {
-        match (channel, self.reachability()) {
-            (Channel::Control, Reachability::Linked(_)) => return Ok(redial()),
-            (Channel::Data, Reachability::Linked(peer)) if mesh.local.dials(&peer) => {}
-            (Channel::Data, _) => return Ok(redial()),
-            (Channel::Control, _) => {}
+        // The data connection follows the control connection, which shows whose job it is to dial.
+        let should_dial = match (channel, self.reachability()) {
+            (Channel::Control, Reachability::Linked(_)) => false,
+            (Channel::Control, _) => true,
+            (Channel::Data, Reachability::Linked(peer)) => mesh.local.dials(&peer),
+            (Channel::Data, _) => false,
+        };
+        if !should_dial {
+            return Ok(redial());
         }
+
         let established = match timeout(HANDSHAKE_TIMEOUT, self.connect(mesh, channel)).await? {
             Err(error) if error.refusal() == Some(Refusal::SameNode) => {
                 self.attempted(Reachability::Elsewhere);
@@ -100,6 +120,7 @@ impl Link {
             }
             established => established?,
         };
+
         let peer = &established.peer;
         handler.admit(peer).map_err(ConnectError::RefusedPeer)?;
         handler.peer_found(peer);
@@ -107,6 +128,7 @@ impl Link {
             self.attempted(Reachability::Elsewhere);
             return Ok(REDIAL_OTHER);
         }
+
         if mesh.local.dials(peer) {
             connection::serve(self, mesh, handler, established).await;
         }
@@ -115,26 +137,33 @@ impl Link {
 
     /// Connects to the address, and performs the handshake.
     async fn connect(&self, mesh: &Mesh, channel: Channel) -> Result<Established, ConnectError> {
-        let connecting = timeout(HANDSHAKE_TIMEOUT / 2, stream::connect(self.addr)).await;
-        let late = |_| io::Error::new(io::ErrorKind::TimedOut, "the connection attempt timed out");
-        let tcp = connecting.map_err(late).flatten();
-        let tcp = tcp.map_err(ConnectError::Connect)?;
+        let tcp = timeout(HANDSHAKE_TIMEOUT / 2, stream::connect(self.addr))
+            .await
+            .map_err(|_| {
+                io::Error::new(io::ErrorKind::TimedOut, "the connection attempt timed out")
+            })
+            .flatten()
+            .map_err(ConnectError::Connect)?;
         if channel == Channel::Control {
             self.attempted(Reachability::Connected);
         }
+
         let mut stream = stream::secure(tcp, &mesh.local.security).await?;
         let mut out = Vec::new();
         let own = mesh.local.handshake(channel);
         frame::append(&mut out, kind::HANDSHAKE, &own.encode());
         stream.write_all(&out).await?;
         stream.flush().await?;
+
         let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
         let theirs = read_reply(frames.next().await?)?;
         let now = mesh.local.clock.now();
         // The peer has read its clock about half-way through the round trip.
-        let then = own.wall + now.since(own.wall) / 2;
-        let negotiated = own.negotiate(&theirs, then);
-        let protocol = negotiated.map_err(ConnectError::RefusedPeer)?;
+        let midpoint = own.wall + now.since(own.wall) / 2;
+        let protocol = own
+            .negotiate(&theirs, midpoint)
+            .map_err(ConnectError::RefusedPeer)?;
+
         frames.allow_large_frames();
         Ok(Established {
             frames,
@@ -168,9 +197,9 @@ impl ConnectError {
         }
     }
 
-    /// Returns true if a node that is stopped or restarted causes the error. The membership reports
-    /// it if the node stays away. The address of a container that ends is gone with it, and then
-    /// nobody refuses the connection.
+    /// Returns true if the error is normal while a peer stops or restarts. The membership warns if
+    /// the peer stays away. Timeouts count, because a stopped container's address disappears, and
+    /// no host is left to refuse the connection.
     fn is_shutdown(&self) -> bool {
         use io::ErrorKind::{
             BrokenPipe, ConnectionRefused, ConnectionReset, HostUnreachable, TimedOut,
@@ -215,10 +244,8 @@ fn read_reply(reply: Option<Frame>) -> Result<Handshake, ConnectError> {
         let code = reply.body.first().copied().unwrap_or(u8::MAX);
         return Err(ConnectError::RefusedByPeer(Refusal::from_code(code)));
     }
-    Some(reply)
-        .filter(|reply| reply.kind == kind::HANDSHAKE)
-        .and_then(|reply| Handshake::decode(&reply.body))
-        .ok_or(ConnectError::RefusedPeer(Refusal::Malformed))
+
+    Handshake::from_frame(&reply).ok_or(ConnectError::RefusedPeer(Refusal::Malformed))
 }
 
 /// Returns a random time between 50 and 500 ms, so that peers that lost each other do not reconnect

@@ -73,6 +73,7 @@ pub(crate) fn split(buffer: &mut BytesMut, max: usize) -> Result<Option<Frame>, 
     if buffer.len() < 4 + len {
         return Ok(None);
     }
+
     buffer.advance(4);
     let mut frame = buffer.split_to(len).freeze();
     Ok(Some(Frame {
@@ -114,12 +115,12 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// The call can be dropped without losing any data.
     pub(crate) async fn next(&mut self) -> io::Result<Option<Frame>> {
         loop {
-            let frame = split(&mut self.buffer, self.max);
-            if let Some(frame) =
-                frame.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?
-            {
+            let frame = split(&mut self.buffer, self.max)
+                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            if let Some(frame) = frame {
                 return Ok(Some(frame));
             }
+
             self.buffer.reserve(READ.min(4 + self.max));
             let read = self.stream.read_buf(&mut self.buffer);
             if timeout(self.idle_timeout, read).await?? == 0 {

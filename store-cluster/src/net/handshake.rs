@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use session_core::Timestamp;
 
+use super::frame::{Frame, kind};
 use super::peer::{NodeName, Peer};
 use crate::wire::{Protocol, Reader};
 
@@ -117,14 +118,18 @@ impl Refusal {
         if let Self::Later(code) = self {
             return code;
         }
-        let at = Self::ALL.iter().position(|other| *other == self);
-        at.and_then(|at| u8::try_from(at).ok()).unwrap_or(u8::MAX)
+
+        Self::ALL
+            .iter()
+            .position(|other| *other == self)
+            .and_then(|index| u8::try_from(index).ok())
+            .unwrap_or(u8::MAX)
     }
 
     /// Returns the code that a node of this level understands.
     ///
-    /// A node of level 0 takes an unknown code for the reply of another program, and would start
-    /// an empty cluster. It waits if it is told that the versions differ.
+    /// A node of level 0 concludes from an unknown code that the other end is no node at all, and
+    /// would start an empty cluster. It is sent `Version` instead, which makes it wait.
     pub(crate) fn code_for(self, level: u8) -> u8 {
         let is_known = usize::from(self.code()) < Self::ALL.len();
         if is_known || level > 0 {
@@ -148,6 +153,7 @@ impl Handshake {
             Channel::Data => 1,
         };
         out.extend_from_slice(&[*self.versions.start(), *self.versions.end(), channel, 0]);
+
         out.extend_from_slice(&self.peer.incarnation.to_be_bytes());
         out.extend_from_slice(&self.peer.started_at().as_millis().to_be_bytes());
         out.extend_from_slice(&self.wall.as_millis().to_be_bytes());
@@ -156,13 +162,23 @@ impl Handshake {
             let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
             out.extend_from_slice(&millis.to_be_bytes());
         }
+
         let addr = self.peer.addr.to_string();
         for text in [&*self.cluster, self.peer.node.as_str(), &addr] {
             out.push(u8::try_from(text.len()).unwrap_or_default());
             out.extend_from_slice(text.as_bytes());
         }
+
         out.push(self.level);
         out
+    }
+
+    /// Decodes the first frame of a peer. Returns `None` unless it is a valid handshake.
+    pub(super) fn from_frame(frame: &Frame) -> Option<Self> {
+        if frame.kind != kind::HANDSHAKE {
+            return None;
+        }
+        Self::decode(&frame.body)
     }
 
     /// Decodes a handshake. Returns `None` if it is invalid.
@@ -171,12 +187,14 @@ impl Handshake {
         if from.array().ok()? != MAGIC {
             return None;
         }
+
         let [lowest, highest, channel, _] = from.array().ok()?;
         let channel = match channel {
             0 => Channel::Control,
             1 => Channel::Data,
             _ => return None,
         };
+
         let incarnation = from.fixed().ok()?;
         let started_at = Timestamp::from_millis(from.fixed().ok()?);
         let wall = Timestamp::from_millis(from.fixed().ok()?);
@@ -185,10 +203,12 @@ impl Handshake {
             ticket_life: Duration::from_millis(from.fixed().ok()?),
             max_skew: Duration::from_millis(from.fixed().ok()?),
         };
+
         let cluster = text(from)?.into();
         let node = NodeName::new(text(from)?)?;
         let addr = text(from)?.parse().ok()?;
         let level = from.byte().unwrap_or_default();
+
         Some(Self {
             cluster,
             peer: Peer::new(node, incarnation, started_at, addr),
@@ -213,10 +233,12 @@ impl Handshake {
         if self.peer.incarnation == other.peer.incarnation {
             return Err(Refusal::SameNode);
         }
+
         let highest = *self.versions.end().min(other.versions.end());
         if !self.versions.contains(&highest) || !other.versions.contains(&highest) {
             return Err(Refusal::Version);
         }
+
         if self.terms.sharding != other.terms.sharding {
             return Err(Refusal::Sharding);
         }
@@ -227,12 +249,14 @@ impl Handshake {
         if max_skew != other.terms.max_skew {
             return Err(Refusal::MaxSkew);
         }
+
         if now.since(other.wall).max(other.wall.since(now)) > max_skew {
             return Err(Refusal::Clock);
         }
         if other.peer.node == self.peer.node && self.peer.replaces(&other.peer) {
             return Err(Refusal::Retired);
         }
+
         Ok(Protocol {
             version: highest,
             level: self.level.min(other.level),
@@ -362,11 +386,11 @@ mod tests {
         let refuses = |reason, change: fn(&mut Handshake)| {
             assert_eq!(negotiated(change), Err(reason));
         };
-        refuses(Refusal::Cluster, |it| it.cluster = "staging".into());
-        refuses(Refusal::Sharding, |it| it.terms.sharding = [2; 8]);
-        refuses(Refusal::TicketLife, |it| it.terms.ticket_life /= 2);
-        refuses(Refusal::MaxSkew, |it| it.terms.max_skew *= 2);
-        refuses(Refusal::SameNode, |it| it.peer.incarnation = 1);
+        refuses(Refusal::Cluster, |other| other.cluster = "staging".into());
+        refuses(Refusal::Sharding, |other| other.terms.sharding = [2; 8]);
+        refuses(Refusal::TicketLife, |other| other.terms.ticket_life /= 2);
+        refuses(Refusal::MaxSkew, |other| other.terms.max_skew *= 2);
+        refuses(Refusal::SameNode, |other| other.peer.incarnation = 1);
     }
 
     #[test]

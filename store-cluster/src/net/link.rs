@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::{Mutex as Turn, MutexGuard, Notify, watch};
+use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify, watch};
 use tokio::time::timeout;
 
 use super::frame;
@@ -45,7 +45,7 @@ pub(crate) struct Link {
     reachability: Mutex<Reachability>,
     /// The reason why the last attempt to connect has failed.
     pub(super) problem: Mutex<Option<String>>,
-    /// The difference between the peer's clock and this node's, as text, if it is seconds.
+    /// The warning that the peer's clock is seconds away from this node's, if it is.
     pub(super) clock_warning: Mutex<Option<String>>,
 }
 
@@ -71,7 +71,8 @@ pub(super) struct ConnectionSlot {
     pub(super) wake: Notify,
     /// Notified when the next attempt to connect need not wait any longer.
     due: Notify,
-    turn: Turn<()>,
+    /// Held by the connection that occupies the slot.
+    occupied: AsyncMutex<()>,
     /// The number of the newest connection, or `None` once the link was removed.
     newest: watch::Sender<Option<u64>>,
 }
@@ -81,7 +82,7 @@ impl ConnectionSlot {
         Self {
             wake: Notify::new(),
             due: Notify::new(),
-            turn: Turn::default(),
+            occupied: AsyncMutex::default(),
             newest: watch::Sender::new(Some(0)),
         }
     }
@@ -137,8 +138,8 @@ impl Link {
         let mut reachability = self.reachability.lock();
         let is_kept = match *reachability {
             Reachability::Linked(_) => true,
-            // A container that has ended takes its address with it. An address that stops answering
-            // does not mean that its process is running again.
+            // A closed port proves that the process has ended. That stays true if the address then
+            // disappears, as that of a stopped container does.
             Reachability::PortClosed => result == Reachability::Unreachable,
             _ => false,
         };
@@ -155,6 +156,7 @@ impl Link {
         }
         outbox.waiting.push_back((kind, body));
         drop(outbox);
+
         self.control.wake.notify_one();
     }
 
@@ -173,8 +175,8 @@ impl Link {
         self.written.notify_waiters();
     }
 
-    /// Waits until all posts are written. Those on a connection that was lost count once there is
-    /// another.
+    /// Waits until all posts are written. If the connection is lost during a write, this waits for
+    /// the first write on the next connection.
     pub(crate) async fn posted(&self) {
         loop {
             let written = self.written.notified();
@@ -196,19 +198,24 @@ impl Link {
     /// an even newer connection exists, or the link was removed.
     pub(super) async fn claim_slot(&self, channel: Channel) -> Option<SlotGuard<'_>> {
         let slot = self.slot(channel);
+
+        // Taking the next number makes the previous connection close. A removed link has none.
         let mut number = None;
         slot.newest.send_modify(|newest| {
             *newest = newest.map(|newest| newest + 1);
             number = *newest;
         });
         number?;
+
         let mut newest = slot.newest.subscribe();
-        let turn = timeout(HANDSHAKE_TIMEOUT, slot.turn.lock()).await.ok()?;
+        let occupied = timeout(HANDSHAKE_TIMEOUT, slot.occupied.lock())
+            .await
+            .ok()?;
         let is_newest = *newest.borrow_and_update() == number;
         is_newest.then_some(SlotGuard {
             slot,
             newest,
-            _turn: turn,
+            _occupied: occupied,
         })
     }
 }
@@ -218,7 +225,7 @@ impl Link {
 pub(super) struct SlotGuard<'a> {
     pub(super) slot: &'a ConnectionSlot,
     newest: watch::Receiver<Option<u64>>,
-    _turn: MutexGuard<'a, ()>,
+    _occupied: MutexGuard<'a, ()>,
 }
 
 impl SlotGuard<'_> {

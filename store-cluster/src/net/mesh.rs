@@ -117,11 +117,12 @@ impl Mesh {
                 _ => addrs.contains(addr),
             };
             if !is_kept {
-                // A peer may just be connecting over it.
+                // An incoming connection may already hold this link, and must not keep it open.
                 link.remove();
             }
             is_kept
         });
+
         let mut changed = links.len() != before;
         for addr in addrs {
             if links.len() < MAX_LINKS && !links.contains_key(addr) {
@@ -130,6 +131,7 @@ impl Mesh {
             }
         }
         drop(links);
+
         if changed {
             self.links_changed.notify_one();
         }
@@ -144,9 +146,11 @@ impl Mesh {
         if links.len() >= MAX_LINKS {
             return Err(Refusal::TooMany);
         }
+
         let link = Arc::new(Link::new(addr));
         links.insert(addr, Arc::clone(&link));
         drop(links);
+
         self.links_changed.notify_one();
         Ok(link)
     }
@@ -182,8 +186,10 @@ impl Mesh {
     /// Returns a warning for each node whose clock is seconds away from this node's.
     pub(crate) fn clock_warnings(&self) -> Vec<String> {
         let links = self.links.lock();
-        let warning = |link: &Arc<Link>| link.clock_warning.lock().clone();
-        let mut warnings: Vec<_> = links.values().filter_map(warning).collect();
+        let mut warnings: Vec<_> = links
+            .values()
+            .filter_map(|link| link.clock_warning.lock().clone())
+            .collect();
         warnings.sort();
         warnings
     }
@@ -201,6 +207,7 @@ impl Mesh {
         for link in &links {
             link.post(kind::GOODBYE, Bytes::new());
         }
+
         let posted = join_all(links.iter().map(|link| link.posted()));
         // A peer that does not receive it treats this node as failed.
         let _ = tokio::time::timeout(limit, posted).await;

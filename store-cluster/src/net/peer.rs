@@ -19,7 +19,8 @@ impl NodeName {
     /// spaces.
     pub(crate) fn new(name: &str) -> Option<Self> {
         let fits = (1..=MAX_NAME).contains(&name.len());
-        (fits && name.bytes().all(|byte| byte.is_ascii_graphic())).then(|| Self(name.into()))
+        let is_printable = name.bytes().all(|byte| byte.is_ascii_graphic());
+        (fits && is_printable).then(|| Self(name.into()))
     }
 
     pub(crate) fn as_str(&self) -> &str {

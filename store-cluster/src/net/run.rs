@@ -33,6 +33,8 @@ impl Mesh {
         let mut running: HashMap<SocketAddr, (Arc<Link>, AbortHandle)> = HashMap::new();
         loop {
             let links: Vec<_> = self.links.lock().values().cloned().collect();
+
+            // Stop the tasks of removed links.
             running.retain(|_, (running, task)| {
                 let is_wanted = links.iter().any(|link| Arc::ptr_eq(link, running));
                 if !is_wanted {
@@ -40,15 +42,19 @@ impl Mesh {
                 }
                 is_wanted
             });
+
+            // Start a task for each new link.
             for link in links {
                 running.entry(link.addr).or_insert_with(|| {
-                    let (mesh, handler) = (Arc::clone(self), Arc::clone(handler));
+                    let mesh = Arc::clone(self);
+                    let handler = Arc::clone(handler);
                     let maintained = Arc::clone(&link);
                     let task =
                         tasks.spawn(async move { maintained.maintain(&mesh, &handler).await });
                     (link, task)
                 });
             }
+
             while tasks.try_join_next().is_some() {}
             self.links_changed.notified().await;
         }

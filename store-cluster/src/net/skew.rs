@@ -6,7 +6,7 @@ use session_core::Timestamp;
 
 /// The difference from which clocks are reported, in milliseconds.
 const REPORTED: u64 = 2_000;
-/// The number of pings that must agree that a clock is behind: a late one looks the same.
+/// The number of pings that must agree that a clock is behind, since a delayed ping looks the same.
 const PINGS: usize = 3;
 
 /// The latest pings of a connection: by how many milliseconds the clock in each was ahead.
@@ -21,11 +21,14 @@ impl Skew {
         }
         let ahead = theirs.as_millis().checked_signed_diff(ours.as_millis())?;
         self.0.push_back(ahead);
-        // The ping that was on its way for the shortest time.
+
+        // A delay lowers the value, so the highest is the most accurate.
         let ahead = *self.0.iter().max()?;
-        if ahead.unsigned_abs() < REPORTED || (ahead < 0 && self.0.len() < PINGS) {
+        let may_be_delay = ahead < 0 && self.0.len() < PINGS;
+        if ahead.unsigned_abs() < REPORTED || may_be_delay {
             return None;
         }
+
         let seconds = (ahead.unsigned_abs() + 500) / 1_000;
         let direction = if ahead < 0 { "behind" } else { "ahead of" };
         Some(format!("{seconds} s {direction} this node's"))

@@ -62,22 +62,28 @@ struct Waiting {
 }
 
 impl State {
+    /// Returns true if as many live peers as `ack` requires have acknowledged `seq`.
     fn is_met(&self, seq: u64, ack: WriteAck) -> bool {
-        let has = |peer: &&Incarnation| self.acknowledged.get(peer).copied().unwrap_or(0) >= seq;
         let needed = match ack {
             WriteAck::Local => 0,
             WriteAck::Replicas(wanted) => wanted.get().min(self.alive.len()),
             WriteAck::AllAlive => self.alive.len(),
         };
-        self.alive.iter().filter(has).count() >= needed
+        let received = self
+            .alive
+            .iter()
+            .filter(|peer| self.acknowledged.get(peer).copied().unwrap_or(0) >= seq)
+            .count();
+        received >= needed
     }
 
     /// Resumes the calls whose condition is met, and removes those that were dropped.
     fn resume(&mut self) {
         let mut waiting = std::mem::take(&mut self.waiting);
-        for waiter in
-            waiting.extract_if(.., |it| it.done.is_closed() || self.is_met(it.seq, it.ack))
-        {
+        let finished = waiting.extract_if(.., |waiter| {
+            waiter.done.is_closed() || self.is_met(waiter.seq, waiter.ack)
+        });
+        for waiter in finished {
             // The caller may have been dropped.
             let _ = waiter.done.send(());
         }
@@ -103,8 +109,8 @@ impl Acks {
     /// Notes that a peer has all operations up to `seq`.
     pub(crate) fn acknowledged(&self, peer: Incarnation, seq: u64) {
         let mut state = self.0.lock();
-        let at = state.acknowledged.entry(peer).or_default();
-        *at = (*at).max(seq);
+        let highest = state.acknowledged.entry(peer).or_default();
+        *highest = (*highest).max(seq);
         state.resume();
     }
 
@@ -119,6 +125,7 @@ impl Acks {
             state.waiting.push(Waiting { seq, ack, done });
             acknowledged
         };
+
         // The sender lives as long as the store, which this call borrows.
         let _ = acknowledged.await;
     }

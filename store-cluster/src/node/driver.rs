@@ -28,7 +28,7 @@ use crate::wire::Protocol;
 pub(super) const TICK: Duration = Duration::from_millis(50);
 /// The interval at which a node that cannot start logs the reasons.
 const WARN_EVERY: Duration = Duration::from_secs(10);
-/// The interval at which a node that is nearly full says so.
+/// The interval at which a node that is nearly full logs a warning.
 const WARN_FULL_EVERY: Duration = Duration::from_secs(60);
 /// The number of items by which a reader of the feed may lag behind before it receives a gap
 /// instead.
@@ -54,8 +54,8 @@ pub(crate) struct Node {
     /// True if this node has looked for others, and found none with sessions.
     pub(crate) started_alone: AtomicBool,
     pub(super) is_retired: AtomicBool,
-    /// True once this node has begun to leave: then the others refuse it, too.
-    pub(crate) leaves: AtomicBool,
+    /// True once this node has begun to leave. From then on it expects to be refused as retired.
+    pub(crate) is_leaving: AtomicBool,
 }
 
 impl Node {
@@ -80,7 +80,7 @@ impl Node {
             is_ready: watch::Sender::new(false),
             started_alone: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
-            leaves: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
         }
     }
 
@@ -94,8 +94,9 @@ impl Node {
                 uptime: self.uptime.read(),
             };
             let outcome = step(&mut replica, now, &mut effects);
-            // Performed under the lock: readers of the feed receive a change before any caller sees
-            // it, and calls wait for a peer from the moment at which it is ready.
+
+            // These two need the lock. A change must be in the feed before any caller can see it,
+            // and calls must wait for a peer's acknowledgements as soon as that peer is ready.
             for effect in &effects {
                 match effect {
                     Effect::Feed(item) => self.feed.send(*item),
@@ -105,14 +106,15 @@ impl Node {
             }
             outcome
         };
+
         for effect in effects {
             self.perform(effect);
         }
         outcome
     }
 
-    /// Runs a step for a caller of the store, unless the other nodes have replaced or forgotten
-    /// this one: then it is not notified which sessions have ended.
+    /// Runs a step for a caller of the store. Fails if the other nodes have replaced or forgotten
+    /// this one, because it then no longer learns which sessions have ended.
     pub(crate) fn serve<T>(
         &self,
         step: impl FnOnce(&mut Replica, Now, &mut Effects) -> Result<T, ReplicaError>,
@@ -177,34 +179,31 @@ impl Node {
     /// fetch sessions.
     async fn keep_ticking(&self) {
         let mut ticks = ticks(TICK);
-        let (mut warn_at, mut warn_full_at) = (WARN_EVERY, Duration::ZERO);
+        let mut warn_at = WARN_EVERY;
+        let mut warn_full_at = Duration::ZERO;
         loop {
             ticks.tick().await;
-            let obstacles = self.step(|replica, now, effects| {
+            let to_log = self.step(|replica, now, effects| {
                 replica.tick(now, effects);
                 if now.uptime >= warn_full_at && replica.is_nearly_full() {
                     warn_full_at = now.uptime + WARN_FULL_EVERY;
-                    let (usage, max_bytes) = (replica.usage(), replica.options.max_bytes);
-                    tracing::warn!(
-                        ?usage,
-                        max_bytes,
-                        "the memory for sessions is nearly used up: from four fifths on, anonymous visitors are refused"
-                    );
+                    warn_nearly_full(replica);
                 }
                 if replica.is_ready() {
-                    return None;
+                    return Vec::new();
                 }
+
                 let obstacles = self.bootstrap_obstacles(replica, now.uptime);
                 if obstacles.is_empty() {
                     self.start_alone(replica, now, effects);
-                }
-                let is_due = now.uptime >= warn_at && !obstacles.is_empty();
-                is_due.then(|| {
+                } else if now.uptime >= warn_at {
                     warn_at = now.uptime + WARN_EVERY;
-                    obstacles
-                })
+                    return obstacles;
+                }
+                Vec::new()
             });
-            for reason in obstacles.into_iter().flatten() {
+
+            for reason in to_log {
                 tracing::warn!(%reason, "this node is not ready");
             }
         }
@@ -224,10 +223,21 @@ impl Node {
     }
 }
 
+fn warn_nearly_full(replica: &Replica) {
+    let usage = replica.usage();
+    let max_bytes = replica.options.max_bytes;
+    tracing::warn!(
+        ?usage,
+        max_bytes,
+        "the memory for sessions is nearly used up: from four fifths on, anonymous visitors are refused"
+    );
+}
+
 /// Returns the peers whose acknowledgements calls wait for.
 fn alive(replica: &Replica) -> BTreeSet<Incarnation> {
-    let members = replica.members.iter();
-    members
+    replica
+        .members
+        .iter()
         .filter(|(_, member)| member.presence == Presence::Up || member.link.is_some())
         .filter(|(_, member)| !member.is_fetching())
         .map(|(peer, _)| *peer)
@@ -251,7 +261,7 @@ impl MeshHandler for Node {
     }
 
     fn retired(&self) {
-        if self.leaves.load(Ordering::Relaxed) {
+        if self.is_leaving.load(Ordering::Relaxed) {
             return;
         }
         if !self.is_retired.swap(true, Ordering::Relaxed) {
@@ -273,9 +283,9 @@ impl MeshHandler for Node {
         let incarnation = Incarnation(peer.incarnation);
         self.step(|replica, _, effects| {
             replica.unlinked(incarnation, effects);
-            // Without a link the membership alone decides whether the peer is up. It reports a
-            // change after it has made it, so a change that is not read here is still to be
-            // reported.
+
+            // Without a link, the membership alone decides whether the peer is up. No change is
+            // missed: one that the roster does not show yet will arrive through `set_presence`.
             let presence = self.roster.lock().presence(peer);
             replica.set_presence(incarnation, presence, effects);
         });
@@ -292,6 +302,7 @@ impl MeshHandler for Node {
         let received = self.step(|replica, now, effects| {
             replica.receive(now, from, kind, version, &frame.body, effects)
         });
+
         received.map_err(|error| {
             tracing::debug!(?peer, %error, kind, version, "refused a frame");
             match error {

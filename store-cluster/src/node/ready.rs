@@ -9,8 +9,7 @@ use crate::net::{Peer, Reachability, ticks};
 use crate::replica::{Presence, Replica};
 use crate::state::Incarnation;
 
-/// The longest time for which a node that holds all sessions waits until it exchanges them with all
-/// others.
+/// The longest time for which a node that holds all sessions waits for its links to all others.
 const LINK_WAIT: Duration = Duration::from_secs(5);
 
 impl Node {
@@ -19,7 +18,9 @@ impl Node {
     pub(crate) async fn ready(&self) {
         let mut is_ready = self.is_ready.subscribe();
         // The sender is part of the node, so this cannot fail.
-        let _ = is_ready.wait_for(|it| *it && !self.is_retired()).await;
+        let _ = is_ready
+            .wait_for(|ready| *ready && !self.is_retired())
+            .await;
     }
 
     pub(crate) fn is_ready(&self) -> bool {
@@ -31,7 +32,7 @@ impl Node {
     }
 
     /// Waits until the replica has fetched all sessions, is linked, and has caught up with the
-    /// changes that did not wait for it.
+    /// changes that peers made without waiting for its acknowledgement.
     pub(super) async fn become_ready(&self) {
         let mut ticks = ticks(TICK);
         let mut holds_all_since = None;
@@ -41,22 +42,25 @@ impl Node {
                 if !replica.is_ready() {
                     return None;
                 }
+
                 let since = *holds_all_since.get_or_insert(now.uptime);
                 let is_linked = self.has_all_links(replica) || now.uptime >= since + LINK_WAIT;
                 is_linked.then(|| self.result_of(replica.catch_up(now, effects)))
             });
+
             if let Some(lookup) = lookup
                 && lookup.await.unwrap_or(false)
             {
                 break;
             }
         }
+
         self.is_ready.send_replace(true);
         tracing::info!(node = ?self.mesh.local.peer, "this node is ready");
     }
 
     /// Returns true if this node exchanges sessions with every node that is up or accepts
-    /// connections. Until then, it would let sign-outs wait for the missing links.
+    /// connections. If it served before that, sign-outs would stall on the missing links.
     fn has_all_links(&self, replica: &Replica) -> bool {
         let mut members = replica.members.values();
         let mut reachabilities = self.mesh.reachabilities().into_iter();

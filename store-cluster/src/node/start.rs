@@ -69,6 +69,7 @@ impl Node {
         if self.is_ready() {
             return Vec::new();
         }
+
         let mut obstacles = self.step(|replica, now, _| {
             if replica.is_ready() {
                 return Vec::new();
@@ -84,23 +85,30 @@ impl Node {
     /// Returns the reasons why this node must not start an empty cluster. There are none if no
     /// other node can hold sessions.
     ///
-    /// Only an answer says that a seed holds none: of a node that is not ready, of a host on which
-    /// nothing listens, of another cluster, or of a DNS that does not know the name. The silence of
-    /// a DNS or of a process says nothing, however long it lasts. A silent host cannot be told from
-    /// one that is off, and is waited for as long as for other nodes.
+    /// Only a reply proves that a seed holds none: from a node that is not ready, a host whose port
+    /// is closed, another cluster, or a DNS server that does not know the name. A DNS server or a
+    /// process that does not reply proves nothing, however long it stays silent. A host that does
+    /// not reply may simply be switched off, so it is only waited for until [`Start::wait`].
     pub(super) fn bootstrap_obstacles(&self, replica: &Replica, uptime: Duration) -> Vec<Obstacle> {
-        let mut members = replica.members.values();
-        if members.any(|member| match &member.link {
+        let may_copy = replica.members.values().any(|member| match &member.link {
             Some(_) => !member.is_fetching(),
             None => member.presence == Presence::Up,
-        }) {
+        });
+        if may_copy {
             return vec![Obstacle::Copying];
         }
-        let (own, Start { wait, expected }) = (self.mesh.local.peer.addr, self.start);
-        let linked = replica.members.values().filter(|it| it.link.is_some());
-        let found = 1 + linked.count();
+
+        let Start { wait, expected } = self.start;
+        let linked = replica
+            .members
+            .values()
+            .filter(|member| member.link.is_some())
+            .count();
+        let found = 1 + linked;
         let mut obstacles = Vec::new();
-        if let Some(expected) = expected.filter(|expected| found < *expected) {
+        if let Some(expected) = expected
+            && found < expected
+        {
             obstacles.push(Obstacle::Nodes { found, expected });
         }
 
@@ -108,13 +116,14 @@ impl Node {
         // list it yet.
         let mut may_be_more = self.seeds.may_grow() && expected.is_none();
         let mut silent = self.seeds.unresolved();
+        let own = self.mesh.local.peer.addr;
         for addr in self.seeds.addrs().into_iter().filter(|addr| *addr != own) {
             let problem = self.mesh.problem(addr);
             match self.mesh.reachability(addr) {
                 Reachability::Linked(peer) if is_linked(replica, &peer) => {}
                 Reachability::PortClosed | Reachability::Elsewhere => may_be_more = true,
                 Reachability::Unreachable if problem.is_some() => may_be_more = true,
-                // A name can have addresses of a kind to which this machine has no route.
+                // A name can resolve to both IPv4 and IPv6, and this machine may route only one.
                 _ if addr.is_ipv4() != own.is_ipv4() => may_be_more = true,
                 _ => {
                     let problem =
@@ -128,10 +137,11 @@ impl Node {
         if may_be_more && !has_waited {
             obstacles.push(Obstacle::Looking);
         }
-        // With an expected number of nodes, there is no need to wait for more.
+        // With an expected number of nodes, silent seeds count only until the wait is over.
         if expected.is_none() || !has_waited {
-            let silent = silent.into_iter();
-            obstacles.extend(silent.map(|(seed, reason)| Obstacle::Seed { seed, reason }));
+            for (seed, reason) in silent {
+                obstacles.push(Obstacle::Seed { seed, reason });
+            }
         }
         obstacles
     }
@@ -142,6 +152,7 @@ impl Node {
             self.started_alone.store(true, Ordering::Relaxed);
             tracing::warn!(seeds = %self.seeds, "found no node with sessions: started an empty cluster");
         }
+
         if self.seeds.may_grow() && self.start.expected.is_none() {
             replica.unsure_until = now.uptime + UNSURE;
         }

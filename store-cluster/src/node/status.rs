@@ -34,13 +34,13 @@ pub struct MemberStatus {
 
 impl Node {
     pub(crate) fn members(&self) -> Vec<MemberStatus> {
-        let present: Vec<(Peer, Presence)> = {
-            let roster = self.roster.lock();
-            let present = roster.present();
-            present
-                .map(|(peer, presence)| (peer.clone(), presence))
-                .collect()
-        };
+        let present: Vec<(Peer, Presence)> = self
+            .roster
+            .lock()
+            .present()
+            .map(|(peer, presence)| (peer.clone(), presence))
+            .collect();
+
         self.step(|replica, _, _| {
             let status = |(peer, presence): (Peer, Presence)| {
                 let member = replica.members.get(&Incarnation(peer.incarnation));

@@ -178,7 +178,7 @@ async fn a_seed_that_accepts_connections_and_never_answers_is_named_and_can_be_l
         let obstacles = waits.obstacles();
         obstacles
             .iter()
-            .any(|it| it.to_string().contains("does not answer in time"))
+            .any(|obstacle| obstacle.to_string().contains("does not answer in time"))
     };
     eventually(says_so, "it says for whom it waits").await;
     assert!(!waits.is_ready());

@@ -29,7 +29,8 @@ impl Replica {
         let Some(Row::Live(packed)) = self.table.get(id) else {
             return absent;
         };
-        // The contract's own function decides. The rest of this one is about replication.
+
+        // `Record::apply` decides the outcome, as in every store. The rest is replication.
         let previous = packed.record.clone();
         let record = match previous.apply(change, now.wall, &self.options.bounds) {
             Ok(record) => record,
@@ -37,6 +38,7 @@ impl Replica {
             Err(Refusal::Conflict) => return Ok(Written::nothing(ApplyOutcome::Conflict)),
             Err(Refusal::TooLarge(reason)) => return Err(reason.into()),
         };
+
         // There are many touches, and only the last counts: they are replicated together.
         if change.is_pure_touch() {
             if record.last_seen_at() > previous.last_seen_at() {
@@ -48,8 +50,9 @@ impl Replica {
             let outcome = ApplyOutcome::Applied { previous, record };
             return Ok(Written::nothing(outcome));
         }
-        // Only the registers that the change touches travel, so that changes on two nodes are both
-        // kept.
+
+        // Replicate only the registers that the change writes, so that a concurrent change of other
+        // registers on another node is kept, too.
         let live = packed.unpack();
         let part = live.part_of(change, &record, self.clock.stamp(now.wall));
         if change.needs_room() {
@@ -61,6 +64,7 @@ impl Replica {
             }
             self.ensure_capacity(now, &changed, &[id])?;
         }
+
         let (seq, _) = self.commit(now, vec![Item::live(id, part)], effects);
         let record = self.committed(id)?;
         let outcome = ApplyOutcome::Applied { previous, record };
@@ -87,10 +91,12 @@ impl Live {
         if change.clears() {
             part.cleared = stamp;
         }
+
         for (name, value) in change.edits() {
             let value = value.as_ref().map(|value| value.as_str().into());
             part.entries.insert(name.clone(), Register { stamp, value });
         }
+
         if after.last_seen_at() > self.last_seen {
             part.last_seen = after.last_seen_at();
         }
@@ -98,11 +104,13 @@ impl Live {
             part.deadline = after.deadline();
         }
         part.is_settled = change.settles_predecessor();
+
         if change.renewal().is_some_and(|renewal| !renewal.soft) {
             part.secrets = self.secrets.revoked(after.slots(), stamp);
         } else if change.promotion().is_some() || change.renewal().is_some() {
             part.secrets = self.secrets.changed(after.slots(), stamp.writer);
         }
+
         let mut changed = self.clone();
         changed.merge(&part);
         part.change = LastChange {

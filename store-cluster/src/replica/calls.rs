@@ -54,9 +54,11 @@ impl Replica {
             return Ok(Written::nothing(CreateOutcome::Exists));
         }
         new.check(&self.options.bounds)?;
+
         let stamp = self.clock.stamp(now.wall);
         let live = Live::new(&new.begin(None, now.wall), stamp, Revokes::default());
         self.ensure_capacity(now, &live, &[])?;
+
         let (seq, _) = self.commit(now, vec![Item::live(id, live)], effects);
         let record = self.committed(id)?;
         Ok(Written::as_op(CreateOutcome::Created(record), seq))
@@ -125,6 +127,7 @@ impl Replica {
             Some(Row::Dead(tombstone)) => tombstone.remembered(now.wall).is_none(),
             Some(Row::Part(_)) => false,
         };
+
         let is_free = is_over && self.members.is_empty() && self.gone.is_empty();
         if is_free {
             self.remove(id);

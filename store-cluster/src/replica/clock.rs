@@ -22,6 +22,7 @@ pub(crate) struct HybridClock {
     writer: u16,
 }
 
+/// The number of low bits of a stamp's time that count stamps within one millisecond.
 const COUNTER_BITS: u32 = 16;
 /// The greatest time by which the clock of another replica may be ahead.
 const MAX_AHEAD: Duration = Timeouts::MAX_ABSOLUTE;
@@ -52,8 +53,8 @@ impl HybridClock {
 
     /// Returns the latest time that another replica can have stamped.
     ///
-    /// A clock that was once ahead of the wall clocks stays so, and does no harm. But there is no
-    /// time after the last one, and later changes would not win over earlier ones.
+    /// The bound is generous, because a hybrid clock that runs ahead of the wall clocks does no
+    /// harm. It only must not reach `u64::MAX`, where later changes would no longer win.
     pub(crate) fn latest(now: Timestamp) -> u64 {
         (now + MAX_AHEAD).as_millis() << COUNTER_BITS
     }

@@ -27,16 +27,20 @@ impl Replica {
         items: Vec<Item>,
         effects: &mut Effects,
     ) -> (u64, Vec<SessionId>) {
-        let (me, seq) = (self.me(), self.last_seq() + 1);
+        let me = self.me();
+        let seq = self.last_seq() + 1;
+
         let mut writer = Writer::default();
         write_op(&items, &mut writer);
         self.ring.push(Bytes::from(writer.into_bytes()));
         self.known.insert(me, seq);
+
         let mut ended = Vec::new();
         for item in items {
             self.logs.record(me, seq, Key::of(&item));
             ended.extend(self.merge(now, None, item, effects));
         }
+
         effects.extend(self.links().map(|(peer, _)| Effect::Wake(peer)));
         (seq, ended)
     }
@@ -54,6 +58,7 @@ impl Replica {
                     items.push(Item::live(id, part));
                 }
             }
+
             if !items.is_empty() {
                 self.commit(now, items, effects);
             }

@@ -43,6 +43,7 @@ impl Replica {
         let Some(link) = &member.link else {
             return Ok(());
         };
+
         // Everything is checked before anything changes: a frame counts whole or not at all.
         if version != link.protocol.version {
             return Err(WireError::Invalid("a version that was not agreed on").into());
@@ -50,15 +51,16 @@ impl Replica {
         let Some((number, message)) = Message::read(kind, body)? else {
             return Ok(());
         };
-        // It would drag this node's clock along, and this node's later changes would lose against
-        // earlier ones.
+        // Such a stamp could push this node's hybrid clock to its maximum, where later changes no
+        // longer win over earlier ones.
         if message.latest() > HybridClock::latest(now.wall) {
             return Err(WireError::Invalid("a time that is far ahead").into());
         }
-        // Numbers run on over all links to the peer, so nobody can play an old frame again.
+        // The numbering continues across reconnections, so an old frame cannot be replayed.
         if number <= member.received {
             return Err(FrameError::Repeated);
         }
+
         member.received = number;
         match message {
             Message::Push { first, ops } => self.on_push(now, peer, first, ops, effects),
@@ -104,15 +106,19 @@ impl Replica {
         let Some(member) = self.members.get_mut(&peer) else {
             return false;
         };
-        let (mut number, is_ready) = (member.sent, member.is_ready);
+        let mut number = member.sent;
+        let is_peer_ready = member.is_ready;
+        // Take the link out for now, because `next_frame` borrows the whole replica.
         let Some(mut link) = member.link.take() else {
             return false;
         };
+
         let mut has_more = true;
         while out.len() < budget && has_more {
             number += 1;
-            has_more = self.next_frame(now, peer, &mut link, is_ready, number, out);
+            has_more = self.next_frame(now, peer, &mut link, is_peer_ready, number, out);
         }
+
         if let Some(member) = self.members.get_mut(&peer) {
             member.sent = number;
             member.link = Some(link);
@@ -126,78 +132,108 @@ impl Replica {
         now: Now,
         peer: Incarnation,
         link: &mut Link,
-        is_ready: bool,
+        is_peer_ready: bool,
         number: u64,
         out: &mut Vec<u8>,
     ) -> bool {
-        // Somebody waits for these, so they come before all sessions.
-        if let Some(message) = link.queue.pop_front() {
-            message.write(link.protocol.version, number, out);
+        let version = link.protocol.version;
+
+        // Callers wait for these, so they go before any sessions.
+        if let Some(message) = self.next_urgent_message(now, peer, link) {
+            message.write(version, number, out);
             return true;
         }
-        let is_ack = std::mem::take(&mut link.ack_due);
-        if std::mem::take(&mut link.status_due) {
-            self.status(now).write(link.protocol.version, number, out);
-            return true;
-        }
-        if is_ack {
-            self.ack(now, peer)
-                .write(link.protocol.version, number, out);
-            return true;
-        }
-        // What this node has changed itself is pushed, in its order and without a gap.
-        if let Some(cursor) = link.cursor.filter(|cursor| *cursor <= self.last_seq()) {
-            if let Some(ops) = self.ring.from(cursor) {
-                let mut bytes = 0;
-                let chunk: Vec<_> = ops
-                    .take_while(|op| {
-                        let fits = bytes < PUSH_BYTES;
-                        bytes += op.len();
-                        fits
-                    })
-                    .map(|op| &**op)
-                    .collect();
-                append_push(cursor, &chunk, link.protocol.version, number, out);
+
+        // This node's own operations are pushed in order, without a gap.
+        if let Some(cursor) = link.cursor
+            && cursor <= self.last_seq()
+        {
+            if let Some(chunk) = self.ops_to_push(cursor) {
+                append_push(cursor, &chunk, version, number, out);
                 link.cursor = Some(cursor + chunk.len() as u64);
                 return true;
             }
+
             // The ring has dropped operations that the peer lacks, so it is sent whole states. A
             // peer that is not ready requests them itself, from one node only.
-            if link.scan.is_none() && is_ready {
+            if link.scan.is_none() && is_peer_ready {
                 let mut known = self.known.clone();
                 known.insert(self.me(), cursor - 1);
                 link.scan = self.scan_since(&known);
             }
         }
-        // A sync takes what is left of the bandwidth: a change that was just made must not wait for
-        // it.
-        if let Some(mut scan) = link.scan.take() {
-            let message = self.scan_step(&mut scan);
-            if let Message::SyncDone { known } = &message {
-                if let Some(claimed) = known.get(&self.me()) {
-                    link.cursor = link.cursor.map(|cursor| cursor.max(claimed + 1));
-                }
-                let next = link.next_request.take();
-                link.scan = next.and_then(|known| self.scan_since(&known));
-            } else {
-                link.scan = Some(scan);
-            }
-            message.write(link.protocol.version, number, out);
+
+        // A sync goes last, so that it never delays a change that was just made.
+        if let Some(message) = self.next_sync_message(link) {
+            message.write(version, number, out);
             return true;
         }
         false
+    }
+
+    /// Returns a queued message, or else a status or an acknowledgement that is due.
+    fn next_urgent_message(
+        &mut self,
+        now: Now,
+        peer: Incarnation,
+        link: &mut Link,
+    ) -> Option<Message> {
+        if let Some(message) = link.queue.pop_front() {
+            return Some(message);
+        }
+
+        // A status includes the acknowledgement.
+        let is_ack_due = std::mem::take(&mut link.ack_due);
+        if std::mem::take(&mut link.status_due) {
+            return Some(self.status(now));
+        }
+        is_ack_due.then(|| self.ack(now, peer))
+    }
+
+    /// Returns about [`PUSH_BYTES`] of encoded operations, starting with number `first`. Returns
+    /// `None` if the ring has dropped that one.
+    fn ops_to_push(&self, first: u64) -> Option<Vec<&[u8]>> {
+        let mut chunk = Vec::new();
+        let mut bytes = 0;
+        for op in self.ring.from(first)? {
+            if bytes >= PUSH_BYTES {
+                break;
+            }
+            bytes += op.len();
+            chunk.push(&**op);
+        }
+        Some(chunk)
+    }
+
+    /// Returns the next message of the sync that is being sent on `link`, if there is one.
+    fn next_sync_message(&self, link: &mut Link) -> Option<Message> {
+        let message = self.scan_step(link.scan.as_mut()?);
+
+        if let Message::SyncDone { known } = &message {
+            // Operations that the sync has covered need not be pushed.
+            if let Some(claimed) = known.get(&self.me()) {
+                link.cursor = link.cursor.map(|cursor| cursor.max(claimed + 1));
+            }
+            link.scan = link
+                .next_request
+                .take()
+                .and_then(|known| self.scan_since(&known));
+        }
+        Some(message)
     }
 
     pub(super) fn status(&mut self, now: Now) -> Message {
         self.status_of(now, self.known.clone())
     }
 
-    /// Returns the status without the operations of third nodes, whose number grows with every
-    /// restart.
+    /// Returns an acknowledgement: a status that lists only this node and the peer. The full
+    /// version vector grows with every restart of a node.
     fn ack(&mut self, now: Now, peer: Incarnation) -> Message {
-        let both = [self.me(), peer].into_iter();
-        let known = both.filter_map(|origin| Some((origin, *self.known.get(&origin)?)));
-        self.status_of(now, known.collect())
+        let known = [self.me(), peer]
+            .into_iter()
+            .filter_map(|origin| Some((origin, *self.known.get(&origin)?)))
+            .collect();
+        self.status_of(now, known)
     }
 
     fn status_of(&mut self, now: Now, known: VersionVector) -> Message {

@@ -13,34 +13,40 @@ use crate::state::Live;
 const STEP: usize = 256;
 
 impl Replica {
-    /// Examines the next few sessions, and removes those that are over.
+    /// Examines the next few rows. Removes those that no node needs any more, and strips old
+    /// tombstones of their details.
     pub(super) fn collect_garbage(&mut self, now: Now) {
         let from = self.timers.gc_position;
         let mut count = 0;
         let mut last = None;
-        let mut over = Vec::new();
-        let mut forgotten = Vec::new();
+        let mut garbage = Vec::new();
+        let mut stripped = Vec::new();
         for (id, row) in self.table.after(from).take(STEP) {
             count += 1;
             last = Some(id);
             if self.is_garbage(row, now) {
-                over.push(id);
+                garbage.push(id);
             } else if let Row::Dead(tombstone) = row
                 && tombstone.ended.is_some()
                 && tombstone.remembered(now.wall).is_none()
             {
                 let mut tombstone = tombstone.clone();
                 tombstone.ended = None;
-                forgotten.push((id, tombstone));
+                stripped.push((id, tombstone));
             }
         }
+
+        // A short batch has reached the end of the table, so the next one starts over.
         self.timers.gc_position = last.filter(|_| count == STEP);
-        for id in over {
+
+        for id in garbage {
             self.remove(id);
         }
-        for (id, tombstone) in forgotten {
+        for (id, tombstone) in stripped {
             self.table.put(id, Row::Dead(tombstone));
         }
+
+        // Fences are checked once in each pass over the table.
         if from.is_none() {
             self.fences.retain(|_, fence| fence.until > now.wall);
         }
@@ -76,24 +82,9 @@ impl Replica {
         if self.has_capacity(live, leaving) {
             return Ok(());
         }
+
         if self.timers.first_expiry <= now.wall {
-            let expired: Vec<_> = self
-                .table
-                .after(None)
-                .filter(|(id, row)| {
-                    let record = row.record();
-                    record.is_some_and(|record| !record.is_live(now.wall)) && !leaving.contains(id)
-                })
-                .map(|(id, _)| id)
-                .collect();
-            for id in expired {
-                self.remove(id);
-            }
-            let rows = self.table.after(None);
-            self.timers.first_expiry = rows
-                .filter_map(|(_, row)| Some(row.record()?.expires_at()))
-                .min()
-                .unwrap_or(Timestamp::MAX);
+            self.remove_expired(now, leaving);
         }
         if self.has_capacity(live, leaving) {
             Ok(())
@@ -102,28 +93,57 @@ impl Replica {
         }
     }
 
+    /// Removes all expired sessions but those in `except`, and notes when the next one expires.
+    fn remove_expired(&mut self, now: Now, except: &[SessionId]) {
+        let expired: Vec<_> = self
+            .table
+            .after(None)
+            .filter(|(_, row)| row.record().is_some_and(|record| !record.is_live(now.wall)))
+            .map(|(id, _)| id)
+            .filter(|id| !except.contains(id))
+            .collect();
+        for id in expired {
+            self.remove(id);
+        }
+
+        self.timers.first_expiry = self
+            .table
+            .after(None)
+            .filter_map(|(_, row)| Some(row.record()?.expires_at()))
+            .min()
+            .unwrap_or(Timestamp::MAX);
+    }
+
     /// Returns true if three quarters of the capacity are used.
     pub(crate) fn is_nearly_full(&self) -> bool {
         let used = self.usage();
-        let of = |max: usize| max - max / 4;
-        used.sessions >= of(self.options.max_sessions) || used.bytes >= of(self.options.max_bytes)
+        let three_quarters = |max: usize| max - max / 4;
+        used.sessions >= three_quarters(self.options.max_sessions)
+            || used.bytes >= three_quarters(self.options.max_bytes)
     }
 
     /// Returns whether the session keeps within its [share](session_core::Record::share_of).
     fn has_capacity(&self, live: &Live, leaving: &[SessionId]) -> bool {
-        let (max_sessions, max_bytes) = (self.options.max_sessions, self.options.max_bytes);
+        let max_sessions = self.options.max_sessions;
+        let max_bytes = self.options.max_bytes;
         if max_sessions == usize::MAX && max_bytes == usize::MAX {
             return true;
         }
-        let next = Row::pack(live.clone());
-        let share = |max| next.record().map_or(max, |record| record.share_of(max));
-        let used = self.table.usage();
-        let leaving = leaving.iter().filter_map(|id| self.table.get(*id));
-        let freed = leaving.map(Usage::of).fold(Usage::default(), |sum, it| {
-            sum.replaced(Usage::default(), it)
-        });
-        let next = used.replaced(freed, Usage::of(&next));
-        (next.sessions <= used.sessions || next.sessions <= share(max_sessions))
-            && (next.bytes <= used.bytes || next.bytes <= share(max_bytes))
+
+        let row = Row::pack(live.clone());
+        let freed = leaving
+            .iter()
+            .filter_map(|id| self.table.get(*id))
+            .map(Usage::of)
+            .fold(Usage::default(), |sum, usage| {
+                sum.replaced(Usage::default(), usage)
+            });
+        let before = self.table.usage();
+        let after = before.replaced(freed, Usage::of(&row));
+
+        // A write that does not increase the usage is allowed even above the limit.
+        let share = |max| row.record().map_or(max, |record| record.share_of(max));
+        (after.sessions <= before.sessions || after.sessions <= share(max_sessions))
+            && (after.bytes <= before.bytes || after.bytes <= share(max_bytes))
     }
 }

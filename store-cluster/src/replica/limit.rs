@@ -48,11 +48,12 @@ impl Replica {
                 }
                 Row::Live(_) | Row::Part(_) => continue,
             };
-            // Every node has the earlier ones.
+            // Every node already has the ends up to `settled`.
             if time > settled {
                 ends.push((time, id, dead));
             }
         }
+
         ends.sort_by_key(|(time, ..)| Reverse(*time));
         ends.into_iter().map(|(_, id, dead)| (id, dead))
     }
@@ -65,13 +66,17 @@ impl Replica {
             if surplus.is_empty() {
                 continue;
             }
-            // A sync is in no order: the rest of it may end one of the sessions.
+
+            // A sync arrives in any order, so the rest of it may yet end one of these sessions.
             if !self.is_ready || self.links().any(|(_, link)| link.is_receiving_sync()) {
                 self.arrived.insert(subject);
                 continue;
             }
-            let end = |id: &SessionId| self.end_of(*id, Remember::Id);
-            let items = surplus.iter().filter_map(end).collect();
+
+            let items = surplus
+                .iter()
+                .filter_map(|id| self.end_of(*id, Remember::Id))
+                .collect();
             self.commit(now, items, effects);
             for id in surplus {
                 let subject = subject.clone();
@@ -90,12 +95,15 @@ impl Replica {
         let Some(max) = packed.unpack().limit() else {
             return Vec::new();
         };
-        // Those that had expired by the clock of its sign-in did not count.
+
+        // The newest sign-in did not count sessions that had expired by its own node's clock.
         let now = now.max(packed.record.created_at());
         if live(now).count() <= max.get() {
             return Vec::new();
         }
-        // A session and its predecessor counted as one, and do so for good.
+
+        // Repeat that sign-in's decision. A session and its predecessor counted as one then, so
+        // they still do, even if the predecessor was settled since.
         let others = live(now).filter(|(id, _)| *id != newest);
         let others = dated_in_order(others, Packed::at_sign_in);
         let limit = SignInLimit {
@@ -114,15 +122,18 @@ fn has_expired_early(packed: &Packed, now: Timestamp) -> bool {
     deadline <= now && deadline < packed.until()
 }
 
-/// Returns records for [`admit`], which orders sessions by `created_at`, although different clocks
-/// have written those times. A session is dated after all with an earlier creation stamp.
+/// Returns records for [`admit`], which orders sessions by `created_at`. Different wall clocks have
+/// written those times, so they are moved forward where they contradict the creation stamps.
 pub(super) fn dated_in_order<'a>(
     sessions: impl Iterator<Item = (SessionId, &'a Packed)>,
     record_of: impl Fn(&Packed) -> Record,
 ) -> Vec<(SessionId, Record)> {
     let mut sessions: Vec<_> = sessions.collect();
     sessions.sort_by_cached_key(|(id, packed)| (packed.created(), *id));
-    let (mut previous, mut latest) = (Timestamp::MIN, Timestamp::MIN);
+
+    // The previous session's `created_at`, as it was written and as it is returned.
+    let mut previous = Timestamp::MIN;
+    let mut latest = Timestamp::MIN;
     let dated = |(id, packed)| {
         let record = record_of(packed);
         let own = record.created_at();
@@ -133,6 +144,7 @@ pub(super) fn dated_in_order<'a>(
             latest = own;
             return (id, record);
         }
+
         latest = latest + Duration::from_millis(1);
         let header = Header {
             created_at: latest,

@@ -39,16 +39,20 @@ pub(crate) enum Scan {
     /// Sends what the log has after these operations, origin by origin, up to the end of the log at
     /// that moment. A session that changes meanwhile appears in the log again, further on.
     Since {
+        /// The remaining origins, each with its last operation that the peer has or was sent.
         todo: Vec<(Incarnation, u64)>,
+        /// The finished origins, each with the last operation that the sync has covered.
         done: VersionVector,
         /// The number of changes of the current operation that are sent already.
         sent_of_op: usize,
     },
     /// Sends everything.
     All {
+        /// The last session that was sent.
         after: Option<SessionId>,
         /// The version vector at the start of the scan. The peer has all of it at the end.
         claim: VersionVector,
+        /// `None` while sessions are being sent. After that, the last fence that was sent, if any.
         fences: Option<Option<Subject>>,
     },
 }
@@ -73,11 +77,12 @@ impl Link {
         !self.received.is_empty()
     }
 
-    /// Queues a message, unless the peer does not know it.
+    /// Queues a message, unless the peer's release does not understand it.
     pub(crate) fn send(&mut self, message: Message) {
         if message.level() > self.protocol.level {
             return;
         }
+
         // There is never more than one of these in the queue, and the peer waits for it.
         let is_awaited = matches!(
             message,

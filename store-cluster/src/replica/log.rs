@@ -57,6 +57,7 @@ impl Logs {
             log.entries.pop_front();
             self.len -= 1;
         }
+
         let len = log.entries.len();
         if log.entries.capacity() > MAX_IDLE + 4 * len {
             log.entries.shrink_to(2 * len);
@@ -67,13 +68,16 @@ impl Logs {
     pub(crate) fn shrink_to(&mut self, max: usize) {
         while self.len > max {
             let longest = self.logs.iter().max_by_key(|(_, log)| log.entries.len());
-            let Some((origin, seq)) = longest.and_then(|(origin, log)| {
-                let at = (self.len - max).min(log.entries.len()).checked_sub(1)?;
-                Some((*origin, log.entries.get(at)?.0))
-            }) else {
+            let Some((origin, log)) = longest else {
                 return;
             };
-            self.drop_until(origin, seq);
+
+            let surplus = (self.len - max).min(log.entries.len());
+            let last_dropped = surplus.checked_sub(1).and_then(|at| log.entries.get(at));
+            let Some((seq, _)) = last_dropped else {
+                return;
+            };
+            self.drop_until(*origin, *seq);
         }
     }
 

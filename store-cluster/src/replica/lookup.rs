@@ -22,10 +22,11 @@ impl Replica {
     /// Returns an error unless this node can answer now that a session does not exist.
     pub(crate) fn check_certain(&self, now: Now, looked_up: LookedUp) -> Result<(), ReplicaError> {
         self.check_ready()?;
+
         let is_alone = self.members.is_empty();
         match looked_up {
             LookedUp::No if !is_alone => Err(ReplicaError::Uncertain),
-            // A client whose session seems not to exist would be given another cookie.
+            // Reporting the session as absent would make its client lose the cookie.
             _ if now.uptime < self.unsure_until => Err(ReplicaError::Unsure),
             LookedUp::Partly if !is_alone => Err(ReplicaError::Uncertain),
             _ => Ok(()),
@@ -46,6 +47,7 @@ impl Replica {
         if !self.lookups.take_tokens(now) {
             return Err(ReplicaError::Uncertain);
         }
+
         let request = |LookupId(lookup)| Message::Lookup { lookup, id };
         let until = now.uptime + self.options.lookup_timeout;
         Ok(self.query_peers(until, self.can_reach_all(), request, effects))
@@ -76,12 +78,13 @@ impl Replica {
         is_certain: bool,
         effects: &mut Effects,
     ) -> LookupId {
-        // A peer must know that this node is ready before it answers. What it does later waits for
-        // this node.
+        // Send the status first, so that a peer knows that this node is ready before it replies.
+        // Each of its changes is then either covered by the reply, or waits for this node.
         let status = self.status(now);
         for (_, link) in self.links() {
             link.send(status.clone());
         }
+
         let request = |LookupId(lookup)| Message::HeadRequest { lookup };
         self.query_peers(until, is_certain, request, effects)
     }
@@ -101,6 +104,7 @@ impl Replica {
             peers.insert(peer);
             effects.push(Effect::Wake(peer));
         }
+
         if peers.is_empty() {
             effects.push(Effect::LookupDone {
                 lookup,
@@ -119,7 +123,7 @@ impl Replica {
         lookup: u64,
         effects: &mut Effects,
     ) {
-        // The peer waits for all that this node has, not only for what it has done itself.
+        // The status makes the peer also wait for the operations that this node has from others.
         let status = self.status(now);
         self.send(peer, status, effects);
         let seq = self.last_seq();
@@ -136,6 +140,7 @@ impl Replica {
         let Some(member) = self.members.get(&peer) else {
             return;
         };
+
         let mut heads = member.acked.clone();
         heads.insert(peer, seq);
         self.lookups.wait_for_heads(LookupId(lookup), peer, &heads);
@@ -173,6 +178,7 @@ impl Replica {
                 self.lookups.found(LookupId(lookup));
             }
         }
+
         self.lookups
             .replied(LookupId(lookup), peer, is_certain, effects);
     }
@@ -191,6 +197,7 @@ impl Replica {
         let before = self.table.get(id).map(Row::state);
         self.merge(now, None, Item::Session(id, state), effects);
         let after = self.table.get(id).map(Row::state);
+
         if replicates
             && after != before
             && let Some(state) = after

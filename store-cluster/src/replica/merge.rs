@@ -1,7 +1,7 @@
 //! Merging items, local and received ones: the only way in which sessions and fences change.
 
 use session_core::store::feed::FeedItem;
-use session_core::store::{Ended, Remember, SessionId, Subject};
+use session_core::store::{Ended, Record, Remember, SessionId, Subject};
 
 use super::Replica;
 use super::clock::Now;
@@ -47,8 +47,8 @@ impl Replica {
         effects: &mut Effects,
     ) {
         let mut live = match self.table.get(id) {
-            // Nothing brings an ended session back. Its end is remembered for as long as the part
-            // could live.
+            // Nothing brings an ended session back. The tombstone is extended to cover the part's
+            // deadline.
             Some(Row::Dead(_)) => {
                 self.put_tombstone(now, id, Dead::until(part.until), effects);
                 return;
@@ -57,9 +57,11 @@ impl Replica {
             Some(Row::Live(packed)) => packed.unpack(),
             None => Live::empty(part.until),
         };
+
         let before = self.table.record(id).cloned();
         live.merge(part);
         self.drop_removed(&mut live);
+
         // A revoke may have arrived first, before this session or before the part that says who it
         // belongs to.
         if self.is_fenced(&live) {
@@ -67,38 +69,33 @@ impl Replica {
             self.put_tombstone(now, id, Dead::until(part.until), effects);
             return;
         }
-        // Parts of a session can overtake its creation, over another node. Until then nobody can
-        // load it.
+
+        // A change from one node can arrive before the session's creation from another. The session
+        // cannot be loaded until its header is here.
         let has_header = live.header.is_some();
         self.put(id, Row::pack(live));
         if !has_header {
             self.fetch_rest(from, id, effects);
             return;
         }
+
         let Some(after) = self.table.record(id).cloned() else {
             return;
         };
         match before {
-            // Readers of the feed learn which of their copies are out of date.
-            Some(before) => {
-                if before.slots().ne(after.slots()) {
-                    effects.push(Effect::Feed(FeedItem::Renewed(id)));
-                }
-                if before.entries_block() != after.entries_block()
-                    || before.deadline() != after.deadline()
-                    || before.predecessor() != after.predecessor()
-                {
-                    effects.push(Effect::Feed(FeedItem::Changed(id)));
-                }
-            }
+            Some(before) => publish_changes(id, &before, &after, effects),
             None => {
-                // It may have overtaken the end of a session whose place it takes.
+                // A new session can arrive before the end of the one whose slot it has taken.
                 for (id, dead) in part.ends() {
                     self.merge(now, from, Item::Session(id, State::Dead(dead)), effects);
                 }
-                // It may exceed the limit, which its own node could not know.
-                let owner = after.header().owner.filter(|_| after.is_live(now.wall));
-                self.arrived.extend(owner.map(|owner| owner.subject));
+
+                // It may exceed the limit together with sessions that its own node did not know.
+                if let Some(owner) = after.header().owner
+                    && after.is_live(now.wall)
+                {
+                    self.arrived.insert(owner.subject);
+                }
             }
         }
     }
@@ -137,6 +134,7 @@ impl Replica {
             Some(Row::Part(live)) => tombstone.dead = dead.merged(Dead::until(live.until)),
             None => {}
         }
+
         self.touched.remove(&id);
         self.put(id, Row::Dead(tombstone));
         if was_live {
@@ -154,6 +152,7 @@ impl Replica {
         fence.is_some_and(|fence| !fence.revokes.is_within(&live.seen))
     }
 
+    /// Merges a fence, and ends the sessions that it revokes. Returns those that were live.
     fn merge_fence(
         &mut self,
         now: Now,
@@ -164,18 +163,23 @@ impl Replica {
         if fence.until <= now.wall {
             return Vec::new();
         }
+
         self.fences.entry(subject.clone()).or_default().merge(fence);
-        let sessions = self.table.of_subject(self.shard_of(subject), subject);
-        let fenced: Vec<_> = sessions
+        let fenced: Vec<_> = self
+            .table
+            .of_subject(self.shard_of(subject), subject)
             .filter_map(|(id, packed)| {
                 let live = packed.unpack();
                 let was_live = packed.record.is_live(now.wall);
                 self.is_fenced(&live).then_some((id, live.until, was_live))
             })
             .collect();
+
         let mut ended = Vec::new();
         for (id, until, was_live) in fenced {
-            ended.extend(was_live.then_some(id));
+            if was_live {
+                ended.push(id);
+            }
             self.put_tombstone(now, id, Dead::until(until), effects);
         }
         ended
@@ -193,5 +197,19 @@ impl Replica {
             self.timers.first_expiry = self.timers.first_expiry.min(record.expires_at());
         }
         self.table.put(id, row);
+    }
+}
+
+/// Notifies the readers of the feed if a merge has made their copy of a session out of date.
+fn publish_changes(id: SessionId, before: &Record, after: &Record, effects: &mut Effects) {
+    if before.slots().ne(after.slots()) {
+        effects.push(Effect::Feed(FeedItem::Renewed(id)));
+    }
+
+    if before.entries_block() != after.entries_block()
+        || before.deadline() != after.deadline()
+        || before.predecessor() != after.predecessor()
+    {
+        effects.push(Effect::Feed(FeedItem::Changed(id)));
     }
 }

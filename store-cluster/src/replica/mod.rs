@@ -11,7 +11,7 @@
 //! | `frames.rs`, `sync.rs`, `scan.rs` | replication |
 //! | `ring.rs`, `log.rs`, `link.rs`, `member.rs` | what is kept for peers, and known about them |
 //! | `lookup.rs`, `open_lookups.rs` | querying the peers before answering "no such session" |
-//! | `gc.rs`, `verify.rs` | removing what is over, comparing two nodes |
+//! | `gc.rs`, `verify.rs` | garbage collection, and comparing two nodes |
 
 mod apply;
 mod calls;
@@ -173,6 +173,7 @@ impl Replica {
         if self.refuses(peer) {
             return;
         }
+
         let member = self.members.entry(peer).or_default();
         member.presence = Presence::Up;
         member.link = Some(Link::new(protocol));
@@ -199,6 +200,7 @@ impl Replica {
         if self.refuses(peer) {
             return;
         }
+
         effects.push(Effect::MembersChanged);
         if presence == Presence::Gone {
             self.unlinked(peer, effects);
@@ -214,15 +216,18 @@ impl Replica {
         self.lookups.tick(now, effects);
         self.enforce_limits(now, effects);
         self.collect_garbage(now);
+
         if now.uptime >= self.timers.touches + TOUCHES_EVERY {
             self.timers.touches = now.uptime;
             self.replicate_touches(now, effects);
         }
+
         if now.uptime >= self.timers.gossip + GOSSIP_EVERY {
             self.timers.gossip = now.uptime;
             self.update_stability(now);
             self.gossip(now, effects);
         }
+
         if now.uptime >= self.timers.verify + self.options.verify_every {
             self.timers.verify = now.uptime;
             self.verify(now, effects);
@@ -243,21 +248,9 @@ impl Replica {
         let me = self.me();
         self.own_reports
             .add(self.last_seq(), self.clock.read(now.wall));
-        // For each origin, the last operation that every node has.
-        let floor = |origin: &Incarnation| {
-            let acked = self.members.iter().filter(|(peer, _)| *peer != origin);
-            acked
-                .map(|(_, member)| member.acked.get(origin).copied().unwrap_or_default())
-                .chain(self.known.get(origin).copied())
-                .min()
-                .unwrap_or_default()
-        };
-        let floors: VersionVector = self
-            .known
-            .keys()
-            .map(|origin| (*origin, floor(origin)))
-            .collect();
-        // Up to there, nobody needs the logs.
+        let floors = self.known_everywhere();
+
+        // No peer needs the logs or the ring for operations that every node has.
         let mut is_spread = true;
         for (origin, seq) in &floors {
             self.logs.drop_until(*origin, *seq);
@@ -268,8 +261,10 @@ impl Replica {
                 is_spread &= self.known.get(origin) == Some(seq);
             }
         }
-        // Operations are numbered, tombstones have times: the reports of the origins tell which
-        // time a number stands for.
+        self.logs.shrink_to(self.options.log_len);
+
+        // Operations have numbers, but tombstones have times. Each origin's reports translate the
+        // one into the other.
         let floor_of = |origin: &Incarnation| floors.get(origin).copied().unwrap_or_default();
         self.own_reports.settle(floor_of(&me));
         let mut stable = self.own_reports.stable;
@@ -277,12 +272,26 @@ impl Replica {
             member.reports.settle(floor_of(peer));
             stable = stable.min(member.reports.stable);
         }
+
         // A node that is still fetching may yet receive something older.
-        self.logs.shrink_to(self.options.log_len);
         if is_spread && self.is_ready {
             let delay = self.options.settle;
             self.stability.reach(now.uptime, stable, delay);
         }
+    }
+
+    /// Returns, for each origin, the last operation that every node has.
+    fn known_everywhere(&self) -> VersionVector {
+        let mut floors = self.known.clone();
+        for (origin, floor) in &mut floors {
+            for (peer, member) in &self.members {
+                if peer != origin {
+                    let acked = member.acked.get(origin).copied().unwrap_or_default();
+                    *floor = (*floor).min(acked);
+                }
+            }
+        }
+        floors
     }
 
     /// Returns the time up to which all operations have reached every node. Without peers that is
@@ -316,7 +325,8 @@ impl Replica {
     }
 
     fn links(&mut self) -> impl Iterator<Item = (Incarnation, &mut Link)> {
-        let members = self.members.iter_mut();
-        members.filter_map(|(peer, member)| Some((*peer, member.link.as_mut()?)))
+        self.members
+            .iter_mut()
+            .filter_map(|(peer, member)| Some((*peer, member.link.as_mut()?)))
     }
 }

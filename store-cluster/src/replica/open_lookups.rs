@@ -28,7 +28,7 @@ struct Pending {
 
 /// The size of the bucket, one token for each microsecond.
 const FULL: u128 = 1_000_000;
-/// The tokens for one lookup: at most 10,000 are made in a second, and at once.
+/// The tokens for one lookup. This allows 10,000 lookups a second, and a burst of as many.
 const PRICE: u128 = FULL / 10_000;
 
 impl Lookups {
@@ -37,6 +37,7 @@ impl Lookups {
         let gained = now.uptime.saturating_sub(self.refilled_at).as_micros();
         self.spent = self.spent.saturating_sub(gained);
         self.refilled_at = now.uptime;
+
         if self.spent + PRICE > FULL {
             return false;
         }
@@ -140,6 +141,7 @@ impl Lookups {
         self.finish(effects);
     }
 
+    /// Removes the lookups that have nothing left to wait for, and resumes their callers.
     fn finish(&mut self, effects: &mut Effects) {
         self.pending.retain(|lookup, pending| {
             let is_done = pending.waiting.is_empty() && pending.heads.is_empty();

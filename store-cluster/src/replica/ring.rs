@@ -10,6 +10,7 @@ use bytes::Bytes;
 #[derive(Debug)]
 pub(crate) struct Ring {
     ops: VecDeque<Bytes>,
+    /// The number of the oldest operation in `ops`.
     first: u64,
     bytes: usize,
     max_bytes: usize,

@@ -32,7 +32,7 @@ enum Extra {
     One(Stamp),
     /// The stamps of the header, the latest change, each secret and each entry, in the order of the
     /// record. They are followed by the registers that a record cannot hold, in the wire format;
-    /// mostly there are none.
+    /// usually there are none.
     Packed(Box<[u8]>),
 }
 
@@ -88,12 +88,13 @@ impl Tombstone {
     }
 }
 
-/// Writes the distinct stamps, mostly one, and if there are several, the index of each register's
+/// Writes the distinct stamps, usually one, and if there are several, the index of each register's
 /// stamp.
 fn write_stamps(stamps: &[Stamp], writer: &mut Writer) {
     let mut distinct = stamps.to_vec();
     distinct.sort_unstable();
     distinct.dedup();
+
     writer.len(distinct.len());
     for stamp in &distinct {
         writer.stamp(*stamp);
@@ -111,7 +112,8 @@ fn read_stamps(reader: &mut Reader<'_>, registers: usize) -> Result<Vec<Stamp>, 
     let distinct = (0..count)
         .map(|_| reader.stamp())
         .collect::<Result<Vec<_>, _>>()?;
-    let mut next = |_| {
+
+    let read_next = |_| {
         let index = if count > 1 {
             usize::try_from(reader.number()?).unwrap_or(usize::MAX)
         } else {
@@ -119,7 +121,7 @@ fn read_stamps(reader: &mut Reader<'_>, registers: usize) -> Result<Vec<Stamp>, 
         };
         Ok(distinct.get(index).copied().unwrap_or_default())
     };
-    (0..registers).map(&mut next).collect()
+    (0..registers).map(read_next).collect()
 }
 
 impl Packed {
@@ -128,10 +130,15 @@ impl Packed {
         let record = live.record()?;
         let shown = live.secrets.shown();
         let created = live.header.as_ref()?.stamp;
+
         let mut stamps = vec![created, live.change.stamp];
         stamps.extend(shown.iter().map(|secret| secret.issued));
-        let present = live.entries.values().filter(|it| it.value.is_some());
+        let present = live
+            .entries
+            .values()
+            .filter(|register| register.value.is_some());
         stamps.extend(present.map(|register| register.stamp));
+
         let rest = rest_of(live, &record, &shown);
         let extra = if rest.is_empty() && stamps.iter().all(|stamp| *stamp == created) {
             Extra::One(created)
@@ -179,16 +186,19 @@ impl Packed {
         let (stamps, rest) = self.extra();
         let mut stamps = stamps.into_iter();
         let mut next = || stamps.next().unwrap_or_default();
-        let (created, changed) = (next(), next());
+        let created = next();
+        let changed = next();
         let mut live = registers_of(&self.record, created, next);
+
         // Whatever a record cannot hold is stored as a part, and merged like one.
         if !rest.is_empty()
             && let Ok(rest) = read_live(&mut Reader::new(rest))
         {
             live.merge(&rest);
         }
-        // Mostly the latest change has produced the record as it is, and its revision is the
-        // record's.
+
+        // The latest change is only stored if its revision differs from the record's. Usually it
+        // has produced the record as it is, and can be derived from it.
         if live.change == LastChange::default() {
             live.change = LastChange {
                 stamp: changed,
@@ -202,11 +212,13 @@ impl Packed {
     /// Returns the latest instant at which some copy of the session could live.
     pub(crate) fn until(&self) -> Timestamp {
         let (_, rest) = self.extra();
-        let rest = (!rest.is_empty()).then(|| read_live(&mut Reader::new(rest)));
-        match rest {
-            Some(Ok(rest)) => rest.until.max(self.record.deadline()),
-            _ => self.record.deadline(),
+        let deadline = self.record.deadline();
+        if !rest.is_empty()
+            && let Ok(rest) = read_live(&mut Reader::new(rest))
+        {
+            return rest.until.max(deadline);
         }
+        deadline
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -237,12 +249,14 @@ pub(super) fn registers_of(
         owner: header.owner,
         predecessor: header.predecessor,
     });
+
     for slot in record.slots() {
         let issued = next();
         live.secrets.list.push(Secret { issued, slot });
     }
     for (name, value) in record.entries() {
-        let (stamp, value) = (next(), Some(value.into()));
+        let stamp = next();
+        let value = Some(value.into());
         // The names in a record are valid.
         if let Ok(name) = name.parse() {
             live.entries.insert(name, Register { stamp, value });
@@ -260,16 +274,21 @@ fn rest_of(live: &Live, record: &Record, shown: &[Secret]) -> Box<[u8]> {
     }
     rest.seen.clone_from(&live.seen);
     rest.cleared = live.cleared;
-    let removed = live.entries.iter().filter(|(_, it)| it.value.is_none());
-    rest.entries = removed
+
+    rest.entries = live
+        .entries
+        .iter()
+        .filter(|(_, register)| register.value.is_none())
         .map(|(name, register)| (name.clone(), register.clone()))
         .collect();
+
     rest.secrets.clone_from(&live.secrets);
     rest.secrets.list.retain(|secret| !shown.contains(secret));
     if record.revision().to_u64() != live.change.revision {
         rest.change = live.change;
     }
     rest.opaque.clone_from(&live.opaque);
+
     if rest == Live::empty(live.until) && live.until == record.deadline() {
         return Box::default();
     }

@@ -36,10 +36,12 @@ impl Rows {
             Ok(at) => return run.get_mut(at).map(|(_, old)| std::mem::replace(old, row)),
             Err(at) => at,
         };
+
         if run.len() == run.capacity() {
             run.reserve_exact(GROWTH);
         }
         run.insert(at, (id, row));
+
         if run.len() == MAX {
             let upper = run.split_off(MAX / 2);
             run.shrink_to_fit();
@@ -54,6 +56,7 @@ impl Rows {
         let (key, run) = self.0.range_mut(..=id).next_back()?;
         let at = search(run, id).ok()?;
         let (_, row) = run.remove(at);
+
         if run.is_empty() {
             let key = *key;
             self.0.remove(&key);

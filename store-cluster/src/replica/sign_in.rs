@@ -35,6 +35,7 @@ impl Replica {
         if self.shard_of(subject) != id.shard() {
             return Err(ReplicaError::WrongShard);
         }
+
         // The reasons to refuse are checked in the order that the contract gives.
         let Some(seen) = self.redeem(ticket, now) else {
             return Ok(Written::nothing(SignInOutcome::Revoked));
@@ -42,33 +43,42 @@ impl Replica {
         if self.is_taken(now, id) {
             return Ok(Written::nothing(SignInOutcome::Exists));
         }
-        let live = self.live_of(now.wall, subject);
-        let live = match limit {
-            Some(_) => dated_in_order(live, |it| it.record.clone()),
-            None => live.map(|(id, it)| (id, it.record.clone())).collect(),
+
+        let sessions = self.live_of(now.wall, subject);
+        let existing = match limit {
+            Some(_) => dated_in_order(sessions, |packed| packed.record.clone()),
+            None => sessions
+                .map(|(id, packed)| (id, packed.record.clone()))
+                .collect(),
         };
-        let ended = match admit(ticket, new.predecessor(), &live, limit, now.wall) {
+        let ended = match admit(ticket, new.predecessor(), &existing, limit, now.wall) {
             Ok(ended) => ended,
             Err(refusal) => return Ok(Written::nothing(refusal.into())),
         };
         new.check(&self.options.bounds)?;
-        // The limit travels with the session: a node that has others of the subject checks them
-        // against it.
+
+        // The limit is replicated with the session, so that nodes that know more sessions of the
+        // subject can enforce it.
         let stamp = self.clock.stamp(now.wall);
         let mut live = Live::new(&new.begin(Some(ticket), now.wall), stamp, seen);
         if let Some(limit) = limit {
             live.set_limit(limit);
         }
         self.ensure_capacity(now, &live, &ended)?;
-        // Only now, so that a session still fits into the capacity freed by the one that it ends.
+        // The ends are added after the capacity check. Otherwise their bytes could keep a session
+        // from fitting into the space of the one that it evicts.
         if limit.is_some() {
             live.set_ends(self.ends_before_sign_in(now.wall, subject, &ended));
         }
+
         // One operation, so that no node ever sees the new session beside those that it evicts.
-        let end = |id: &SessionId| self.end_of(*id, Remember::Id);
-        let mut items: Vec<_> = ended.iter().filter_map(end).collect();
+        let mut items: Vec<_> = ended
+            .iter()
+            .filter_map(|id| self.end_of(*id, Remember::Id))
+            .collect();
         items.push(Item::live(id, live));
         let (seq, _) = self.commit(now, items, effects);
+
         // All of the subject's sessions were just checked against the limit.
         self.arrived.remove(subject);
         let record = self.committed(id)?;
@@ -94,7 +104,9 @@ impl Replica {
     ) -> Result<Vec<(SessionId, Record)>, ReplicaError> {
         self.check_ready()?;
         let live = self.live_of(now.wall, subject);
-        Ok(live.map(|(id, it)| (id, it.record.summary())).collect())
+        Ok(live
+            .map(|(id, packed)| (id, packed.record.summary()))
+            .collect())
     }
 
     pub(crate) fn revoke(
@@ -108,6 +120,7 @@ impl Replica {
         self.check_ready()?;
         let revokes = Revokes::one(self.me(), self.last_seq() + 1);
         let mut items = Vec::new();
+
         // The excepted session must be known here. Otherwise the revoke would end it when it
         // arrives.
         if let Some(id) = except
@@ -118,6 +131,7 @@ impl Replica {
             part.seen = revokes.clone();
             items.push(Item::live(id, part));
         }
+
         let fence = Fence {
             revokes,
             until: now.wall + self.options.max_lifetime + self.options.max_skew,
@@ -132,7 +146,8 @@ impl Replica {
         now: Timestamp,
         subject: &Subject,
     ) -> impl Iterator<Item = (SessionId, &Packed)> {
-        let sessions = self.table.of_subject(self.shard_of(subject), subject);
-        sessions.filter(move |(_, packed)| packed.record.is_live(now))
+        self.table
+            .of_subject(self.shard_of(subject), subject)
+            .filter(move |(_, packed)| packed.record.is_live(now))
     }
 }

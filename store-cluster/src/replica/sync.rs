@@ -24,11 +24,13 @@ impl Replica {
         let Some(peer) = self.next_peer() else { return };
         self.timers.last_peer = Some(peer);
         self.send_status(peer, effects);
+
         if !self.is_ready {
             // A different peer each time, in case one does not answer.
             self.request_sync(now, peer, effects);
             return;
         }
+
         let peers: Vec<_> = self.members.keys().copied().collect();
         for peer in peers {
             self.request_sync(now, peer, effects);
@@ -40,7 +42,8 @@ impl Replica {
     ///
     /// A node that is not ready lacks everything, and requests it from one peer at a time.
     fn request_sync(&mut self, now: Now, peer: Incarnation, effects: &mut Effects) {
-        let (me, is_ready) = (self.me(), self.is_ready);
+        let me = self.me();
+        let is_ready = self.is_ready;
         let is_syncing = |member: &Member| {
             let since = member.link.as_ref().and_then(|link| link.sync_requested_at);
             since.is_some_and(|since| now.uptime < since + SYNC_TIMEOUT)
@@ -48,11 +51,13 @@ impl Replica {
         if !is_ready && self.members.values().any(is_syncing) {
             return;
         }
+
         let Some(member) = self.members.get_mut(&peer) else {
             return;
         };
         let is_syncing = is_syncing(member);
         let Some(link) = &mut member.link else { return };
+
         let is_ahead = member.acked.iter().any(|(origin, seq)| {
             let known = self.known.get(origin).copied().unwrap_or_default();
             *origin != me && *origin != peer && known < *seq
@@ -80,6 +85,7 @@ impl Replica {
         if first > known + 1 {
             return;
         }
+
         for (seq, op) in (first..).zip(ops) {
             if seq <= known {
                 continue;
@@ -90,12 +96,13 @@ impl Replica {
             }
             self.known.insert(peer, seq);
         }
-        // Once this is acknowledged, callers count on the limit. Nobody calls a node that is still
-        // joining: it can take one look at all sessions of a user instead of one for each that
-        // arrives.
+
+        // The limit must hold before the push is acknowledged, since callers rely on it then. A
+        // joining node has no callers, and checks each subject once later instead of at every push.
         if self.is_ready {
             self.enforce_limits(now, effects);
         }
+
         self.lookups.reached(&self.known, effects);
         if let Some(link) = self.link(peer) {
             link.ack_due = true;
@@ -112,20 +119,24 @@ impl Replica {
         is_ready: bool,
         effects: &mut Effects,
     ) {
-        let (me, last) = (self.me(), self.last_seq());
-        // Another node may have taken this one's incarnation. What was never done counts as
-        // acknowledged by nobody.
+        let me = self.me();
+        let last = self.last_seq();
+
+        // The peer can only have more than `last` if another node uses this one's incarnation.
+        // Operations that this node has not made must not count as acknowledged.
         let acked = known.get(&me).copied().unwrap_or_default();
         if acked > last {
             effects.push(Effect::Alarm(Alarm::UnknownOperations { peer }));
         }
         let acked = acked.min(last);
+
         self.clock.advance_past(time);
         let Some(member) = self.members.get_mut(&peer) else {
             return;
         };
-        let its_last = known.get(&peer).copied().unwrap_or_default();
-        member.reports.add(its_last, time);
+        let peer_last = known.get(&peer).copied().unwrap_or_default();
+        member.reports.add(peer_last, time);
+
         let before = member.acked.insert(me, acked).unwrap_or_default();
         for (origin, seq) in known {
             let entry = member.acked.entry(origin).or_default();
@@ -133,8 +144,9 @@ impl Replica {
                 *entry = (*entry).max(seq);
             }
         }
-        // Calls wait for the acknowledgements of nodes that hold all sessions, and from the first
-        // status on.
+
+        // Calls do not wait for a peer that is still fetching sessions. Its first status shows
+        // whether it is, and a later one that it has finished.
         let was_ready = std::mem::replace(&mut member.is_ready, is_ready);
         if let Some(link) = &mut member.link {
             if link.cursor.is_none() || is_ready != was_ready {
@@ -144,10 +156,12 @@ impl Replica {
             // Operations that the peer has received from others need not be pushed.
             link.cursor = link.cursor.max(Some(acked + 1));
         }
+
         if acked > before {
             effects.push(Effect::Acknowledged { peer, seq: acked });
         }
-        // The first node that has everything can give it to this one.
+
+        // A joining node requests everything as soon as a peer is ready to send it.
         if is_ready && !was_ready && !self.is_ready {
             self.request_sync(now, peer, effects);
         }
@@ -163,6 +177,7 @@ impl Replica {
         let Some(link) = self.link(peer) else {
             return;
         };
+
         if link.scan.is_some() {
             link.next_request = Some(known);
         } else if let Some(scan) = scan {
@@ -186,9 +201,11 @@ impl Replica {
             if link.sync_requested_at.is_some() {
                 link.sync_requested_at = Some(now.uptime);
             }
+            // One key beyond the maximum shows `record_synced` that the list is incomplete.
             let room = (MAX_RECORDED + 1).saturating_sub(link.received.len());
             link.received.extend(items.iter().take(room).map(Key::of));
         }
+
         for item in items {
             self.merge(now, Some(peer), item, effects);
         }
@@ -201,7 +218,6 @@ impl Replica {
         claimed: &VersionVector,
         effects: &mut Effects,
     ) {
-        let me = self.me();
         let Some(member) = self.members.get_mut(&peer) else {
             return;
         };
@@ -209,16 +225,33 @@ impl Replica {
         let Some(link) = &mut member.link else { return };
         let was_requested = link.sync_requested_at.take().is_some();
         let received = std::mem::take(&mut link.received);
-        let of = |origin: &Incarnation| self.known.get(origin).copied().unwrap_or_default();
-        let advanced = claimed.iter();
-        let advanced = advanced.filter(|(origin, seq)| **origin != me && **seq > of(origin));
-        let advanced: Vec<_> = advanced.map(|(origin, seq)| (*origin, *seq)).collect();
-        // Any of the changes may be of any of these nodes, among them all earlier runs of each.
+
+        self.record_synced(claimed, &received);
+        self.lookups.reached(&self.known, effects);
+
+        if was_requested && donor_is_ready {
+            self.become_ready(effects);
+        }
+        self.send_status(peer, effects);
+    }
+
+    /// Advances the version vector to `claimed`, and logs the keys that the sync has brought, so
+    /// that this node can pass them on.
+    fn record_synced(&mut self, claimed: &VersionVector, received: &[Key]) {
+        let me = self.me();
+        let known = |origin: &Incarnation| self.known.get(origin).copied().unwrap_or_default();
+        let advanced: Vec<_> = claimed
+            .iter()
+            .map(|(origin, seq)| (*origin, *seq))
+            .filter(|(origin, seq)| *origin != me && *seq > known(origin))
+            .collect();
+
+        // A sync does not say which origin has changed a key, so each key is logged for all of
+        // them. There can be many: every earlier run of a node is an origin, too.
         let is_logged = received.len() * advanced.len() <= MAX_RECORDED;
         for (origin, seq) in advanced {
-            // The log says what the operations changed, so that this node can pass them on.
             if is_logged {
-                for key in &received {
+                for key in received {
                     self.logs.record(origin, seq, key.clone());
                 }
             } else {
@@ -226,10 +259,5 @@ impl Replica {
             }
             self.known.insert(origin, seq);
         }
-        self.lookups.reached(&self.known, effects);
-        if was_requested && donor_is_ready {
-            self.become_ready(effects);
-        }
-        self.send_status(peer, effects);
     }
 }

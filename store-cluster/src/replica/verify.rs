@@ -15,11 +15,13 @@ impl Replica {
     pub(super) fn verify(&mut self, now: Now, effects: &mut Effects) {
         self.replicate_touches(now, effects);
         let Some(peer) = self.next_peer() else { return };
+
         // A session that expires earlier may already be gone on one of the two nodes.
         let after = now.wall + self.options.max_skew * 2;
         let first = self.timers.bucket;
         let buckets = first..(first + self.options.verify_buckets).min(BUCKETS);
         self.timers.bucket = buckets.end % BUCKETS;
+
         let [_, first] = first.to_be_bytes();
         let message = Message::Digests {
             known: self.known.clone(),
@@ -39,13 +41,16 @@ impl Replica {
         sums: &[u64],
         effects: &mut Effects,
     ) {
+        // Digests are only comparable if both nodes have exactly the same changes.
         if !self.touched.is_empty() || *known != self.known {
             return;
         }
+
         let compared: Vec<_> = (u16::from(first)..BUCKETS)
             .zip(sums)
             .map(|(bucket, theirs)| (bucket, self.sum(bucket, after) == *theirs))
             .collect();
+
         let Some(member) = self.members.get_mut(&peer) else {
             return;
         };
@@ -59,6 +64,7 @@ impl Replica {
                 has_diverged |= !member.differed.insert(bucket);
             }
         }
+
         if has_diverged {
             effects.push(Effect::Alarm(Alarm::Diverged { peer }));
         }
@@ -72,7 +78,9 @@ impl Replica {
 
     /// Returns the sum of the digests of all sessions in a bucket that expire after `after`.
     fn sum(&self, bucket: u16, after: Timestamp) -> u64 {
-        let (from, to) = (bucket << 8, bucket << 8 | 0xff);
+        let from = bucket << 8;
+        let to = from | 0xff;
+
         let mut sum = 0_u64;
         for (id, row) in self.table.in_shards(from, to) {
             let lives = row.record().is_some_and(|record| record.is_live(after));

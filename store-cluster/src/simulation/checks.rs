@@ -47,7 +47,11 @@ impl World {
             let known: Vec<_> = self
                 .nodes
                 .iter()
-                .map(|node| node.replica.as_ref().map(|it| (it.is_ready(), &it.known)))
+                .map(|node| {
+                    node.replica
+                        .as_ref()
+                        .map(|replica| (replica.is_ready(), &replica.known))
+                })
                 .collect();
             return Err(format!("the nodes have not converged: {known:?}"));
         }
@@ -165,7 +169,7 @@ impl World {
             let shard = Sharding::default().shard_of(&subject);
             // A session that had expired by the clock of a later sign-in does not count.
             let sessions = replica.table.of_subject(shard, &subject);
-            let now = sessions.fold(now, |now, (_, it)| now.max(it.record.created_at()));
+            let now = sessions.fold(now, |now, (_, packed)| now.max(packed.record.created_at()));
             let live = replica.live_in(shard, &subject, now);
             if live > LIMIT {
                 return Err(format!(

@@ -55,12 +55,18 @@ impl Revocations {
 
     /// Checks the record of a node that has merged the operations `known`.
     pub(super) fn check(&self, record: &Record, known: &VersionVector) -> Result<(), String> {
-        let is_merged = |it: &&Revocation| known.get(&it.origin).is_some_and(|seq| *seq >= it.seq);
+        let is_merged = |revocation: &&Revocation| {
+            known
+                .get(&revocation.origin)
+                .is_some_and(|seq| *seq >= revocation.seq)
+        };
         for secret in record.slots().map(|slot| slot.hash) {
             // No clock can be further behind.
             let verdict = record.judge(&secret, Timestamp::MIN);
             let after = self.after(&secret);
-            let revokes = |it: &Revocation| it.after == after || it.refused.contains(&secret);
+            let revokes = |revocation: &Revocation| {
+                revocation.after == after || revocation.refused.contains(&secret)
+            };
             if matches!(verdict, SecretVerdict::Accepted(_))
                 && self.list.iter().filter(is_merged).any(revokes)
             {

@@ -20,7 +20,7 @@ impl Digest {
         self.number(bytes.len() as u64)
     }
 
-    /// Adds all eight bytes in one step; the shift brings the upper ones down.
+    /// Adds all eight bytes in one step. The shift mixes the upper bits into the lower ones.
     pub(crate) const fn number(self, number: u64) -> Self {
         let mixed = (self.0 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Self(mixed ^ mixed >> 32)

@@ -49,13 +49,14 @@ impl Revokes {
         if !rest.is_empty() || !odd.is_empty() {
             return None;
         }
-        let number = |[origin, seq]: &[[u8; 8]; 2]| {
+
+        let decode = |[origin, seq]: &[[u8; 8]; 2]| {
             (
                 Incarnation(u64::from_be_bytes(*origin)),
                 u64::from_be_bytes(*seq),
             )
         };
-        Some(Self(pairs.iter().map(number).collect()))
+        Some(Self(pairs.iter().map(decode).collect()))
     }
 }
 

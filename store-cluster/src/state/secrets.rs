@@ -12,8 +12,8 @@ use super::stamp::Stamp;
 
 /// The number of secrets that a record can hold.
 const SHOWN: usize = 4;
-/// The distance between the time of a revocation and that of the last secret before it: more
-/// automatic renewals than another node makes while it has not received the revocation.
+/// The least distance between the stamp of a revocation and that of the last secret before it. An
+/// automatic renewal adds only 1, so a node that has not received the revocation stays below it.
 const GAP: u64 = 1 << 16;
 /// The bits of a stamp's writer that number the secrets of one revocation.
 const INDEX_BITS: u16 = 0b111;
@@ -30,8 +30,9 @@ impl Secret {
         (self.issued, *self.slot.hash.as_bytes())
     }
 
-    /// The greater wins. Within one state, that is the secret that is accepted for less time.
-    fn height(&self) -> (u8, u64) {
+    /// Orders two copies of one secret: the state that is further along wins, and within a state,
+    /// the copy that is accepted for less time.
+    fn precedence(&self) -> (u8, u64) {
         let until = Timestamp::MAX.as_millis() - self.slot.accepted_until.as_millis();
         (rank(self.slot.state), until)
     }
@@ -72,14 +73,15 @@ impl Secrets {
     /// Sorts the secrets, keeps the greatest state of each, and drops those up to a floor.
     pub(crate) fn sort(&mut self) {
         self.list.sort_by(|one, other| {
-            let greatest_first = other.height().cmp(&one.height());
+            let greatest_first = other.precedence().cmp(&one.precedence());
             one.key().cmp(&other.key()).then(greatest_first)
         });
         self.list.dedup_by_key(|secret| secret.key());
-        let (unpresented, all) = (self.unpresented_floor, self.floor);
+
         self.list.retain(|secret| {
             let is_unpresented = secret.slot.state == SecretState::Unpresented;
-            secret.issued > all && !(is_unpresented && secret.issued <= unpresented)
+            secret.issued > self.floor
+                && !(is_unpresented && secret.issued <= self.unpresented_floor)
         });
     }
 
@@ -91,6 +93,8 @@ impl Secrets {
         let mut surplus_current = current.saturating_sub(SHOWN);
         let room = SHOWN.saturating_sub(current);
         let mut surplus_others = (self.list.len() - current).saturating_sub(room);
+
+        // The list starts with the oldest, so skip the surplus of each kind from its start.
         let is_shown = |secret: &&Secret| {
             let surplus = if is_current(secret) {
                 &mut surplus_current
@@ -104,14 +108,16 @@ impl Secrets {
         self.list.iter().filter(is_shown).copied().collect()
     }
 
-    /// Returns the secrets after a first presentation or an automatic renewal on the node `writer`,
-    /// which has made `after` of the shown ones.
+    /// Returns the secrets after a first presentation or an automatic renewal on the node `writer`.
+    /// `after` are the slots of the resulting record.
     ///
     /// They are replicated as a whole, so that no secret overtakes the revocation before it.
     pub(crate) fn changed(&self, after: impl Iterator<Item = Slot>, writer: u16) -> Self {
-        // Not by the clock: it must not pass a revocation that this node has not received.
+        // A new secret is not stamped by the clock, which could put it above the floor of a
+        // revocation that this node has not received yet.
         let time = self.latest().time.saturating_add(1);
         let shown = self.shown();
+
         let mut changed = self.clone();
         let mut kept = Vec::new();
         for slot in after {
@@ -120,6 +126,9 @@ impl Secrets {
             kept.push(issued);
             changed.list.push(Secret { issued, slot });
         }
+
+        // Raise a floor over each secret that the record has dropped, unless that would also drop
+        // another current one.
         for gone in shown.iter().filter(|gone| !kept.contains(&gone.issued)) {
             if gone.slot.state == SecretState::Unpresented {
                 changed.unpresented_floor = changed.unpresented_floor.max(gone.issued);
@@ -127,11 +136,13 @@ impl Secrets {
                 changed.floor = changed.floor.max(gone.issued);
             }
         }
+
         changed.sort();
         changed
     }
 
-    /// Returns the secrets after a revocation at `stamp`, which has made `after` of the shown ones.
+    /// Returns the secrets after a revocation at `stamp`. `after` are the slots of the resulting
+    /// record.
     ///
     /// The revoked secrets are kept, so that late requests are recognised, but under new stamps
     /// above the floor, where no concurrent change reaches them. These stamps share one time, so
@@ -153,9 +164,9 @@ impl Secrets {
         }
     }
 
-    fn has_current_up_to(&self, issued: Stamp, but: &Secret) -> bool {
+    fn has_current_up_to(&self, issued: Stamp, except: &Secret) -> bool {
         self.list.iter().any(|secret| {
-            secret != but && secret.slot.state == SecretState::Current && secret.issued <= issued
+            secret != except && secret.slot.state == SecretState::Current && secret.issued <= issued
         })
     }
 
@@ -205,9 +216,12 @@ mod tests {
     }
 
     fn accepted(secrets: &Secrets) -> Vec<u64> {
-        let accepted = secrets.list.iter();
-        let accepted = accepted.filter(|secret| NOW < secret.slot.accepted_until);
-        accepted.map(|it| it.slot.issued_at.as_millis()).collect()
+        secrets
+            .list
+            .iter()
+            .filter(|secret| NOW < secret.slot.accepted_until)
+            .map(|secret| secret.slot.issued_at.as_millis())
+            .collect()
     }
 
     #[test]
@@ -237,10 +251,15 @@ mod tests {
             ..Secrets::default()
         };
         // Comparing each with every other would take longer than this.
-        let by = session_core::store::wait::Deadline::after(std::time::Duration::from_secs(3));
+        let deadline =
+            session_core::store::wait::Deadline::after(std::time::Duration::from_secs(3));
         secrets.sort();
-        assert!(!by.has_passed());
-        let shown: Vec<_> = secrets.shown().iter().map(|it| it.issued.time).collect();
+        assert!(!deadline.has_passed());
+        let shown: Vec<_> = secrets
+            .shown()
+            .iter()
+            .map(|secret| secret.issued.time)
+            .collect();
         assert_eq!(shown, [149_997, 149_998, 149_999, 150_000]);
     }
 

@@ -160,11 +160,13 @@ impl Live {
             }
             _ => {}
         }
+
         self.until = self.until.max(other.until);
         self.deadline = self.deadline.min(other.deadline);
         self.last_seen = self.last_seen.max(other.last_seen);
         self.is_settled |= other.is_settled;
         self.seen.merge(&other.seen);
+
         self.cleared = self.cleared.max(other.cleared);
         for (name, register) in &other.entries {
             if self.entries.get(name).is_none_or(|known| known < register) {
@@ -174,6 +176,7 @@ impl Live {
         let cleared = self.cleared;
         self.entries
             .retain(|name, register| register.stamp >= cleared || name.is_reserved());
+
         self.secrets.merge(&other.secrets);
         self.change = self.change.max(other.change);
         for (kind, value) in &other.opaque {
@@ -203,6 +206,7 @@ impl Live {
             owner: header.owner.clone(),
             predecessor: header.predecessor.filter(|_| !self.is_settled),
         };
+
         let entries: Vec<_> = self
             .entries
             .iter()
@@ -215,14 +219,12 @@ impl Live {
     /// and otherwise a revision derived from the content.
     fn revision(&self) -> Revision {
         let content = self.content();
-        Revision::from_u64(if content == self.change.content {
-            self.change.revision
-        } else {
-            Digest::new()
-                .number(self.change.revision)
-                .number(content)
-                .finish()
-        })
+        if content == self.change.content {
+            return Revision::from_u64(self.change.revision);
+        }
+
+        let derived = Digest::new().number(self.change.revision).number(content);
+        Revision::from_u64(derived.finish())
     }
 
     /// Returns a digest of everything that a guarded change may depend on.

@@ -15,7 +15,8 @@ pub(crate) struct Incarnation(pub(crate) u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Stamp {
     pub(crate) time: u64,
-    /// Some bits of the writer's incarnation. If two writers share them, the greater value wins.
+    /// Some bits of the writer's incarnation, to break ties. If two stamps are still equal, the
+    /// register with the greater value wins.
     pub(crate) writer: u16,
 }
 

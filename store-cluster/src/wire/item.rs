@@ -17,6 +17,11 @@ pub(crate) const FIRST_OPAQUE: u8 = 64;
 const SESSION: u8 = 0;
 const FENCE: u8 = 1;
 
+// The states of a session. `REPLACED` is an end by a newer cookie of the same client.
+const DEAD: u8 = 0;
+const LIVE: u8 = 1;
+const REPLACED: u8 = 2;
+
 mod field {
     pub(super) const HEADER: u8 = 1;
     pub(super) const DEADLINE: u8 = 2;
@@ -34,7 +39,7 @@ mod field {
 /// Writes the items of one operation, each preceded by its length.
 pub(crate) fn write_op(items: &[Item], writer: &mut Writer) {
     for item in items {
-        writer.run(|writer| write_item(item, writer));
+        writer.prefixed(|writer| write_item(item, writer));
     }
 }
 
@@ -43,7 +48,7 @@ pub(crate) fn write_op(items: &[Item], writer: &mut Writer) {
 pub(crate) fn read_op(reader: &mut Reader<'_>) -> Result<Vec<Item>, WireError> {
     let mut items = Vec::new();
     while !reader.is_empty() {
-        items.push(reader.run(read_item)?);
+        items.push(reader.prefixed(read_item)?);
     }
     Ok(items)
 }
@@ -80,11 +85,11 @@ fn read_item(reader: &mut Reader<'_>) -> Result<Item, WireError> {
 fn write_state(state: &State, writer: &mut Writer) {
     match state {
         State::Dead(dead) => {
-            writer.byte(if dead.is_replaced { 2 } else { 0 });
+            writer.byte(if dead.is_replaced { REPLACED } else { DEAD });
             writer.instant(dead.until);
         }
         State::Live(live) => {
-            writer.byte(1);
+            writer.byte(LIVE);
             write_live(live, writer);
         }
     }
@@ -92,11 +97,11 @@ fn write_state(state: &State, writer: &mut Writer) {
 
 fn read_state(reader: &mut Reader<'_>) -> Result<State, WireError> {
     match reader.byte()? {
-        kind @ (0 | 2) => Ok(State::Dead(Dead {
+        kind @ (DEAD | REPLACED) => Ok(State::Dead(Dead {
             until: reader.instant()?,
-            is_replaced: kind == 2,
+            is_replaced: kind == REPLACED,
         })),
-        1 => Ok(State::Live(Box::new(read_live(reader)?))),
+        LIVE => Ok(State::Live(Box::new(read_live(reader)?))),
         _ => Err(WireError::Invalid("an unknown state of a session")),
     }
 }
@@ -106,20 +111,22 @@ pub(crate) fn read_live(reader: &mut Reader<'_>) -> Result<Live, WireError> {
     let mut live = Live::empty(reader.instant()?);
     while !reader.is_empty() {
         let field = reader.byte()?;
-        reader.run(|body| read_field(&mut live, field, body))?;
+        reader.prefixed(|body| read_field(&mut live, field, body))?;
     }
     live.secrets.sort();
     Ok(live)
 }
 
 pub(crate) fn write_live(live: &Live, writer: &mut Writer) {
+    writer.instant(live.until);
+
     // Each field has its number and its length, and is left out if it is empty: a change of one
     // entry sends little more than that entry.
-    writer.instant(live.until);
     let mut put = |field: u8, write: &dyn Fn(&mut Writer)| {
         writer.byte(field);
-        writer.run(|writer| write(writer));
+        writer.prefixed(|writer| write(writer));
     };
+
     if live.change != LastChange::default() {
         put(field::CHANGE, &|writer| {
             writer.stamp(live.change.stamp);
@@ -142,6 +149,7 @@ pub(crate) fn write_live(live: &Live, writer: &mut Writer) {
     if !live.seen.is_empty() {
         put(field::REVOKES, &|writer| writer.versions(&live.seen.0));
     }
+
     // A removed entry is sent, too: it has to win against older values.
     for (name, register) in &live.entries {
         put(field::ENTRY, &|writer| {
@@ -154,6 +162,7 @@ pub(crate) fn write_live(live: &Live, writer: &mut Writer) {
     for secret in &live.secrets.list {
         put(field::SECRET, &|writer| write_secret(secret, writer));
     }
+
     let stamps = [
         (field::CLEARED, live.cleared),
         (field::UNPRESENTED_FLOOR, live.secrets.unpresented_floor),
@@ -164,6 +173,7 @@ pub(crate) fn write_live(live: &Live, writer: &mut Writer) {
             put(field, &|writer| writer.stamp(stamp));
         }
     }
+
     // Fields of later releases pass through this one unchanged.
     for (kind, value) in &live.opaque {
         put(*kind, &|writer| writer.bytes(value));
@@ -219,6 +229,7 @@ fn write_header(header: &SessionHeader, writer: &mut Writer) {
             | flag(header.idle.is_some(), HAS_IDLE)
             | flag(header.renewal.is_some(), HAS_RENEWAL),
     );
+
     writer.stamp(header.stamp);
     writer.instant(header.created_at);
     if let Some(owner) = &header.owner {
@@ -230,17 +241,18 @@ fn write_header(header: &SessionHeader, writer: &mut Writer) {
         writer.id(id);
     }
     for duration in [header.idle, header.renewal].into_iter().flatten() {
-        // The range of a `Timeouts` is smaller than that of a `Timestamp`.
+        // Durations are encoded as instants, whose range covers every timeout.
         writer.instant(Timestamp::MIN + duration);
     }
 }
 
 fn read_header(reader: &mut Reader<'_>) -> Result<SessionHeader, WireError> {
-    // A header cannot grow: a field of a later release is a field of the session.
+    // The header's layout is fixed. Later releases add fields to the session instead.
     let flags = reader.byte()?;
     if flags & !(HAS_OWNER | HAS_PREDECESSOR | HAS_IDLE | HAS_RENEWAL) != 0 {
         return Err(WireError::Invalid("unknown flags in a session's header"));
     }
+
     let has = |flag| flags & flag != 0;
     let stamp = reader.stamp()?;
     let created_at = reader.instant()?;
@@ -255,10 +267,12 @@ fn read_header(reader: &mut Reader<'_>) -> Result<SessionHeader, WireError> {
         None
     };
     let predecessor = has(HAS_PREDECESSOR).then(|| reader.id()).transpose()?;
+
     // Durations are encoded as instants, whose range covers every timeout.
-    let mut duration = || reader.instant().map(|it| it.since(Timestamp::MIN));
+    let mut duration = || reader.instant().map(|time| time.since(Timestamp::MIN));
     let idle = has(HAS_IDLE).then(&mut duration).transpose()?;
     let renewal = has(HAS_RENEWAL).then(duration).transpose()?;
+
     Ok(SessionHeader {
         stamp,
         created_at,

@@ -65,7 +65,7 @@ mod kind {
 }
 
 impl Message {
-    /// Returns the [`LEVEL`](super::LEVEL) from which on nodes understand the message.
+    /// Returns the lowest [`LEVEL`](super::LEVEL) at which nodes understand the message.
     pub(crate) const fn level(&self) -> u8 {
         match self {
             #[cfg(test)]
@@ -76,19 +76,22 @@ impl Message {
 
     /// Returns the latest time in the message by the hybrid clock of its sender.
     pub(crate) fn latest(&self) -> u64 {
-        let of = |state: &State| match state {
+        let of_state = |state: &State| match state {
             State::Live(live) => live.latest().time,
             State::Dead(_) => 0,
         };
         let of_item = |item: &Item| match item {
-            Item::Session(_, state) => of(state),
+            Item::Session(_, state) => of_state(state),
             Item::Fence(..) => 0,
         };
+
         match self {
             Self::Status { time, .. } => *time,
             Self::Push { ops, .. } => ops.iter().flatten().map(of_item).max().unwrap_or(0),
             Self::SyncData { items } => items.iter().map(of_item).max().unwrap_or(0),
-            Self::LookupReply { state, .. } => state.as_ref().map_or(0, |(_, state)| of(state)),
+            Self::LookupReply { state, .. } => {
+                state.as_ref().map_or(0, |(_, state)| of_state(state))
+            }
             _ => 0,
         }
     }
@@ -105,8 +108,8 @@ impl Message {
         match self {
             Self::Push { first, ops } => {
                 writer.number(*first);
-                // Each with its length, so that a node encodes an operation once for all peers: see
-                // `append_push`.
+                // Each operation is encoded on its own, so that `append_push` can send the same
+                // bytes to all peers.
                 for op in ops {
                     let mut items = Writer::default();
                     write_op(op, &mut items);
@@ -174,8 +177,10 @@ impl Message {
                 writer.versions(known);
                 writer.instant(*after);
                 writer.byte(*first);
-                // Digests are random bits, which a variable length would only make longer.
-                sums.iter().for_each(|sum| writer.fixed(*sum));
+                // Digests are random bits, which a varint would only make longer.
+                for sum in sums {
+                    writer.fixed(*sum);
+                }
                 kind::DIGESTS
             }
             #[cfg(test)]
@@ -189,6 +194,7 @@ impl Message {
         if body.len() > MAX_FRAME {
             return Err(WireError::TooLong(body.len()));
         }
+
         let mut reader = Reader::new(body);
         let number = reader.number()?;
         let Some(message) = Self::read_body(kind, &mut reader)? else {
@@ -200,19 +206,7 @@ impl Message {
 
     fn read_body(kind: u8, reader: &mut Reader<'_>) -> Result<Option<Self>, WireError> {
         Ok(Some(match kind {
-            kind::PUSH => {
-                let first = reader.seq()?;
-                let mut ops = Vec::new();
-                while !reader.is_empty() {
-                    let len = reader.len()?;
-                    // A byte on the wire would become an entry in memory.
-                    if len == 0 {
-                        return Err(WireError::Invalid("an operation without items"));
-                    }
-                    ops.push(read_op(&mut Reader::new(reader.bytes(len)?))?);
-                }
-                Self::Push { first, ops }
-            }
+            kind::PUSH => Self::read_push(reader)?,
             kind::STATUS => Self::Status {
                 known: reader.versions()?,
                 time: reader.number()?,
@@ -231,22 +225,7 @@ impl Message {
                 lookup: reader.number()?,
                 id: reader.id()?,
             },
-            kind::LOOKUP_REPLY => {
-                let (lookup, is_certain) = (reader.number()?, reader.flag()?);
-                // At most one item follows. It has the form of an operation to share its code.
-                let state = match read_op(reader)?.pop() {
-                    None => None,
-                    Some(Item::Session(id, state)) => Some((id, state)),
-                    Some(Item::Fence(..)) => {
-                        return Err(WireError::Invalid("a lookup is answered with a fence"));
-                    }
-                };
-                Self::LookupReply {
-                    lookup,
-                    state,
-                    is_certain,
-                }
-            }
+            kind::LOOKUP_REPLY => Self::read_lookup_reply(reader)?,
             kind::HEAD_REQUEST => Self::HeadRequest {
                 lookup: reader.number()?,
             },
@@ -254,23 +233,61 @@ impl Message {
                 lookup: reader.number()?,
                 seq: reader.seq()?,
             },
-            kind::DIGESTS => {
-                let (known, after) = (reader.versions()?, reader.instant()?);
-                let first = reader.byte()?;
-                let mut sums = Vec::new();
-                while !reader.is_empty() {
-                    sums.push(reader.fixed()?);
-                }
-                Self::Digests {
-                    known,
-                    after,
-                    first,
-                    sums,
-                }
-            }
-            // A later release sends it. The frame is skipped, and the link lives on.
+            kind::DIGESTS => Self::read_digests(reader)?,
+            // A message of a later release. The frame is skipped, and the link stays open.
             _ => return Ok(None),
         }))
+    }
+
+    fn read_push(reader: &mut Reader<'_>) -> Result<Self, WireError> {
+        let first = reader.seq()?;
+
+        let mut ops = Vec::new();
+        while !reader.is_empty() {
+            let len = reader.len()?;
+            // An empty operation would take one byte on the wire, but a whole `Vec` in memory.
+            if len == 0 {
+                return Err(WireError::Invalid("an operation without items"));
+            }
+            ops.push(read_op(&mut Reader::new(reader.bytes(len)?))?);
+        }
+        Ok(Self::Push { first, ops })
+    }
+
+    fn read_lookup_reply(reader: &mut Reader<'_>) -> Result<Self, WireError> {
+        let lookup = reader.number()?;
+        let is_certain = reader.flag()?;
+
+        // At most one item follows, encoded like an operation.
+        let state = match read_op(reader)?.pop() {
+            None => None,
+            Some(Item::Session(id, state)) => Some((id, state)),
+            Some(Item::Fence(..)) => {
+                return Err(WireError::Invalid("a lookup is answered with a fence"));
+            }
+        };
+        Ok(Self::LookupReply {
+            lookup,
+            state,
+            is_certain,
+        })
+    }
+
+    fn read_digests(reader: &mut Reader<'_>) -> Result<Self, WireError> {
+        let known = reader.versions()?;
+        let after = reader.instant()?;
+        let first = reader.byte()?;
+
+        let mut sums = Vec::new();
+        while !reader.is_empty() {
+            sums.push(reader.fixed()?);
+        }
+        Ok(Self::Digests {
+            known,
+            after,
+            first,
+            sums,
+        })
     }
 }
 
@@ -288,7 +305,7 @@ pub(crate) fn append_push(first: u64, ops: &[&[u8]], version: u8, number: u64, o
 
 /// Appends a frame with this body.
 pub(crate) fn append(kind: u8, version: u8, body: &[u8], out: &mut Vec<u8>) {
-    // Senders split their data into far smaller chunks.
+    // The length always fits: senders split their data into far smaller chunks.
     let len = u32::try_from(body.len() + 2).unwrap_or(u32::MAX);
     out.extend_from_slice(&len.to_be_bytes());
     out.extend_from_slice(&[kind, version]);

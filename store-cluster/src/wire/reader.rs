@@ -40,15 +40,17 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the whole of a part that is preceded by its length.
-    pub(crate) fn run<T>(
+    pub(crate) fn prefixed<T>(
         &mut self,
         read: impl FnOnce(&mut Self) -> Result<T, WireError>,
     ) -> Result<T, WireError> {
         let len = self.len()?;
         let mut part = Self::new(self.bytes(len)?);
         part.last = self.last;
+
         let value = read(&mut part)?;
         part.end()?;
+
         self.last = part.last;
         Ok(value)
     }
@@ -79,18 +81,22 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Reads a number of eight bytes, big-endian.
     pub(crate) fn fixed(&mut self) -> Result<u64, WireError> {
         self.array().map(u64::from_be_bytes)
     }
 
+    /// Reads a LEB128 varint.
     pub(crate) fn number(&mut self) -> Result<u64, WireError> {
         let mut number = 0_u64;
         for shift in (0..u64::BITS).step_by(7) {
             let byte = self.byte()?;
             let bits = u64::from(byte & 0x7f);
-            if bits << shift >> shift != bits {
+            let overflows = bits << shift >> shift != bits;
+            if overflows {
                 break;
             }
+
             number |= bits << shift;
             if byte & 0x80 == 0 {
                 return Ok(number);
@@ -99,8 +105,7 @@ impl<'a> Reader<'a> {
         Err(WireError::Invalid("a number over 64 bits"))
     }
 
-    /// Reads the number of an operation. Nobody makes so many that another one could not be
-    /// counted.
+    /// Reads the number of an operation. It is bounded, so that counting on cannot overflow.
     pub(crate) fn seq(&mut self) -> Result<u64, WireError> {
         let seq = self.number()?;
         if seq > MAX_SEQ {

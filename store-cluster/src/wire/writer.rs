@@ -8,6 +8,7 @@ use crate::state::{Stamp, VersionVector};
 #[derive(Debug, Default)]
 pub(crate) struct Writer {
     bytes: Vec<u8>,
+    /// The time of the previous stamp: the next one is encoded as the difference.
     last: u64,
 }
 
@@ -28,10 +29,12 @@ impl Writer {
         self.byte(u8::from(flag));
     }
 
+    /// Writes a number as eight bytes, big-endian.
     pub(crate) fn fixed(&mut self, number: u64) {
         self.bytes(&number.to_be_bytes());
     }
 
+    /// Writes a LEB128 varint.
     pub(crate) fn number(&mut self, mut number: u64) {
         while number > 0x7f {
             let [.., low] = number.to_be_bytes();
@@ -67,20 +70,25 @@ impl Writer {
         }
     }
 
+    /// Writes a stamp, with its time as the difference from the previous one.
     pub(crate) fn stamp(&mut self, stamp: Stamp) {
         let delta = stamp.time.wrapping_sub(self.last);
         self.last = stamp.time;
-        self.number(delta << 1 ^ 0_u64.wrapping_sub(delta >> 63));
+
+        // Zigzag encoding keeps a small negative difference short, too.
+        let zigzag = delta << 1 ^ 0_u64.wrapping_sub(delta >> 63);
+        self.number(zigzag);
         self.bytes(&stamp.writer.to_be_bytes());
     }
 
     /// Writes a part, preceded by its length.
-    pub(crate) fn run(&mut self, write: impl FnOnce(&mut Self)) {
+    pub(crate) fn prefixed(&mut self, write: impl FnOnce(&mut Self)) {
         let mut part = Self {
             bytes: Vec::new(),
             last: self.last,
         };
         write(&mut part);
+
         self.last = part.last;
         self.len(part.bytes.len());
         self.bytes(&part.bytes);

@@ -33,7 +33,7 @@ pub(super) const MUTATIONS: [Mutation; 20] = [
         file: "replica/scan.rs",
         line: "let next = self.logs.after(*origin, *seq, *sent_of_op);",
         instead: "let next = self.logs.after(*origin, *seq, *sent_of_op) \
-                  .filter(|_| !(BROKEN && self.is_full(&items, bytes)));",
+                  .filter(|_| !(BROKEN && self.is_full(items, bytes)));",
     },
     Mutation {
         wrong: "a full sync claims what was known at its end, not at its start",

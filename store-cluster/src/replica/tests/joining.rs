@@ -133,7 +133,7 @@ fn a_node_that_joins_catches_up_with_ends_that_did_not_wait_for_it() {
                     .unwrap();
                 let is_done = effects
                     .iter()
-                    .any(|it| matches!(it, Effect::LookupDone { .. }));
+                    .any(|effect| matches!(effect, Effect::LookupDone { .. }));
                 assert!(!is_done || matches!(new.state_of(id), Some(State::Dead(_))));
             }
         }

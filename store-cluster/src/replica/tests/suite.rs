@@ -40,7 +40,8 @@ impl Arrivals {
         for (id, row) in replica.table.after(None) {
             let Row::Live(packed) = row else { continue };
             let header = packed.at_sign_in().header();
-            self.0.extend(header.predecessor.map(|it| (id, it)));
+            self.0
+                .extend(header.predecessor.map(|predecessor| (id, predecessor)));
             let owner = header.owner.filter(|_| packed.record.is_live(now));
             live.extend(owner.map(|owner| (id, owner.subject)));
         }
