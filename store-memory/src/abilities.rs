@@ -58,7 +58,7 @@ impl Watch for MemoryStore {
     }
 }
 
-/// It always serves, and always knows how full it is.
+/// The store is always ready, and always reports its fullness.
 #[async_trait]
 impl Status for MemoryStore {
     async fn status(&self) -> Result<StoreStatus, StoreError> {

@@ -12,20 +12,21 @@ use crate::table::stripes::Stripes;
 /// The stores of this process, the newest last.
 static STORES: Mutex<Vec<Weak<Stripes>>> = Mutex::new(Vec::new());
 
-/// Set while it is worth looking: there are several stores, and the log does not say so yet.
+/// True while the process has several stores and the warning has not been logged yet.
 static IS_SUSPICIOUS: AtomicBool = AtomicBool::new(false);
 
 /// The largest number of stores that are looked at: more than an application has workers.
 const MAX_STORES: usize = 64;
 
-/// Notes a new store.
-pub(crate) fn note(store: &Arc<Stripes>) {
+/// Registers a new store.
+pub(crate) fn register(store: &Arc<Stripes>) {
     let mut stores = STORES.lock();
     stores.retain(|store| store.strong_count() > 0);
     if stores.len() == MAX_STORES {
         stores.remove(0);
     }
     stores.push(Arc::downgrade(store));
+
     if stores.len() == 2 {
         IS_SUSPICIOUS.store(true, Ordering::Relaxed);
     }
@@ -33,17 +34,19 @@ pub(crate) fn note(store: &Arc<Stripes>) {
 
 /// Logs, once for a set of stores, that a session which is not in `store` is in another one. Ids
 /// are random, so a client must have brought the cookie of one store to the other.
-pub(crate) fn look_for(id: SessionId, store: &Arc<Stripes>) {
+pub(crate) fn warn_if_elsewhere(id: SessionId, store: &Arc<Stripes>) {
     if !IS_SUSPICIOUS.load(Ordering::Relaxed) {
         return;
     }
-    let has_it = |other: &Weak<Stripes>| {
+
+    let has_session = |other: &Weak<Stripes>| {
         other.upgrade().is_some_and(|other| {
             let loaded = other.read(id.shard(), |stripe, now| stripe.load(id, now));
             !Arc::ptr_eq(&other, store) && matches!(loaded, LoadOutcome::Live(_))
         })
     };
-    if STORES.lock().iter().any(has_it) && IS_SUSPICIOUS.swap(false, Ordering::Relaxed) {
+
+    if STORES.lock().iter().any(has_session) && IS_SUSPICIOUS.swap(false, Ordering::Relaxed) {
         tracing::warn!(
             "users are signed out at random: their sessions are in another MemoryStore of this process. Make one store, \
              and clone it. In actix-web, make it before `HttpServer::new`, whose closure runs once for each worker"

@@ -83,7 +83,7 @@ impl MemoryStoreBuilder {
             feed: FeedPublisher::new(FEED_CAPACITY),
             facts: self.facts,
         }));
-        duplicates::note(&stripes);
+        duplicates::register(&stripes);
         MemoryStore(stripes)
     }
 }

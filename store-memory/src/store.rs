@@ -85,14 +85,15 @@ impl SessionStore for MemoryStore {
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
-        self.0
-            .step_or_purge(id.shard(), |at| rules::create(at, self.facts(), id, record))
+        self.0.step_or_purge(id.shard(), |step| {
+            rules::create(step, self.facts(), id, record)
+        })
     }
 
     async fn load(&self, id: SessionId, _: Freshness) -> Result<LoadOutcome, StoreError> {
         let loaded = self.0.read(id.shard(), |stripe, now| stripe.load(id, now));
         if matches!(loaded, LoadOutcome::Absent) {
-            duplicates::look_for(id, &self.0);
+            duplicates::warn_if_elsewhere(id, &self.0);
         }
         Ok(loaded)
     }
@@ -103,12 +104,13 @@ impl SessionStore for MemoryStore {
         change: &Change,
         _: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
-        self.0
-            .step_or_purge(id.shard(), |at| rules::apply(at, self.facts(), id, change))
+        self.0.step_or_purge(id.shard(), |step| {
+            rules::apply(step, self.facts(), id, change)
+        })
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
-        self.0.step(id.shard(), |at| at.end(id, remember))
+        self.0.step(id.shard(), |step| step.end(id, remember))
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
@@ -124,9 +126,9 @@ impl SessionStore for MemoryStore {
         record: &NewRecord,
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
-        self.0.step_or_purge(id.shard(), |at| {
-            let limit = at.context.capacity.limit(limit);
-            rules::sign_in(at, self.facts(), ticket, id, record, limit)
+        self.0.step_or_purge(id.shard(), |step| {
+            let limit = step.context.capacity.limit(limit);
+            rules::sign_in(step, self.facts(), ticket, id, record, limit)
         })
     }
 
@@ -145,8 +147,8 @@ impl SessionStore for MemoryStore {
         subject: &Subject,
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
-        self.0.step(self.shard_of(subject), |at| {
-            rules::revoke(at, subject, except)
+        self.0.step(self.shard_of(subject), |step| {
+            rules::revoke(step, subject, except)
         })
     }
 
@@ -158,9 +160,9 @@ impl SessionStore for MemoryStore {
     }
 
     fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
-        let outcome = self
-            .0
-            .step(id.shard(), |at| rules::apply(at, self.facts(), id, change));
+        let outcome = self.0.step(id.shard(), |step| {
+            rules::apply(step, self.facts(), id, change)
+        });
         match outcome.ok()? {
             ApplyOutcome::Applied { record, .. } => Some(record),
             ApplyOutcome::Absent | ApplyOutcome::Conflict => None,

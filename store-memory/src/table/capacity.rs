@@ -72,8 +72,8 @@ impl Usage {
 pub(crate) struct Capacity {
     max_sessions: usize,
     max_bytes: usize,
-    /// Locked inside a stripe's lock, never around one. Sessions and bytes change together, so that
-    /// no step is refused because of another one that is refused in the end.
+    /// Locked inside a stripe's lock, never around one. With two atomics instead, a step could be
+    /// refused because of another step's partial reservation that is about to be rolled back.
     used: Mutex<Usage>,
     /// The number of times that capacity was released.
     releases: AtomicU64,
@@ -116,6 +116,7 @@ impl Capacity {
         if !self.is_half_full.load(Ordering::Relaxed) {
             return limit;
         }
+
         let share = (self.max_sessions / SHARE).max(MIN_SESSIONS);
         let share = NonZeroUsize::new(share).unwrap_or(NonZeroUsize::MIN);
         match limit {
@@ -152,11 +153,13 @@ impl Capacity {
         after: Usage,
         record: &Record,
     ) -> Result<(), StoreError> {
-        // Most changes replace a value with one of the same length, and need not wait for those in
-        // other stripes.
+        // Most changes replace a value with one of the same length. They can skip the lock, which
+        // all stripes share.
         if after == before {
             return Ok(());
         }
+
+        // Every share is at least four fifths, so below that the record need not be examined.
         let is_over = |next: usize, used: usize, max: usize| {
             next > used && next > max - max / 5 && next > record.share_of(max)
         };
@@ -167,6 +170,7 @@ impl Capacity {
         {
             return Err(full());
         }
+
         if next.sessions < used.sessions || next.bytes < used.bytes {
             self.releases.fetch_add(1, Ordering::SeqCst);
         }

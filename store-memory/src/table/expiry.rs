@@ -59,9 +59,12 @@ impl Queue {
         let Some(position) = self.position(slot) else {
             return;
         };
+
         self.heap.swap_remove(position);
-        self.note(position);
+        self.update_position(position);
         self.sift(position);
+
+        // Give the freed number to the last slot.
         self.positions.swap_remove(slot as usize);
         if let Some(position) = self.position(slot)
             && let Some(moved) = self.heap.get_mut(position)
@@ -89,20 +92,21 @@ impl Queue {
 
     fn sift_up(&mut self, mut position: usize) -> usize {
         while position > 0 {
-            let above = (position - 1) / 2;
-            if !self.is_before(position, above) {
+            let parent = (position - 1) / 2;
+            if !self.is_before(position, parent) {
                 break;
             }
-            self.swap(position, above);
-            position = above;
+            self.swap(position, parent);
+            position = parent;
         }
-        self.note(position);
+        self.update_position(position);
         position
     }
 
     fn sift_down(&mut self, mut position: usize) {
         loop {
-            let (left, right) = (position * 2 + 1, position * 2 + 2);
+            let left = position * 2 + 1;
+            let right = left + 1;
             let first = if self.is_before(right, left) {
                 right
             } else {
@@ -111,10 +115,11 @@ impl Queue {
             if !self.is_before(first, position) {
                 break;
             }
+
             self.swap(position, first);
             position = first;
         }
-        self.note(position);
+        self.update_position(position);
     }
 
     /// Returns whether both entries exist and the one at `position` comes before the one at
@@ -128,12 +133,12 @@ impl Queue {
 
     fn swap(&mut self, position: usize, other: usize) {
         self.heap.swap(position, other);
-        self.note(position);
-        self.note(other);
+        self.update_position(position);
+        self.update_position(other);
     }
 
-    /// Updates the position of the slot at `position`.
-    fn note(&mut self, position: usize) {
+    /// Records in `positions` where the heap's entry at `position` now is.
+    fn update_position(&mut self, position: usize) {
         if let Some(entry) = self.heap.get(position)
             && let Some(noted) = self.positions.get_mut(entry.slot as usize)
             && let Ok(position) = u32::try_from(position)

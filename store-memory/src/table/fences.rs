@@ -31,6 +31,7 @@ pub(crate) struct Fences {
     issued_since: Timestamp,
     /// Tickets with a lower number are refused.
     floor: u64,
+    /// The number of each subject's latest revoke.
     raised: HashMap<Subject, u64>,
     /// Sorted by number.
     queue: VecDeque<Remembered>,
@@ -55,6 +56,7 @@ impl Fences {
         if self.queue.len() == MAX_FENCES {
             self.prune_first();
         }
+
         self.last += 1;
         self.queue.push_back(Remembered {
             number: self.last,
@@ -89,17 +91,19 @@ impl Fences {
             if self.first_due(life).is_none_or(|due| now < due) {
                 return;
             }
-            if self
-                .queue
-                .front()
-                .is_some_and(|first| first.number <= self.floor)
-            {
+
+            // The branches are steps 3, 2 and 1 in the documentation of `Fences`.
+            let first = self.queue.front();
+            if first.is_some_and(|first| first.number <= self.floor) {
                 self.prune_first();
             } else if self.floor < self.issued {
                 self.floor = self.issued;
             } else {
-                let is_due = |remembered: &&Remembered| now >= remembered.since + life;
-                let due = self.queue.iter().take_while(is_due).last();
+                let due = self
+                    .queue
+                    .iter()
+                    .take_while(|fence| now >= fence.since + life)
+                    .last();
                 self.issued = due.map_or(self.issued, |last| last.number);
                 self.issued_since = now;
             }
@@ -114,12 +118,14 @@ impl Fences {
         let Some(first) = self.queue.pop_front() else {
             return;
         };
+
         // A fence that was raised again stays, with its later number.
         if self.fence(&first.subject) == first.number {
             self.floor = self.floor.max(first.number);
             self.issued = self.issued.max(self.floor);
             self.raised.remove(&first.subject);
         }
+
         if self.queue.is_empty() {
             // Also frees the memory, which may be large after many revokes.
             self.queue = VecDeque::new();

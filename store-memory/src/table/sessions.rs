@@ -80,7 +80,7 @@ impl Sessions {
         self.slots.iter().map(|slot| (slot.id, &slot.state))
     }
 
-    /// Returns whether another slot can be numbered.
+    /// Returns whether the number of another slot would fit into a `u32`.
     pub(crate) fn has_capacity(&self) -> bool {
         u32::try_from(self.slots.len()).is_ok_and(|len| len < u32::MAX)
     }
@@ -90,12 +90,14 @@ impl Sessions {
         let Ok(at) = u32::try_from(self.slots.len()) else {
             return;
         };
+
         let due = record.expires_at();
         grow(&mut self.slots);
         self.slots.push(Slot {
             id,
             state: State::Live(record),
         });
+
         let slots = &self.slots;
         let slot = |at: &u32| slots.get(*at as usize);
         self.by_id.insert_unique(hash(&id), at, |at| {
@@ -106,6 +108,7 @@ impl Sessions {
             self.by_subject
                 .insert_unique(hash, at, |at| subject_hash(at).unwrap_or_default());
         }
+
         self.queue.push(at, due);
     }
 
@@ -117,6 +120,7 @@ impl Sessions {
             return;
         };
         let before = std::mem::replace(&mut slot.state, State::Live(record));
+
         // The queue may hold an earlier time than the session's expiry, but never a later one. So
         // it only needs an update if the session now expires earlier than before.
         let comes_sooner = match &before {
@@ -145,9 +149,11 @@ impl Sessions {
         if let Ok(entry) = self.by_id.find_entry(hash(&id), |found| *found == at) {
             entry.remove();
         }
+
         self.queue.swap_remove(at);
         let removed = self.slots.swap_remove(at as usize);
         self.renumber(at);
+
         self.free_memory();
         Some(removed.state)
     }
@@ -177,8 +183,8 @@ impl Sessions {
     }
 
     fn find(&self, id: SessionId) -> Option<u32> {
-        let is_it = |at: &u32| self.slot(*at).is_some_and(|slot| slot.id == id);
-        self.by_id.find(hash(&id), is_it).copied()
+        let has_id = |at: &u32| self.slot(*at).is_some_and(|slot| slot.id == id);
+        self.by_id.find(hash(&id), has_id).copied()
     }
 
     fn subject_hash(&self, at: u32) -> Option<u64> {
@@ -196,12 +202,13 @@ impl Sessions {
 
     /// Updates the indices after the last slot was moved to `at`.
     fn renumber(&mut self, at: u32) {
-        let (Some(id), Ok(last)) = (
-            self.slot(at).map(|slot| slot.id),
-            u32::try_from(self.slots.len()),
-        ) else {
+        let Some(id) = self.slot(at).map(|slot| slot.id) else {
             return;
         };
+        let Ok(last) = u32::try_from(self.slots.len()) else {
+            return;
+        };
+
         if let Some(found) = self.by_id.find_mut(hash(&id), |found| *found == last) {
             *found = at;
         }
@@ -218,9 +225,11 @@ impl Sessions {
         if self.slots.capacity() <= SMALL || len > self.slots.capacity() / 4 {
             return;
         }
+
         let keep = (len * 2).max(SMALL / 2);
         self.slots.shrink_to(keep);
         self.queue.shrink_to(keep);
+
         let slots = &self.slots;
         let slot = |at: &u32| slots.get(*at as usize);
         self.by_id

@@ -52,10 +52,13 @@ impl View for Step<'_> {
         if !self.stripe.sessions.has_capacity() {
             return Err(full());
         }
+
         // An expired session may still be stored under this id.
         self.stripe.remove(self.context, id);
+
         let mut ended = Vec::with_capacity(leaving.len());
-        let (mut before, mut after) = (Usage::default(), Usage::of(record));
+        let mut before = Usage::default();
+        let mut after = Usage::of(record);
         for id in leaving {
             if let Some(record) = self.live(*id)? {
                 before = before.plus(Usage::of(&record));
@@ -64,6 +67,7 @@ impl View for Step<'_> {
             }
         }
         self.reserve(record, before, after)?;
+
         for (id, record) in ended {
             self.keep_tombstone(id, &record, Remember::Id);
         }
@@ -87,6 +91,7 @@ impl View for Step<'_> {
                 self.reserve(after, used, needed)?;
             }
         }
+
         self.stripe.sessions.replace(id, after.clone());
         self.context.feed.send_change(id, change, before, after);
         Ok(())
@@ -96,6 +101,7 @@ impl View for Step<'_> {
         let Some(record) = self.live(id)? else {
             return Ok(false);
         };
+
         let freed = Usage::of(&record);
         self.context.capacity.release(freed, Usage::TOMBSTONE);
         self.keep_tombstone(id, &record, remember);
@@ -112,9 +118,12 @@ impl Step<'_> {
             && let Some(subject) = record.subject()
         {
             capacity.check_share(|| {
-                let sessions = self.stripe.sessions.of_subject(subject);
-                let used = sessions.map(|(_, record)| Usage::of(record));
-                let used = used.fold(Usage::default(), Usage::plus);
+                let used = self
+                    .stripe
+                    .sessions
+                    .of_subject(subject)
+                    .map(|(_, record)| Usage::of(record))
+                    .fold(Usage::default(), Usage::plus);
                 used.minus(before).plus(after)
             })?;
         }
@@ -124,8 +133,7 @@ impl Step<'_> {
     /// Replaces a live session with its tombstone.
     fn keep_tombstone(&mut self, id: SessionId, record: &Record, remember: Remember) {
         let ended = Ended::of(record, self.now, remember);
-        let sessions = &mut self.stripe.sessions;
-        sessions.end(id, ended, self.now + REMEMBERED);
+        self.stripe.sessions.end(id, ended, self.now + REMEMBERED);
         self.context.feed.send(FeedItem::Ended(id));
     }
 }

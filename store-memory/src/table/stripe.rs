@@ -77,20 +77,23 @@ impl Stripe {
         checks: usize,
     ) -> Vec<(SessionId, Record)> {
         self.fences.prune(now, context.facts.ticket_life, checks);
+
         let mut expired = Vec::new();
         for _ in 0..checks {
             let first = self.sessions.first_due();
             let Some((_, id, state)) = first.filter(|(due, ..)| *due <= now) else {
                 break;
             };
+
+            // Touches do not update the queue, so a session may live longer than the queue says.
             let until = match state {
                 State::Live(record) => record.expires_at(),
                 State::Ended(ended) => ended.at + REMEMBERED,
             };
             if now < until {
                 self.sessions.postpone(id, until);
-            } else {
-                expired.extend(self.remove(context, id).map(|record| (id, record)));
+            } else if let Some(record) = self.remove(context, id) {
+                expired.push((id, record));
             }
         }
         expired

@@ -78,9 +78,9 @@ impl Stripes {
             if !result.as_ref().is_err_and(is_full) {
                 return result;
             }
+
+            // Retry if any capacity was released, whether by this purge or by a concurrent call.
             self.purge(REMOVED_WHEN_FULL);
-            // Another call may have removed the last expired session just now, which counts as
-            // well.
             if self.context.capacity.releases() == releases {
                 return result;
             }
@@ -117,6 +117,8 @@ impl Stripes {
                 .live(now)
                 .filter(|(id, _)| after.is_none_or(|after| *id > after))
                 .collect();
+
+            // Select the lowest ids first, so that only those need sorting.
             let wanted = limit - found.len();
             if wanted < here.len() {
                 here.select_nth_unstable_by_key(wanted, |(id, _)| *id);
@@ -124,6 +126,7 @@ impl Stripes {
             }
             here.sort_unstable_by_key(|(id, _)| *id);
             found.extend(here.into_iter().map(|(id, record)| (id, record.clone())));
+
             if found.len() == limit {
                 break;
             }
@@ -133,12 +136,12 @@ impl Stripes {
 
     /// Counts the live sessions, without those that are reserved.
     pub(crate) fn count(&self) -> u64 {
-        let stripes = self.stripes.iter().map(|stripe| {
+        let counts = self.stripes.iter().map(|stripe| {
             let stripe = stripe.read();
             let live = stripe.live(self.clock.now());
             live.filter(|(_, record)| !record.is_reserved()).count()
         });
-        u64::try_from(stripes.sum::<usize>()).unwrap_or(u64::MAX)
+        u64::try_from(counts.sum::<usize>()).unwrap_or(u64::MAX)
     }
 
     #[expect(
