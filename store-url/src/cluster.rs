@@ -16,9 +16,9 @@ use crate::target::refused;
 
 /// An example URL for error messages.
 const FORM: &str = "cluster://NAME@127.0.0.1:7001?seeds=127.0.0.1:7002,127.0.0.1:7003";
-/// The longest time to look up the node's own name.
-const LOOKUP: Duration = Duration::from_secs(5);
-/// The smallest `memory`. Less has room for a session or two at most.
+/// The timeout for resolving the node's own name.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The smallest value of `memory`. Anything less would hold a session or two at most.
 const MIN_BYTES: usize = 1 << 10;
 /// The files with the authority, the certificate chain and its key: as our documentation names
 /// them, and as cert-manager does.
@@ -31,6 +31,7 @@ const FILES: [[&str; 3]; 2] = [
 pub(crate) async fn open(url: &str) -> Result<ClusterStore, StoreError> {
     let address = Address::parse(url).map_err(refused)?;
     let listen = address.resolved().await.map_err(refused)?;
+
     let mut builder = ClusterStore::builder(&address.cluster)
         .listen(&listen.to_string())
         .seeds(address.seeds.iter().map(String::as_str))
@@ -50,6 +51,7 @@ pub(crate) async fn open(url: &str) -> Result<ClusterStore, StoreError> {
     if let Some(bytes) = address.memory {
         builder = builder.max_bytes(bytes);
     }
+
     builder = match &address.security {
         Security::Tls(certs) => builder.credentials(credentials(certs)?),
         Security::Plaintext => builder.insecure_plaintext(),
@@ -67,6 +69,7 @@ fn credentials(dir: &Path) -> Result<Credentials, StoreError> {
             dir.display()
         ))
     })?;
+
     let [authority, chain, key] = found.map(|file| dir.join(file));
     Ok(Credentials::files(authority, chain, key))
 }
@@ -119,6 +122,7 @@ impl Address {
         if url.fragment().is_some() {
             return Err(FRAGMENT.to_owned());
         }
+
         let lacks = |part| format!("the URL has no {part}: expected a URL such as {FORM}");
         let host = url.host_str().ok_or_else(|| lacks("address"))?;
         let mut address = Self {
@@ -135,20 +139,28 @@ impl Address {
             expect: None,
             memory: None,
         };
+
+        address.apply_options(&url)?;
+        Ok(address)
+    }
+
+    /// Applies the options in the URL's query.
+    fn apply_options(&mut self, url: &Url) -> Result<(), String> {
         // The options come in any order, so conflicts are checked after all are read.
-        let (mut certs, mut is_plaintext) = (None, false);
+        let mut certs = None;
+        let mut is_plaintext = false;
         for (name, value) in url.query_pairs() {
             match (name.as_ref(), value.as_ref()) {
-                ("seeds", seeds) => address.seeds.extend(list(seeds)),
-                ("node", node) => address.node = Some(node.to_owned()),
+                ("seeds", seeds) => self.seeds.extend(list(seeds)),
+                ("node", node) => self.node = Some(node.to_owned()),
                 ("certs", dir) => certs = Some(PathBuf::from(dir)),
                 ("plaintext", "") => is_plaintext = true,
                 ("plaintext", _) => return Err("plaintext takes no value".to_owned()),
-                ("ack", ack) => address.ack = acknowledgement(ack)?,
-                ("limit", value) => address.timeout = Some(duration("limit", value)?),
-                ("wait", wait) => address.wait = Some(duration("wait", wait)?),
-                ("expect", nodes) => address.expect = Some(number("expect", nodes)?),
-                ("memory", size) => address.memory = Some(bytes("memory", size)?),
+                ("ack", ack) => self.ack = acknowledgement(ack)?,
+                ("limit", value) => self.timeout = Some(duration("limit", value)?),
+                ("wait", wait) => self.wait = Some(duration("wait", wait)?),
+                ("expect", nodes) => self.expect = Some(number("expect", nodes)?),
+                ("memory", size) => self.memory = Some(bytes("memory", size)?),
                 (other, _) => {
                     return Err(format!(
                         "cluster: has no option {other:?}; it has seeds, node, certs, plaintext, ack, \
@@ -157,8 +169,9 @@ impl Address {
                 }
             }
         }
+
         // Plaintext has to be asked for by name: a forgotten `certs` must not turn encryption off.
-        address.security = match (certs, is_plaintext) {
+        self.security = match (certs, is_plaintext) {
             (Some(_), true) => {
                 return Err("plaintext and certs exclude each other: remove one of them".to_owned());
             }
@@ -168,7 +181,7 @@ impl Address {
                 return Err("the nodes need certificates: add certs=DIRECTORY, or plaintext if all are on this machine".to_owned());
             }
         };
-        Ok(address)
+        Ok(())
     }
 
     /// Looks up the address to listen on, and at which others reach this node.
@@ -177,11 +190,13 @@ impl Address {
         if let Ok(ip) = host.parse() {
             return self.checked(ip, false);
         }
-        let found = timeout(LOOKUP, lookup_host((&**host, *port))).await;
-        let found = found.ok().and_then(Result::ok);
-        let first = found.and_then(|mut found| found.next());
-        let first =
-            first.ok_or_else(|| format!("the node's own address {host:?} cannot be found"))?;
+
+        let first = timeout(RESOLVE_TIMEOUT, lookup_host((&**host, *port)))
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .and_then(|mut found| found.next())
+            .ok_or_else(|| format!("the node's own address {host:?} cannot be found"))?;
         self.checked(first.ip(), true)
     }
 
@@ -211,8 +226,11 @@ impl Address {
 }
 
 fn list(seeds: &str) -> impl Iterator<Item = String> {
-    let seeds = seeds.split(',').map(str::trim);
-    seeds.filter(|seed| !seed.is_empty()).map(str::to_owned)
+    seeds
+        .split(',')
+        .map(str::trim)
+        .filter(|seed| !seed.is_empty())
+        .map(str::to_owned)
 }
 
 fn acknowledgement(text: &str) -> Result<WriteAck, String> {
@@ -234,6 +252,7 @@ fn bytes(name: &str, text: &str) -> Result<usize, String> {
             "a size such as 200MiB, in whole KiB, MiB or GiB",
         )
     };
+
     let (count, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let count: usize = count.trim().parse().map_err(|_| wrong())?;
     let bits = match unit.to_ascii_lowercase().as_str() {
@@ -243,10 +262,12 @@ fn bytes(name: &str, text: &str) -> Result<usize, String> {
         "gi" | "gib" => 30,
         _ => return Err(wrong()),
     };
+
     let bytes = count
         .checked_mul(1 << bits)
-        .filter(|bytes| *bytes >= MIN_BYTES);
-    let bytes = bytes.ok_or_else(wrong)?;
+        .filter(|bytes| *bytes >= MIN_BYTES)
+        .ok_or_else(wrong)?;
+
     if unit.is_empty() && bytes < 1 << 20 {
         tracing::warn!("{name}={text} means {bytes} bytes; add a unit, as in 200MiB");
     }
@@ -322,6 +343,7 @@ mod tests {
             assert!(error.contains(word), "{url}: {error}");
         }
     }
+
     #[tokio::test]
     async fn a_node_listens_where_others_reach_it_and_untrusted_hosts_do_not() {
         for (url, expected) in [

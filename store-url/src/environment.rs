@@ -6,7 +6,7 @@ use session_core::StoreError;
 
 use crate::target::refused;
 
-/// The variable that serves this purpose alone.
+/// The variable that names the session store, and nothing else.
 const OWN: &str = "SESSION_STORE";
 /// Variables that hosting services and tools set for the whole application.
 const COMMON: [&str; 2] = ["DATABASE_URL", "REDIS_URL"];
@@ -32,6 +32,7 @@ fn choose(variable: impl Fn(&str) -> Option<String>) -> Result<String, StoreErro
     if let Some(url) = variable(OWN) {
         return Ok(url);
     }
+
     match COMMON.map(variable) {
         [Some(url), None] | [None, Some(url)] => Ok(url),
         [None, None] => Err(refused(format!(

@@ -10,6 +10,7 @@ pub(crate) fn open(url: &str) -> Result<MemoryStore, String> {
     if !matches!(path, "memory:" | "memory://") {
         return Err("memory: has no path, and accepts only ?max=50".to_owned());
     }
+
     let mut builder = MemoryStore::builder();
     for (name, value) in form_urlencoded::parse(query.as_bytes()) {
         builder = match &*name {

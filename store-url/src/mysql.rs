@@ -10,8 +10,8 @@ const OPTIONS: &[&str] = &["table_prefix", "connections", "limit", "feed"];
 
 pub(crate) fn builder(url: &str) -> Result<MySqlStoreBuilder, StoreError> {
     let (url, options) = take(url, OPTIONS);
-    let mut options = options.iter();
     options
+        .iter()
         .try_fold(MySqlStore::builder(url), apply_option)
         .map_err(refused)
 }

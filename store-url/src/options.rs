@@ -11,27 +11,32 @@ pub(crate) fn take(url: &str, names: &[&str]) -> (String, Vec<(String, String)>)
     let Some((address, query)) = url.split_once('?') else {
         return (url.to_owned(), Vec::new());
     };
-    let (mut taken, mut others) = (Vec::new(), Vec::new());
+
+    let mut taken = Vec::new();
+    let mut others = Vec::new();
     for pair in query.split('&') {
-        let read = form_urlencoded::parse(pair.as_bytes()).into_owned().next();
-        // The store refuses these characters. What follows them may be another option, and a
-        // secret.
-        match read
-            .filter(|(name, _)| names.contains(&name.as_str()) && !pair.contains(['#', '?', ';']))
-        {
-            Some(option) => taken.push(option),
-            None => others.push(pair),
+        // What follows one of these characters may be another option, even a secret one. Such a
+        // pair is left for the store, which refuses it.
+        let is_malformed = pair.contains(['#', '?', ';']);
+        match form_urlencoded::parse(pair.as_bytes()).into_owned().next() {
+            Some((name, value)) if names.contains(&name.as_str()) && !is_malformed => {
+                taken.push((name, value));
+            }
+            _ => others.push(pair),
         }
     }
+
     let others = others.join("&");
-    let rest = match &*others {
-        "" => address.to_owned(),
-        others => format!("{address}?{others}"),
+    let rest = if others.is_empty() {
+        address.to_owned()
+    } else {
+        format!("{address}?{others}")
     };
     (rest, taken)
 }
 
-/// Describes a wrong value. After a damaged `&` it includes the next option, perhaps a password.
+/// Describes a wrong value. The value is hidden if it seems to include the next option, as it does
+/// after a mistyped `&`, because that option may be a password.
 pub(crate) fn invalid(name: &str, text: &str, expected: &str) -> String {
     let shown = if text.contains(['=', '@']) {
         "…"
@@ -43,8 +48,10 @@ pub(crate) fn invalid(name: &str, text: &str, expected: &str) -> String {
 
 /// Reads a number above 0.
 pub(crate) fn number(name: &str, text: &str) -> Result<usize, String> {
-    let number = text.parse().ok().filter(|number| *number > 0);
-    number.ok_or_else(|| invalid(name, text, "a number above 0"))
+    text.parse()
+        .ok()
+        .filter(|number| *number > 0)
+        .ok_or_else(|| invalid(name, text, "a number above 0"))
 }
 
 /// Reads a duration above 0.
@@ -57,8 +64,9 @@ pub(crate) fn number(name: &str, text: &str) -> Result<usize, String> {
 pub(crate) fn duration(name: &str, text: &str) -> Result<std::time::Duration, String> {
     let time = humantime::parse_duration(text)
         .ok()
-        .filter(|time| !time.is_zero());
-    let time = time.ok_or_else(|| invalid(name, text, "a time such as 500ms, in lower case"))?;
+        .filter(|time| !time.is_zero())
+        .ok_or_else(|| invalid(name, text, "a time such as 500ms, in lower case"))?;
+
     if text.contains('M') {
         tracing::warn!("{name}={text}: M means months; write m for minutes");
     }
@@ -68,10 +76,10 @@ pub(crate) fn duration(name: &str, text: &str) -> Result<std::time::Duration, St
 /// Reads one of two words, and returns whether it is the first.
 #[cfg(any(feature = "redis", feature = "postgres", feature = "mysql"))]
 pub(crate) fn either(name: &str, text: &str, [yes, no]: [&str; 2]) -> Result<bool, String> {
-    match text == yes || text == no {
-        true => Ok(text == yes),
-        false => Err(invalid(name, text, &format!("{yes} or {no}"))),
+    if text != yes && text != no {
+        return Err(invalid(name, text, &format!("{yes} or {no}")));
     }
+    Ok(text == yes)
 }
 
 #[cfg(all(test, any(feature = "redis", feature = "postgres", feature = "mysql")))]

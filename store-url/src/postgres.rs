@@ -18,8 +18,8 @@ const OPTIONS: &[&str] = &[
 
 pub(crate) fn builder(url: &str) -> Result<PostgresStoreBuilder, StoreError> {
     let (url, options) = take(url, OPTIONS);
-    let mut options = options.iter();
     options
+        .iter()
         .try_fold(PostgresStore::builder(url), apply_option)
         .map_err(refused)
 }

@@ -31,18 +31,19 @@ pub(crate) async fn open(url: &str) -> Result<RedisStore, StoreError> {
 fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
     let has_login = url.contains("sentinel_");
     let (url, options) = take(url, OPTIONS);
-    // The store would name the option, which may be a part of the password.
+    // The store's own error would quote the unknown option, which may be the rest of a password.
     if has_login && url.contains('?') {
         return Err(format!(
             "the URL has an unknown option, or a ?, ;, & or # that is not percent-encoded: the options are {}",
             OPTIONS.join(", ")
         ));
     }
+
     let mut builder = options
         .iter()
         .try_fold(RedisStore::builder(&url), apply_option)?;
 
-    // These come in pairs.
+    // The remaining options depend on each other, or on the scheme.
     let options = BTreeMap::from_iter(options);
     let get = |name| options.get(name).map(String::as_str);
     builder = match (get("tls_cert"), get("tls_key")) {
@@ -52,6 +53,7 @@ fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
         (None, None) => builder,
         _ => return Err("tls_cert and tls_key need each other".to_owned()),
     };
+
     let scheme = url.split(':').next().unwrap_or_default();
     let has_tls = scheme.starts_with("rediss") || scheme == "valkeys";
     if get("tls_unverified") == Some("true") && !has_tls {
@@ -60,6 +62,7 @@ fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
     if get("tls_unverified") == Some("true") && get("tls_roots").is_some() {
         return Err("tls_unverified would ignore tls_roots: leave one out".to_owned());
     }
+
     let has_sentinels = scheme.ends_with("-sentinel");
     match (get("sentinel_username"), get("sentinel_password")) {
         (None, None) => Ok(builder),
@@ -92,7 +95,8 @@ fn apply_option(
     })
 }
 
-/// The error leaves out the path: somebody may have written the key itself there.
+/// Reads the file of an option. The error leaves out the path, in case somebody has pasted the key
+/// itself there.
 fn read(name: &str, path: &str) -> Result<Vec<u8>, String> {
     fs::read(path).map_err(|error| format!("the file of {name} cannot be read: {error}"))
 }

@@ -9,10 +9,14 @@ use store_sqlite::SqliteStore;
 use crate::target::refused;
 
 pub(crate) async fn open(url: &str) -> Result<SqliteStore, StoreError> {
-    let (path, file) = (path(url)?, file(url));
-    let folder = Path::new(&file).parent();
-    // SQLite only says that it cannot open the file.
-    if let Some(folder) = folder.filter(|it| !it.as_os_str().is_empty() && !it.exists()) {
+    let path = path(url)?;
+    let file = file(url);
+
+    // SQLite's own error would only say that it cannot open the file.
+    if let Some(folder) = Path::new(&file).parent()
+        && !folder.as_os_str().is_empty()
+        && !folder.exists()
+    {
         return Err(refused(format!("there is no folder {}", folder.display())));
     }
     SqliteStore::open(path).await
@@ -20,22 +24,25 @@ pub(crate) async fn open(url: &str) -> Result<SqliteStore, StoreError> {
 
 /// Opens a file only if it exists: a tool with a mistake in its URL should not create another one.
 pub(crate) async fn open_existing(url: &str) -> Result<SqliteStore, StoreError> {
-    let (path, file) = (path(url)?, file(url));
+    let path = path(url)?;
+    let file = file(url);
+
     if !Path::new(&file).exists() {
         return Err(refused(format!("there is no file {file}")));
     }
     SqliteStore::builder(path).existing().open().await
 }
 
-/// What the store reads as the path of a file, or as a URL.
+/// Returns what to pass to the store: a plain path, or the URL itself.
 fn path(url: &str) -> Result<&str, StoreError> {
     if matches!(url, "sqlite:" | "sqlite://" | "file:" | "file://") {
         return Err(refused(
             "the URL names no file: expected sqlite:FILE, or sqlite::memory: for none".to_owned(),
         ));
     }
+
     match url.strip_prefix("sqlite:") {
-        // Not everybody encodes such a name.
+        // An existing file is taken literally, since its name may not have been percent-encoded.
         Some(plain) if Path::new(plain).exists() => Ok(plain),
         _ => Ok(url),
     }
@@ -47,9 +54,11 @@ fn file(url: &str) -> String {
     if Path::new(path).exists() {
         return path.to_owned();
     }
+
     let path = path.strip_prefix("//").unwrap_or(path);
     let path = path.split_once('?').map_or(path, |(path, _)| path);
-    // The decoder is for forms, in which a + is a space.
+
+    // The decoder is meant for forms, so escape the characters that are special there.
     let path = path
         .replace('+', "%2B")
         .replace('&', "%26")

@@ -37,6 +37,7 @@ impl Target {
                 "the URL has no scheme: the accepted forms are {EXPECTED}"
             )));
         };
+
         let scheme = scheme.to_ascii_lowercase();
         // SQLAlchemy names the driver as well: `postgresql+asyncpg://`.
         let name = scheme.split_once('+').map_or(&*scheme, |(name, _)| name);
@@ -51,7 +52,7 @@ impl Target {
             "cluster" => (Kind::Cluster, name),
             "redis" | "rediss" | "redis-cluster" | "rediss-cluster" | "redis-sentinel"
             | "rediss-sentinel" | "valkey" | "valkeys" | "unix" => (Kind::Redis, &*scheme),
-            // This may be a host, other settings, or a user with a password after the colon.
+            // Do not quote this "scheme": it may be a host, other settings, or a part of a login.
             _ if !rest.is_empty() && !rest.starts_with("//")
                 || scheme.contains(['=', '@', ' ']) =>
             {
@@ -65,12 +66,13 @@ impl Target {
                 )));
             }
         };
+
         let url = format!("{scheme}:{rest}");
         Ok(Self { store, url })
     }
 }
 
-/// The error for a setting that makes no sense.
+/// The error for an invalid setting.
 pub(crate) fn refused(why: String) -> StoreError {
     StoreError::new("session", ErrorKind::Config).because(why)
 }
