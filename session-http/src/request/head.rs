@@ -43,68 +43,60 @@ impl<'a> From<&'a request::Parts> for RequestHead<'a> {
 }
 
 macro_rules! names {
-    (
-        usual { $($usual:ident = $usual_text:pat,)* }
-        beginning_with $initials:pat => { $($rare:ident = $rare_text:pat,)* }
-    ) => {
+    ($($name:ident = $text:pat,)*) => {
         /// The parts of a head that a session looks at. `Carrier` is the application's own header.
         #[derive(Clone, Copy)]
-        pub(crate) enum Name { Path, Authority, Carrier, $($usual,)* $($rare,)* }
+        pub(crate) enum Name { Path, Authority, Carrier, $($name,)* }
 
         impl Name {
             #[inline]
             fn of(text: &str) -> Option<Self> {
-                Some(match text {
-                    $($usual_text => Self::$usual,)*
-                    _ if !matches!(text.as_bytes(), [$initials, ..]) => return None,
-                    $($rare_text => Self::$rare,)*
-                    _ => return None,
-                })
+                match text {
+                    $($text => Some(Self::$name),)*
+                    _ => None,
+                }
             }
         }
     };
 }
 
 names! {
-    usual {
-        Accept = "accept",
-        Authorization = "authorization",
-        ContentType = "content-type",
-        Cookie = "cookie",
-        Forwarded = "forwarded" | "via",
-        Host = "host",
-        Origin = "origin",
-        // Browsers, old ones and new ones, and scripts announce a prefetch in these.
-        Purpose = "sec-purpose" | "x-sec-purpose" | "purpose" | "x-purpose" | "x-moz",
-        Referer = "referer",
-        SecFetchDest = "sec-fetch-dest",
-        SecFetchMode = "sec-fetch-mode",
-        SecFetchSite = "sec-fetch-site",
-        SecFetchStorageAccess = "sec-fetch-storage-access",
-        SecSecureSessionId = "sec-secure-session-id",
-        SecureSessionResponse = "secure-session-response",
-        SecureSessionSkipped = "secure-session-skipped",
-        Upgrade = "upgrade",
-        UserAgent = "user-agent",
-    }
-    // Proxies and scripts add these. The browser's own headers are not compared with them.
-    beginning_with b'h' | b'n' | b't' | b'x' => {
-        XForwardedFor = "x-forwarded-for",
-        XForwardedHost = "x-forwarded-host",
-        XForwardedPrefix = "x-forwarded-prefix",
-        XForwardedProto = "x-forwarded-proto",
-        HxBoosted = "hx-boosted",
-        HxCurrentUrl = "hx-current-url",
-        HxRequest = "hx-request",
-        NextRouterPrefetch = "next-router-prefetch",
-        TurboFrame = "turbo-frame",
-        XCsrfToken = "x-csrf-token",
-        XInertia = "x-inertia",
-        XRequestedWith = "x-requested-with",
-        XSessionIdle = "x-session-idle",
-        XTurboRequestId = "x-turbo-request-id",
-        XUpVersion = "x-up-version",
-    }
+    Accept = "accept",
+    Authorization = "authorization",
+    ContentType = "content-type",
+    Cookie = "cookie",
+    Forwarded = "forwarded" | "via",
+    Host = "host",
+    Origin = "origin",
+    // Browsers, old ones and new ones, and scripts announce a prefetch in these.
+    Purpose = "sec-purpose" | "x-sec-purpose" | "purpose" | "x-purpose" | "x-moz",
+    Referer = "referer",
+    SecFetchDest = "sec-fetch-dest",
+    SecFetchMode = "sec-fetch-mode",
+    SecFetchSite = "sec-fetch-site",
+    SecFetchStorageAccess = "sec-fetch-storage-access",
+    SecSecureSessionId = "sec-secure-session-id",
+    SecureSessionResponse = "secure-session-response",
+    SecureSessionSkipped = "secure-session-skipped",
+    Upgrade = "upgrade",
+    UserAgent = "user-agent",
+
+    // Proxies and scripts add these.
+    XForwardedFor = "x-forwarded-for",
+    XForwardedHost = "x-forwarded-host",
+    XForwardedPrefix = "x-forwarded-prefix",
+    XForwardedProto = "x-forwarded-proto",
+    HxBoosted = "hx-boosted",
+    HxCurrentUrl = "hx-current-url",
+    HxRequest = "hx-request",
+    NextRouterPrefetch = "next-router-prefetch",
+    TurboFrame = "turbo-frame",
+    XCsrfToken = "x-csrf-token",
+    XInertia = "x-inertia",
+    XRequestedWith = "x-requested-with",
+    XSessionIdle = "x-session-idle",
+    XTurboRequestId = "x-turbo-request-id",
+    XUpVersion = "x-up-version",
 }
 
 /// The headers that a proxy adds.
