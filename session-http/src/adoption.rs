@@ -1,4 +1,4 @@
-//! The cookie of the session system that the application used before.
+//! The legacy cookie: that of the session system that the application used before.
 
 use http::header::{HeaderMap, SET_COOKIE};
 use session_core::adapter::Presented;
@@ -11,7 +11,7 @@ use crate::transport::Transport;
 impl Transport {
     /// Adopts the sessions of the system that the application used before, into `sessions`.
     /// `cookie` is the name of that system's cookie, or a [`PreviousCookie`] if it has a path or a
-    /// domain. It is removed once ours has come back, and may have the same name as ours.
+    /// domain. It is removed once the browser presents ours, and may have the same name as ours.
     #[must_use]
     pub fn with_adoption(
         mut self,
@@ -25,18 +25,21 @@ impl Transport {
         {
             tracing::warn!("only the last `with_adoption` or `adopting` counts");
         }
+
         sessions.note_adoption(&adoption);
         self.adoption = Some((cookie, adoption));
         self
     }
 
-    /// Returns the values of the former system's cookie.
-    pub(crate) fn adoptable<'a>(&'a self, head: &'a Head) -> impl Iterator<Item = &'a [u8]> {
-        (self.adoption.iter()).flat_map(move |(cookie, _)| cookie::values(head, cookie.name()))
+    /// Returns the values of the legacy cookie.
+    pub(crate) fn legacy_values<'a>(&'a self, head: &'a Head) -> impl Iterator<Item = &'a [u8]> {
+        self.adoption
+            .iter()
+            .flat_map(move |(cookie, _)| cookie::values(head, cookie.name()))
     }
 
-    /// Adds the former system's cookie to what a request presents.
-    pub(crate) fn with_adoptable(
+    /// Adds the legacy cookie to what a request presents.
+    pub(crate) fn present_legacy_cookie(
         &self,
         presented: Presented,
         sessions: &Sessions,
@@ -45,18 +48,22 @@ impl Transport {
         let Some((_, adoption)) = &self.adoption else {
             return presented;
         };
-        // If the names are the same, our own tokens must not reach the other system.
+
+        // If the names are the same, our own tokens must not reach the legacy system.
         let is_foreign = |text: &&[u8]| sessions.read([*text]).is_malformed();
-        presented.with_adoptable(adoption, self.adoptable(head).filter(is_foreign))
+        presented.with_adoptable(adoption, self.legacy_values(head).filter(is_foreign))
     }
 
-    pub(crate) fn remove_adoptable(&self, headers: &mut HeaderMap) {
-        let Some((former, _)) = &self.adoption else {
+    pub(crate) fn remove_legacy_cookie(&self, headers: &mut HeaderMap) {
+        let Some((legacy, _)) = &self.adoption else {
             return;
         };
-        match self.cookie.removal_of(former) {
-            Ok(removal) => drop(headers.append(SET_COOKIE, removal)),
-            // Ours replaces it.
+
+        match self.cookie.removal_of(legacy) {
+            Ok(removal) => {
+                headers.append(SET_COOKIE, removal);
+            }
+            // Our cookie has the same name, path and domain, and so replaces it.
             Err(InvalidCookie::FormerIsPresent) => {}
             Err(error) => tracing::warn!(%error, "the former system's cookie cannot be removed"),
         }

@@ -73,9 +73,12 @@ impl HeaderCarrier {
     /// Returns the tokens in a request's headers of this name. Some may be empty.
     pub(crate) fn read<'a>(&'a self, head: &'a Head) -> impl Iterator<Item = &'a [u8]> {
         let values = head.all(Name::Carrier).map(<[u8]>::trim_ascii);
-        values.filter_map(|value| match self.request == AUTHORIZATION {
-            true => bearer_token(value),
-            false => Some(value),
+        values.filter_map(|value| {
+            if self.request == AUTHORIZATION {
+                bearer_token(value)
+            } else {
+                Some(value)
+            }
         })
     }
 
@@ -105,6 +108,7 @@ fn unreserved_name(name: &str) -> Result<HeaderName, InvalidHeader> {
         "transfer-encoding",
         "vary",
     ];
+
     HeaderName::from_bytes(name.as_bytes())
         .ok()
         .filter(|header| !TAKEN.contains(&header.as_str()) && !header.as_str().starts_with("sec-"))

@@ -73,7 +73,7 @@ mod binding;
 mod cookie;
 mod exchange;
 mod header;
-mod old_cookie;
+mod legacy_cookie;
 mod request;
 mod response;
 mod settings;

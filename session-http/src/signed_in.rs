@@ -76,7 +76,10 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
     ///
     /// A rejection of 403.
     pub fn require_bound(&self) -> Result<(), Rejection> {
-        (self.is_bound().then_some(())).ok_or_else(|| Problem::NOT_BOUND.into())
+        if !self.is_bound() {
+            return Err(Problem::NOT_BOUND.into());
+        }
+        Ok(())
     }
 
     /// Requires that the sign-in or a confirmation was at most `age` ago, before a sensitive action
@@ -88,6 +91,7 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
     #[doc(alias = "max_age")]
     pub fn within(&self, age: Duration) -> Result<(), Rejection> {
         self.in_person()?;
+
         let now = self.session.sessions().now();
         if now.since(self.authenticated_at()) <= age {
             Ok(())
@@ -105,6 +109,7 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
     #[doc(alias = "step_up", alias = "mfa")]
     pub fn require_factor(&self, factor: &'static str, age: Duration) -> Result<(), Rejection> {
         self.in_person()?;
+
         let now = self.session.sessions().now();
         match self.identity.factors.get(factor) {
             Some(given_at) if now.since(*given_at) <= age => Ok(()),

@@ -110,7 +110,7 @@ impl Site {
     }
 
     fn parse(address: &str) -> Option<Self> {
-        // Files of settings leave these around a value.
+        // A file such as `.env` can leave white space, quotes or a byte order mark around a value.
         let address =
             address.trim_matches(|c: char| c.is_whitespace() || "\u{feff}\"'".contains(c));
         let (scheme, authority, path) = split_url(address)?;

@@ -43,6 +43,7 @@ impl Sticky {
         if label.len() > MAX || !is_made_of(label, b"-_") {
             return Err(InvalidCookie::Label(label.to_owned()));
         }
+
         Ok(Self {
             name: "node".to_owned(),
             label: label.to_owned(),
@@ -60,6 +61,7 @@ impl Sticky {
         if name.len() > MAX || !is_made_of(name, b"_") {
             return Err(InvalidCookie::Name(name.to_owned()));
         }
+
         self.name = name.to_owned();
         Ok(self)
     }
@@ -76,6 +78,7 @@ impl Sticky {
             cookie.header_for(&self.name, &self.label, outlives_browser, longest, now)
         };
         let names_this_server = values(head, &self.name).eq([self.label.as_bytes()]);
+
         match commit.cookie {
             CookieAction::Set {
                 max_age,

@@ -29,13 +29,14 @@ const SIGN_IN_AGAIN: &str = r#"Bearer error="insufficient_user_authentication""#
 /// request's extensions.
 pub type Credential = Result<AccessToken, InvalidToken>;
 
-/// An extension of the responses of [`grant`], [`refresh`], [`revoke`] and [`answer`]. They stand
-/// whatever access token their request has. An adapter passes it on to [`Exchange::finish`].
+/// An extension of the responses of [`grant`], [`refresh`], [`revoke`] and [`answer`]. It keeps
+/// them from being replaced because their request has an invalid access token. An adapter passes it
+/// on to [`Exchange::finish`].
 #[derive(Clone, Copy, Debug)]
 pub struct TokenEndpoint;
 
-/// Returns the text of the token. It is empty if it is not a text, or one of several. Returns
-/// `None` if the request carries no token.
+/// Returns the bearer token in the values of `Authorization`, or `None` if there is none. A token
+/// that is not UTF-8, or is followed by another such header, is returned as an empty text.
 fn text<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> Option<&'a str> {
     let token = bearer_token(values.next()?)?;
     let is_only = values.next().is_none();
@@ -47,14 +48,17 @@ fn text<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> Option<&'a str> {
 /// opens no session, whatever cookie comes with it. A token of another issuer presents nothing: the
 /// cookie counts.
 pub(crate) fn read(tokens: &Tokens, head: &Head) -> Option<(Credential, Option<Presented>)> {
-    Some(match tokens.read(text(head.all(Name::Authorization))?) {
-        Ok((token, presented)) => (Ok(token), Some(presented)),
+    let text = text(head.all(Name::Authorization))?;
+
+    match tokens.read(text) {
+        Ok((token, presented)) => Some((Ok(token), Some(presented))),
         Err(reason) => {
             tracing::debug!(%reason, "an access token is refused");
-            let refused = || Presented::nothing().without_answer(true);
-            (Err(reason), (!reason.is_foreign()).then(refused))
+            let is_ours = !reason.is_foreign();
+            let presented = is_ours.then(|| Presented::nothing().without_answer(true));
+            Some((Err(reason), presented))
         }
-    })
+    }
 }
 
 /// Returns the access token of a request that needs one.
@@ -85,14 +89,17 @@ pub fn stateless(
     if credential.is_some() {
         return required(credential).cloned();
     }
+
     let values = headers.get_all(AUTHORIZATION).into_iter();
     let text = text(values.map(HeaderValue::as_bytes)).ok_or(Problem::TOKEN_MISSING)?;
     let Some(verifier) = verifier else {
         tracing::error!("a handler takes an access token, but there is no `Verifier` to check it");
         return Err(Problem::INTERNAL);
     };
-    let token = verifier.verify(text, SystemClock.now());
-    token.map_err(|_| Problem::TOKEN_INVALID)
+
+    verifier
+        .verify(text, SystemClock.now())
+        .map_err(|_| Problem::TOKEN_INVALID)
 }
 
 /// Reads the claims of a token as a `C`. A token from before the application needed a claim is
@@ -119,14 +126,17 @@ impl Exchange<'_> {
         if self.tokens().is_none() || (status != StatusCode::UNAUTHORIZED && !is_anonymous) {
             return;
         }
-        if self.credential().is_none() || !is_by_token && commit.is_signed_in {
+
+        // If no token is to blame, only say that one would be accepted.
+        if self.credential().is_none() || (!is_by_token && commit.is_signed_in) {
             let mut challenges = headers.get_all(WWW_AUTHENTICATE).into_iter();
             if !challenges.any(|challenge| challenge.as_bytes().starts_with(MISSING.as_bytes())) {
                 headers.append(WWW_AUTHENTICATE, HeaderValue::from_static(MISSING));
             }
             return;
         }
-        // The problem's own challenge stands. Others were made without knowing of the token.
+
+        // Keep `invalid_token`. Any other challenge was chosen without knowing of the token.
         let is_invalid = headers
             .get(WWW_AUTHENTICATE)
             .is_some_and(|own| own == INVALID);
@@ -146,6 +156,7 @@ impl Exchange<'_> {
         if gets_cookie || commit.has_token || !matches!(commit.cookie, CookieAction::Set { .. }) {
             return None;
         }
+
         tracing::warn!(
             "a sign-in was refused: its request presents an access token, and so gets no cookie. \
              Send it without the token, or respond with tokens"
@@ -191,6 +202,7 @@ pub fn answer(answer: FormAnswer) -> Response<String> {
     response.extensions_mut().insert(TokenEndpoint);
     let status = StatusCode::from_u16(answer.status);
     *response.status_mut() = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+
     let headers = response.headers_mut();
     if has_body {
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

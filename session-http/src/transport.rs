@@ -226,34 +226,17 @@ impl Transport {
     /// `session` with the settings `outer`.
     #[must_use]
     pub fn inside(&self, outer: &Self, sessions: &Sessions, session: &SessionHandle) -> Inside {
-        static SAME_COOKIE: Once = Once::new();
         let has_same_sessions = session.sessions() == sessions;
         if !has_same_sessions && self.cookie.name() == outer.cookie.name() {
-            SAME_COOKIE.call_once(|| {
-                tracing::warn!(
-                    cookie = self.cookie.name(),
-                    "two session layers, one inside the other, have different sessions but the \
-                     same cookie, so signing in to one signs out of the other: name one of them \
-                     with `CookieOptions::with_name`"
-                );
-            });
+            warn_of_same_cookie(&self.cookie);
         }
+
         let has_same_csrf = self.same_origin == outer.same_origin;
-        let is_same_else = self.cookie == outer.cookie
-            && self.header == outer.header
-            && self.when_ended == outer.when_ended
-            && self.clear_site_data == outer.clear_site_data
-            && self.sticky == outer.sticky
-            && self.tokens == outer.tokens
-            && self.adoption == outer.adoption
-            && self.base_path == outer.base_path
-            && self.error_page == outer.error_page;
-        #[cfg(feature = "bound-cookies")]
-        let is_same_else = is_same_else && self.binding == outer.binding;
-        let shares_session = has_same_sessions && is_same_else;
+        let shares_session = has_same_sessions && self.can_share_session(outer);
         if !has_same_csrf && self.is_overruled_by(outer, shares_session) {
             warning::of_overruled_csrf();
         }
+
         match (shares_session, has_same_csrf) {
             (true, true) => Inside::Nothing,
             (true, false) => Inside::Guard,
@@ -261,10 +244,30 @@ impl Transport {
         }
     }
 
-    /// Returns `true` if some of these CSRF settings have no effect inside `outer`, which refuses
-    /// first, and whose verdict a shared session has.
+    /// Returns `true` if all settings are the same, apart from CSRF protection and proxies.
+    fn can_share_session(&self, outer: &Self) -> bool {
+        #[cfg(feature = "bound-cookies")]
+        if self.binding != outer.binding {
+            return false;
+        }
+
+        self.cookie == outer.cookie
+            && self.header == outer.header
+            && self.when_ended == outer.when_ended
+            && self.clear_site_data == outer.clear_site_data
+            && self.sticky == outer.sticky
+            && self.tokens == outer.tokens
+            && self.adoption == outer.adoption
+            && self.base_path == outer.base_path
+            && self.error_page == outer.error_page
+    }
+
+    /// Returns `true` if some of these CSRF settings have no effect inside `outer`. The outer layer
+    /// checks a request first, and a session that both share carries the outer layer's verdict.
     fn is_overruled_by(&self, outer: &Self, shares_session: bool) -> bool {
-        let (ours, theirs) = (&self.same_origin, &outer.same_origin);
+        let ours = &self.same_origin;
+        let theirs = &outer.same_origin;
+
         let is_laxer = ours.trusts_more(theirs) || ours.exempts_more(theirs);
         let judges_differently = ours.trusts_more(theirs) || theirs.trusts_more(ours);
         (outer.checks_all_routes() && is_laxer) || (shares_session && judges_differently)
@@ -272,7 +275,8 @@ impl Transport {
 
     /// Returns `true` if the CSRF check can refuse a request before inner middleware sees it.
     pub(crate) fn checks_all_routes(&self) -> bool {
-        (self.same_origin).checks_all_routes(self.cookie.is_for_all_sites())
+        self.same_origin
+            .checks_all_routes(self.cookie.is_for_all_sites())
     }
 
     /// Returns `true` if the browser may have a cookie that it did not send because of the
@@ -285,4 +289,16 @@ impl Transport {
     pub(crate) fn is_outside_cookie(&self, head: &Head) -> bool {
         !self.cookie.covers(&self.in_browser(head, head.path()))
     }
+}
+
+fn warn_of_same_cookie(cookie: &SessionCookie) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            cookie = cookie.name(),
+            "two session layers, one inside the other, have different sessions but the same \
+             cookie, so signing in to one signs out of the other: name one of them with \
+             `CookieOptions::with_name`"
+        );
+    });
 }

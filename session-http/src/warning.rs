@@ -44,6 +44,7 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
     static THIRD_PARTY: Once = Once::new();
     const SECURE: &str = "a browser will drop the session's cookie, because it is `Secure`: serve \
                           HTTPS, or use `for_site` with an http:// address while you develop";
+
     let (once, reason, message) = match reason {
         DropReason::PlainHttp => (&PLAIN_HTTP, "the page came over plain HTTP", SECURE),
         DropReason::Safari => (
@@ -64,9 +65,10 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
              or name a domain of your own that the host is in",
         ),
     };
+
     once.call_once(|| {
         tracing::warn!(reason, "{message}");
-        // A developer's first program often has no log, and this page works but for its session.
+        // A developer's first program often has no log, and nothing else would show the cause.
         if cfg!(debug_assertions) && LevelFilter::current() == LevelFilter::OFF {
             eprintln!("{message} ({reason})");
         }
@@ -86,6 +88,7 @@ pub(crate) enum DiscardReason {
 pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason) {
     static PATH: Once = Once::new();
     static HOST: Once = Once::new();
+
     let (once, reason) = match reason {
         DiscardReason::Path => (
             &PATH,
@@ -98,6 +101,7 @@ pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason)
              `Host`, make it pass that on, or use `SameOrigin::with_forwarded`",
         ),
     };
+
     let path = cookie.options().path();
     once.call_once(|| {
         tracing::warn!(

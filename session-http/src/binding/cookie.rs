@@ -23,7 +23,11 @@ impl SessionCookie {
             let (removal, _) = removal.to_str().ok()?.split_once("; Expires=")?;
             let (name, rest) = removal.split_once('=')?;
             let name = bound_name(name);
-            cookie::values(head, &name).next()?;
+
+            let is_present = cookie::values(head, &name).next().is_some();
+            if !is_present {
+                return None;
+            }
             HeaderValue::try_from(format!("{name}={rest}")).ok()
         })
     }

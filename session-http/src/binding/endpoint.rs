@@ -1,7 +1,7 @@
 //! The route on which a browser registers its key, and proves it for each bound cookie.
 //!
 //! Chromium ends a binding for good after any 4xx but a 403 with a challenge, and that signs its
-//! user out. So whatever may pass is a 503.
+//! user out. So every failure that may be temporary is a 503.
 
 use http::header::{
     CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, SET_COOKIE, X_FRAME_OPTIONS,
@@ -49,6 +49,8 @@ impl Binding {
     ) -> Response<String> {
         let proof = string(head, Name::SecureSessionResponse);
         let id = string(head, Name::SecSecureSessionId).map(str::parse::<SessionId>);
+
+        // A refresh names its session. A registration does not, and brings the key instead.
         let proved = match (id.as_ref(), proof.and_then(dbsc::registration)) {
             (Some(Ok(id)), _) => {
                 let verify = proof.map(|proof| |key: &str| dbsc::signed_challenge(proof, key));
@@ -58,29 +60,29 @@ impl Binding {
             (None, Some((key, challenge))) => sessions.bind(&challenge, &key, self.life).await,
             (None, None) => Ok(Proved::Refused),
         };
+
         let id = id.and_then(Result::ok);
         let mut response = match proved {
             Ok(Proved::Cookie(id, value)) => {
                 let mut response = instructions(&self.describe(id, transport, head));
                 let cookie = transport.cookie.companion(Marker::Bound, &value, self.life);
-                (response.headers_mut()).extend(cookie.map(|cookie| (SET_COOKIE, cookie)));
+                response
+                    .headers_mut()
+                    .extend(cookie.map(|cookie| (SET_COOKIE, cookie)));
                 response
             }
-            Ok(Proved::Challenge(challenge)) => {
-                let mut response = Problem::PROOF_REFUSED.response();
-                let value = id.map(|id| format!(r#""{challenge}";id="{id}""#));
-                let value = value.and_then(|value| HeaderValue::try_from(value).ok());
-                (response.headers_mut()).extend(value.map(|value| (CHALLENGE, value)));
-                response
-            }
+            Ok(Proved::Challenge(challenge)) => refusal_with_challenge(id, &challenge),
             Ok(Proved::Refused) => Problem::PROOF_REFUSED.response(),
             Ok(Proved::Ended) => {
                 instructions(&json!({ "session_identifier": id, "continue": false }))
             }
             Err(_) => Problem::UNAVAILABLE.response(),
         };
+
         // The draft advises this, so that no other site can time the response in a frame.
-        (response.headers_mut()).insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+        response
+            .headers_mut()
+            .insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
         response
     }
 
@@ -100,6 +102,17 @@ impl Binding {
             "allowed_refresh_initiators": self.initiators,
         })
     }
+}
+
+/// Returns the 403 that makes the browser sign `challenge` and try again.
+fn refusal_with_challenge(id: Option<SessionId>, challenge: &str) -> Response<String> {
+    let mut response = Problem::PROOF_REFUSED.response();
+    if let Some(id) = id
+        && let Ok(value) = HeaderValue::try_from(format!(r#""{challenge}";id="{id}""#))
+    {
+        response.headers_mut().insert(CHALLENGE, value);
+    }
+    response
 }
 
 fn instructions(json: &Value) -> Response<String> {

@@ -17,7 +17,7 @@ use crate::transport::Transport;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The settings of bound cookies, with which a stolen cookie soon opens nothing. Give them to the
+/// The settings of bound cookies, with which a stolen cookie soon stops working. Give them to the
 /// middleware's `with_binding`.
 ///
 /// After a sign-in, a browser with DBSC makes a key that cannot be exported. It has to prove that
@@ -83,16 +83,16 @@ impl Binding {
         Self::default()
     }
 
-    /// Sets the life of the bound cookie. A copy of both cookies works for this long, and 30 s.
+    /// Sets the life of the bound cookie. A copy of both cookies works for this long plus 30 s.
     ///
     /// # Errors
     ///
     /// If it is under 5 minutes, or over a day.
     pub fn with_life(self, life: Duration) -> Result<Self, InvalidBinding> {
-        match (5 * MINUTE..=24 * 60 * MINUTE).contains(&life) {
-            true => Ok(Self { life, ..self }),
-            false => Err(InvalidBinding::Life),
+        if !(5 * MINUTE..=24 * 60 * MINUTE).contains(&life) {
+            return Err(InvalidBinding::Life);
         }
+        Ok(Self { life, ..self })
     }
 
     /// Sets the path on which the middleware itself answers the browser's `POST`s. Requests for it
@@ -104,10 +104,10 @@ impl Binding {
     /// If it has anything but letters, digits and `-._~/`, or does not begin with one `/`.
     pub fn with_path(self, path: &str) -> Result<Self, InvalidBinding> {
         let path = path.to_owned();
-        match path.starts_with('/') && !path.starts_with("//") && is_made_of(&path, b"-._~/") {
-            true => Ok(Self { path, ..self }),
-            false => Err(InvalidBinding::Path(path)),
+        if !path.starts_with('/') || path.starts_with("//") || !is_made_of(&path, b"-._~/") {
+            return Err(InvalidBinding::Path(path));
         }
+        Ok(Self { path, ..self })
     }
 
     /// Lets pages of another host make the browser prove its key: a single-page application on
@@ -121,6 +121,7 @@ impl Binding {
         if !is_made_of(host.strip_prefix("*.").unwrap_or(host), b"-.") {
             return Err(InvalidBinding::Initiator(host.to_owned()));
         }
+
         self.initiators.push(host.to_ascii_lowercase());
         Ok(self)
     }

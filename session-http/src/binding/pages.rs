@@ -28,31 +28,34 @@ const REGISTRATION: HeaderName = HeaderName::from_static("secure-session-registr
 /// The life of the marker that tells a reload from the user's own request. It is not removed
 /// sooner, because redirects after the reload belong to the link, too.
 const RELOAD: Duration = Duration::from_secs(10);
-/// If the address has a fragment, the header `Refresh` only scrolls.
+/// The page that reloads itself. It needs the script if the address has a fragment, because the
+/// header `Refresh` then only scrolls.
 const RELOADING: &str = "<!doctype html><title>One moment</title><a href=\"\">Continue</a>\
                          <script>if (location.hash) location.reload()</script>";
 
 /// Returns `true` if the browser lets the initiator of this request cause a proof.
 fn is_own(head: &Head) -> bool {
-    (head.only(Name::SecFetchSite)).is_none_or(|site| site == b"same-origin" || site == b"none")
+    head.only(Name::SecFetchSite)
+        .is_none_or(|site| site == b"same-origin" || site == b"none")
 }
 
 fn is_page(head: &Head) -> bool {
     head.method == Method::GET && head.sender() == Sender::Browser
 }
 
+/// Returns `true` for a navigation from another origin.
 fn is_link(head: &Head) -> bool {
     is_page(head) && !is_own(head)
 }
 
 /// Returns the `session_identifier` of each proof that the browser has skipped, if it names one.
 fn skipped(head: &Head) -> impl Iterator<Item = Option<&str>> {
-    let lists = head.all(Name::SecureSessionSkipped);
-    let items = lists.flat_map(|list| str::from_utf8(list).unwrap_or_default().split(','));
-    items.map(|item| {
-        let (_, rest) = item.split_once("session_identifier=\"")?;
-        rest.split('"').next()
-    })
+    head.all(Name::SecureSessionSkipped)
+        .flat_map(|list| str::from_utf8(list).unwrap_or_default().split(','))
+        .map(|item| {
+            let (_, rest) = item.split_once("session_identifier=\"")?;
+            rest.split('"').next()
+        })
 }
 
 impl Binding {
@@ -72,9 +75,11 @@ impl Binding {
         let head = &request.head;
         let is_listed = !self.initiators.is_empty() && request.verdict == OriginVerdict::Allowed;
         let cookies = transport.cookie.bound_values(head);
+
         // A browser that still has an expired cookie, because its clock was set back, has not
-        // tried.
+        // tried to prove its key.
         let has_tried = (is_own(head) || is_listed) && cookies.is_empty();
+
         let without_proof = if is_link(head) || skipped(head).any(|id| id.is_none()) {
             WithoutProof::Retry
         } else if has_tried {
@@ -82,6 +87,7 @@ impl Binding {
         } else {
             WithoutProof::Transient
         };
+
         presented
             .with_bound_cookies(cookies.iter().map(Vec::as_slice), without_proof)
             .with_skipped_proofs(skipped(head).filter_map(|id| id?.parse().ok()))
@@ -97,11 +103,13 @@ impl Binding {
         if self.is_endpoint(transport, head) {
             return Err(Problem::NOT_BOUND);
         }
-        // Now, because a streamed page may first read its session when it is too late for a reload.
-        match is_link(head) && session.awaits_proof().await {
-            true => Err(Problem::UNPROVEN),
-            false => Ok(()),
+
+        // Check before the handler runs: a streamed page may first read its session when it is too
+        // late for a reload.
+        if is_link(head) && session.awaits_proof().await {
+            return Err(Problem::UNPROVEN);
         }
+        Ok(())
     }
 
     /// Completes the head of a response after the commit, or replaces it and returns its body.
@@ -112,22 +120,22 @@ impl Binding {
         commit: &Commit,
         response: &mut Parts,
     ) -> Option<String> {
-        let (transport, head) = (exchange.transport, &exchange.request.head);
-        let is_reload = Self::is_reload(transport, head);
-        let has_bound = || !transport.cookie.bound_values(head).is_empty();
-        // The reload is no link, and has the marker, so this cannot loop.
-        let may_heal = || is_link(head) || (is_page(head) && has_bound() && !is_reload);
-        let reloads = commit.is_unproven && may_heal();
-        let replacement = match self.is_endpoint(transport, head) {
-            true => Some(self.respond(transport, session.sessions(), head).await),
-            false => reloads.then(reloading),
+        let transport = exchange.transport;
+        let head = &exchange.request.head;
+        let reloads = commit.is_unproven && reload_may_prove(transport, head);
+
+        let replacement = if self.is_endpoint(transport, head) {
+            Some(self.respond(transport, session.sessions(), head).await)
+        } else {
+            reloads.then(reloading)
         };
         let body = replacement.map(Response::into_parts).map(|(parts, body)| {
             *response = parts;
             body
         });
 
-        // Without its bound cookie, the browser comes for a new one, or learns that it is over.
+        // Removing the bound cookie makes the browser ask the endpoint for a new one, where it also
+        // learns if the session has ended.
         let is_useless = commit.is_unproven || matches!(commit.cookie, CookieAction::Remove);
         let mut cookies = Vec::new();
         if is_useless {
@@ -140,6 +148,7 @@ impl Binding {
             response.headers.append(SET_COOKIE, cookie);
             caching::forbid(&mut response.headers);
         }
+
         if let (Some(challenge), Carrier::Cookie) =
             (&commit.binding_challenge, exchange.request.carrier)
         {
@@ -148,16 +157,19 @@ impl Binding {
         body
     }
 
+    /// Invites the browser to register a key.
     fn offer(&self, challenge: &str, transport: &Transport, head: &Head, headers: &mut HeaderMap) {
         static UNFIT: Once = Once::new();
         if !transport.cookie.can_be_bound() {
-            return UNFIT.call_once(|| {
+            UNFIT.call_once(|| {
                 tracing::error!(
                     "no session is bound to its device: `with_binding` needs a cookie without \
                      `Domain` and without `Partitioned`"
                 );
             });
+            return;
         }
+
         let url = self.url(transport, head);
         let offer = format!(r#"(ES256 RS256);path="{url}";challenge="{challenge}""#);
         if let Ok(mut offer) = HeaderValue::try_from(offer) {
@@ -167,6 +179,18 @@ impl Binding {
     }
 }
 
+/// Returns `true` if a reload of the page may bring the proof that this request lacks. The reload
+/// is not a link, and has the marker cookie, so it never causes another.
+fn reload_may_prove(transport: &Transport, head: &Head) -> bool {
+    if is_link(head) {
+        return true;
+    }
+
+    is_page(head)
+        && !transport.cookie.bound_values(head).is_empty()
+        && !Binding::is_reload(transport, head)
+}
+
 fn reloading() -> Response<String> {
     let mut response = Response::new(RELOADING.to_owned());
     for (name, value) in [
@@ -174,7 +198,9 @@ fn reloading() -> Response<String> {
         (CACHE_CONTROL, "no-store"),
         (HeaderName::from_static("refresh"), "0"),
     ] {
-        (response.headers_mut()).insert(name, HeaderValue::from_static(value));
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
     }
     response
 }

@@ -1,4 +1,5 @@
-//! Earlier forms of the session's cookie.
+//! Earlier forms of the session's own cookie. The cookie of another system is the legacy cookie,
+//! which `adoption` handles.
 
 /// A name, path and domain that the session's cookie had before, and that browsers may still hold.
 ///

@@ -46,13 +46,21 @@ impl SessionCookie {
                  `Partitioned` needs `SameSite::None` there"
             );
         }
-        if (options.chosen_same_site.0).is_some_and(|chosen| chosen != options.same_site) {
+        if options
+            .chosen_same_site
+            .0
+            .is_some_and(|chosen| chosen != options.same_site)
+        {
             tracing::warn!("`with_partitioned` has replaced `SameSite::Lax` by `SameSite::None`");
         }
-        let former = options.former.iter();
-        let former_removals = former.map(|former| removal_of_former(&options, former));
+
+        let former_removals = options
+            .former
+            .iter()
+            .map(|former| removal_of_former(&options, former))
+            .collect::<Result<_, _>>()?;
         Ok(Self {
-            former_removals: former_removals.collect::<Result<_, _>>()?,
+            former_removals,
             ..Self::unchecked(options)
         })
     }
@@ -111,8 +119,10 @@ impl SessionCookie {
 
     /// Returns the values of all cookies with a former name.
     pub(crate) fn former_values<'a>(&'a self, head: &'a Head) -> impl Iterator<Item = &'a [u8]> {
-        let former = self.names.iter().filter(|name| ***name != *self.name());
-        former.flat_map(|name| values(head, name))
+        self.names
+            .iter()
+            .filter(|name| ***name != *self.name())
+            .flat_map(|name| values(head, name))
     }
 
     /// Returns the reason why the client will drop the cookie, if it is a browser that will.
@@ -123,10 +133,12 @@ impl SessionCookie {
         {
             return Some(DropReason::Domain);
         }
+
         let is_allowed = || self.options.partitioned || !head.lacks_storage_access();
         if head.is_third_party() && !(self.is_for_all_sites() && is_allowed()) {
             return Some(DropReason::ThirdParty);
         }
+
         head.drops_secure_cookies().filter(|_| self.options.secure)
     }
 
@@ -151,8 +163,11 @@ impl SessionCookie {
     /// Returns `true` if a browser does not send the cookie with this request, which a page of
     /// another site caused (RFC 6265bis, 5.8.3), and the response must not replace it.
     pub(crate) fn is_withheld_across_sites(&self, head: &Head) -> bool {
+        if self.options.cross_site_writes {
+            return false;
+        }
+
         match self.options.same_site {
-            _ if self.options.cross_site_writes => false,
             SameSite::Strict => true,
             SameSite::Lax => !head.method.is_safe() || !head.may_be_top_level(),
             SameSite::None => false,
@@ -182,7 +197,8 @@ impl SessionCookie {
         value: &str,
         time: Duration,
     ) -> Option<HeaderValue> {
-        let (name, seconds) = (self.companion_name(marker), time.as_secs());
+        let name = self.companion_name(marker);
+        let seconds = time.as_secs();
         let text = format!("{name}={value}; {}; Max-Age={seconds}", self.attributes);
         HeaderValue::try_from(text).ok().map(sensitive)
     }
@@ -238,6 +254,7 @@ impl SessionCookie {
         now: Timestamp,
     ) -> Option<HeaderValue> {
         let mut text = format!("{name}={value}; {}", self.attributes);
+
         let max_age = longest.min(Timeouts::MAX_ABSOLUTE).as_secs();
         let outlives_browser = match self.options.lifetime {
             CookieLifetime::AsAsked => outlives_browser,
@@ -248,11 +265,13 @@ impl SessionCookie {
             // Writing to a `String` cannot fail.
             let _ = write!(text, "; Max-Age={max_age}");
         }
+
         if self.options.lifetime == CookieLifetime::UntilDeadlineWithExpires {
             let at = now + Duration::from_secs(max_age);
             let at = UNIX_EPOCH + Duration::from_millis(at.as_millis());
             let _ = write!(text, "; Expires={}", httpdate::fmt_http_date(at));
         }
+
         HeaderValue::try_from(text).ok()
     }
 
@@ -261,11 +280,11 @@ impl SessionCookie {
         removal(name, &self.attributes).ok()
     }
 
-    /// Returns the header that removes another system's cookie. Over plain HTTP, a browser would
-    /// ignore a `Secure` one.
-    pub(crate) fn removal_of(&self, other: &PreviousCookie) -> Result<HeaderValue, InvalidCookie> {
-        let is_secure = other.secure && self.options.secure;
-        removal_of_former(&self.options, &other.clone().with_secure(is_secure))
+    /// Returns the header that removes the legacy cookie. It is `Secure` only if our cookie is,
+    /// because a browser would ignore it over plain HTTP.
+    pub(crate) fn removal_of(&self, legacy: &PreviousCookie) -> Result<HeaderValue, InvalidCookie> {
+        let is_secure = legacy.secure && self.options.secure;
+        removal_of_former(&self.options, &legacy.clone().with_secure(is_secure))
     }
 
     /// Returns the `Set-Cookie` headers that remove the cookie and its former forms.
@@ -363,6 +382,8 @@ fn removal_of_former(
         former: Vec::new(),
         ..options.clone()
     })?;
+
+    // Browsers identify a cookie by these four, so the removal would delete the current cookie.
     if form.name == options.name
         && form.path == options.path
         && form.domain == options.domain

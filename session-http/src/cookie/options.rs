@@ -90,8 +90,12 @@ impl SessionCookie {
         if options.chosen_same_site.0.is_some() || options.partitioned {
             return self.clone();
         }
-        let cookie = options.clone().with_same_site(same_site).build();
-        cookie.unwrap_or_else(|_| self.clone())
+
+        options
+            .clone()
+            .with_same_site(same_site)
+            .build()
+            .unwrap_or_else(|_| self.clone())
     }
 }
 

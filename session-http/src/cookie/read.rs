@@ -9,7 +9,10 @@ pub(crate) fn values<'a>(head: &'a Head, name: &'a str) -> impl Iterator<Item = 
 
 /// Returns each cookie of a request, from the beginning of its name to the next `;`.
 pub(super) fn cookies(head: &Head) -> impl Iterator<Item = &[u8]> {
-    let (mut headers, mut rest) = (head.all(Name::Cookie), None);
+    let mut headers = head.all(Name::Cookie);
+    // The unread part of the current header.
+    let mut rest = None;
+
     std::iter::from_fn(move || {
         let text: &[u8] = rest.or_else(|| headers.next())?;
         let end = memchr::memchr(b';', text).unwrap_or(text.len());

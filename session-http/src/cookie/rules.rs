@@ -17,19 +17,23 @@ pub(super) fn check(mut options: CookieOptions) -> Result<CookieOptions, Invalid
     if !is_made_of(&options.name, NAME_SYMBOLS) {
         return Err(InvalidCookie::Name(options.name));
     }
+
     let path = &options.path;
     let is_legal = |byte| (b' '..=b'~').contains(&byte) && byte != b';';
     if !path.starts_with('/') || path.ends_with(' ') || !path.bytes().all(is_legal) {
         return Err(InvalidCookie::Path(options.path));
     }
+
     if let Some(domain) = &mut options.domain {
         if !is_host_name(domain) {
             return Err(InvalidCookie::Domain(std::mem::take(domain)));
         }
         domain.make_ascii_lowercase();
     }
+
     check_lengths(&options)?;
     check_prefix(&options)?;
+
     if options.partitioned && !options.secure {
         return Err(InvalidCookie::PartitionedNeedsSecure);
     }
@@ -57,6 +61,7 @@ fn check_prefix(options: &CookieOptions) -> Result<(), InvalidCookie> {
     let host = name.starts_with("__host-");
     let http = name.starts_with("__http-") || name.starts_with("__host-http-");
     let refuse = |why: fn(String) -> InvalidCookie| Err(why(options.name.clone()));
+
     if (host || http || name.starts_with("__secure-")) && !options.secure {
         return refuse(InvalidCookie::PrefixNeedsSecure);
     }
@@ -101,6 +106,7 @@ fn is_public_suffix(domain: &str) -> bool {
         "ar", "au", "br", "cn", "hk", "id", "il", "in", "jp", "kr", "mx", "my", "nz", "sg", "th",
         "tr", "uk", "za",
     ];
+
     match domain.split_once('.') {
         None => true,
         Some((second, country)) => SECOND.contains(&second) && COUNTRIES.contains(&country),
@@ -113,6 +119,7 @@ fn is_host_name(domain: &str) -> bool {
     let is_label = |label: &str| {
         is_made_of(label, b"-") && label.len() <= 63 && label.trim_matches('-') == label
     };
+
     let last = domain.rsplit('.').next().unwrap_or_default();
     let ends_in_a_number = last.bytes().all(|byte| byte.is_ascii_digit());
     domain.len() <= 253 && domain.split('.').all(is_label) && !ends_in_a_number

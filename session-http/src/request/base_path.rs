@@ -30,6 +30,7 @@ fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
     let rest = page.strip_prefix(base_path);
     let has_base = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
     let is_path = page.starts_with('/') && !page.starts_with("//");
+
     if is_path && !has_base {
         in_browser(base_path, page)
     } else {

@@ -23,24 +23,27 @@ impl Transport {
 
     /// Returns the client of a request. `peer` is the address of its connection.
     pub(crate) fn client(&self, peer: Option<IpAddr>, head: &Head) -> Client {
-        let address = if self.proxies > 0 {
-            let address = forwarded(head, self.proxies);
-            if address.is_none() {
-                // Health checks, and a developer's browser, bypass the proxy.
-                let is_mistake = || head.is_browser() && !self.is_direct(head);
-                warning::of_missing_forwarded_for(self.proxies, is_mistake);
-            }
-            address.or(peer)
-        } else {
-            if head.has(Name::XForwardedFor)
-                && peer.is_none_or(is_internal)
-                && !self.is_development()
-            {
+        let address = self.client_address(peer, head);
+        Client::new(address, head.only(Name::UserAgent))
+    }
+
+    /// Returns the client's address, and warns if the number of proxies seems to be wrong.
+    fn client_address(&self, peer: Option<IpAddr>, head: &Head) -> Option<IpAddr> {
+        if self.proxies == 0 {
+            let is_proxied = head.has(Name::XForwardedFor) && peer.is_none_or(is_internal);
+            if is_proxied && !self.is_development() {
                 warning::of_unknown_proxy();
             }
-            peer
-        };
-        Client::new(address, head.only(Name::UserAgent))
+            return peer;
+        }
+
+        let address = forwarded(head, self.proxies);
+        if address.is_none() {
+            // Health checks, and a developer's browser, bypass the proxy.
+            let is_mistake = || head.is_browser() && !self.is_direct(head);
+            warning::of_missing_forwarded_for(self.proxies, is_mistake);
+        }
+        address.or(peer)
     }
 
     /// Returns `true` if the request may come from a browser on this machine.
@@ -55,8 +58,9 @@ impl Transport {
 /// Returns the address that the outermost of our own proxies has seen.
 fn forwarded(head: &Head, proxies: usize) -> Option<IpAddr> {
     let addresses = || head.items(Name::XForwardedFor);
-    let address = addresses().nth(addresses().count().checked_sub(proxies)?)?;
-    let address = std::str::from_utf8(address).ok()?;
+    let position = addresses().count().checked_sub(proxies)?;
+    let address = std::str::from_utf8(addresses().nth(position)?).ok()?;
+
     // Some proxies add the port, and brackets around an address of IPv6.
     let with_port = address.parse().map(|address: SocketAddr| address.ip());
     let bare = address.trim_start_matches('[').trim_end_matches(']');
@@ -84,7 +88,8 @@ mod tests {
             request = request.header("x-forwarded-for", *value);
         }
         let request = request.body(()).unwrap();
-        let (peer, head) = ("10.0.0.1".parse().ok(), RequestHead::from(&request).into());
+        let peer = "10.0.0.1".parse().ok();
+        let head = RequestHead::from(&request).into();
         let client = Transport::new().with_proxies(proxies).client(peer, &head);
         client.address.map(|address| address.to_string())
     }

@@ -115,7 +115,9 @@ pub(crate) fn is_loopback(host: &str) -> bool {
     let address = name.trim_start_matches('[').trim_end_matches(']');
     name == "localhost"
         || name.ends_with(".localhost")
-        || address.parse().is_ok_and(|it: IpAddr| it.is_loopback())
+        || address
+            .parse()
+            .is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
 /// The reason why a browser drops the session's cookie.
@@ -137,7 +139,8 @@ pub(crate) struct Head {
     pub(crate) method: Method,
     /// A bit for each [`Name`] that has a value.
     present: u64,
-    /// Each value after eight bytes, which hold its length and, in the lowest, its [`Name`].
+    /// The values, one after another. Each has a prefix of eight bytes: one for its [`Name`], and
+    /// seven for its length, in little-endian order.
     values: Vec<u8>,
 }
 
@@ -161,23 +164,34 @@ impl Head {
         more: impl Iterator<Item = (&'h str, &'h [u8])>,
         carrier: Option<&str>,
     ) -> Self {
+        let mut present = 0;
         // Enough for a browser, and small enough for the allocator's fast path.
-        let (mut present, mut values) = (0, Vec::with_capacity(1024));
+        let mut values = Vec::with_capacity(1024);
         let mut note = |name: Name, value: &[u8]| {
             present |= 1 << name as u32;
-            values.extend_from_slice(&((value.len() as u64) << 8 | name as u64).to_le_bytes());
+            let prefix = (value.len() as u64) << 8 | name as u64;
+            values.extend_from_slice(&prefix.to_le_bytes());
             values.extend_from_slice(value);
         };
-        let own = head.headers.iter();
-        let own = own.map(|(name, value)| (name.as_str(), value.as_bytes()));
+
+        let own = head
+            .headers
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_bytes()));
         for (name, value) in own.chain(more) {
-            Name::of(name).inspect(|name| note(*name, value));
+            if let Some(known) = Name::of(name) {
+                note(known, value);
+            }
             if carrier == Some(name) {
                 note(Name::Carrier, value);
             }
         }
+
         note(Name::Path, head.path.as_bytes());
-        (head.authority).inspect(|host| note(Name::Authority, host.as_bytes()));
+        if let Some(host) = head.authority {
+            note(Name::Authority, host.as_bytes());
+        }
+
         Self {
             method: head.method.clone(),
             present,
@@ -187,7 +201,7 @@ impl Head {
 
     /// Returns `true` if the request has a header of this name.
     pub(crate) const fn has(&self, name: Name) -> bool {
-        self.present & 1 << name as u32 != 0
+        self.present & (1 << name as u32) != 0
     }
 
     /// Returns the values of all headers of this name.
@@ -197,8 +211,9 @@ impl Head {
             loop {
                 let (prefix, after) = rest.split_first_chunk::<8>()?;
                 let length = usize::try_from(u64::from_le_bytes(*prefix) >> 8).ok()?;
-                let value;
-                (value, rest) = after.split_at_checked(length)?;
+                let (value, next) = after.split_at_checked(length)?;
+                rest = next;
+
                 if prefix[0] == name as u8 {
                     return Some(value);
                 }
@@ -240,13 +255,12 @@ impl Head {
     }
 
     /// Returns `false` if a page requests a part of itself: an image, a frame, data for a script.
-    /// Without `Sec-Fetch-Dest`, only a request with an unsafe method has an `Origin` if it is a
-    /// navigation.
     pub(crate) fn may_be_top_level(&self) -> bool {
         match self.only(Name::SecFetchDest) {
             // A service worker that passes a navigation on loses its destination.
             Some(b"empty") => self.only(Name::SecFetchMode) == Some(b"navigate"),
             Some(destination) => destination == b"document",
+            // A navigation with a safe method has no `Origin`. With an unsafe one, we cannot tell.
             None => !self.method.is_safe() || !self.has(Name::Origin),
         }
     }
@@ -259,7 +273,8 @@ impl Head {
 
     /// Returns `true` if the browser says that it blocks third-party cookies for this request.
     pub(crate) fn lacks_storage_access(&self) -> bool {
-        (self.only(Name::SecFetchStorageAccess)).is_some_and(|access| access != b"active")
+        self.only(Name::SecFetchStorageAccess)
+            .is_some_and(|access| access != b"active")
     }
 
     /// Returns a header as text, if there is only one with its name.
@@ -291,6 +306,7 @@ impl Head {
         if !self.is_browser() {
             return None;
         }
+
         let agent = self.text(Name::UserAgent).unwrap_or_default();
         let host = self.host().unwrap_or_default();
         let is_local = is_loopback(host);
@@ -308,6 +324,7 @@ impl Head {
             // A proxy may have used HTTPS with the browser.
             _ => !PROXIED.iter().any(|name| self.has(*name)),
         };
+
         let is_safari = agent.contains("Safari/") && !agent.contains("Chrom");
         match (is_plain, is_local) {
             (true, false) => Some(DropReason::PlainHttp),
@@ -344,7 +361,8 @@ mod tests {
 
     #[test]
     fn browsers_keep_secure_cookies_for_https_and_all_but_safari_for_this_machine() {
-        let (local, lan) = ("127.0.0.1:3000", "192.168.1.7:3000");
+        let local = "127.0.0.1:3000";
+        let lan = "192.168.1.7:3000";
         let trusted = ("sec-fetch-site", "none");
         for (agent, host, header, expected) in [
             (CHROME, local, trusted, None),

@@ -49,7 +49,8 @@ impl Transport {
         more: impl Iterator<Item = (&'h str, &'h [u8])>,
     ) -> (Exchange<'_>, SessionHandle) {
         let exchange = self.exchange(head, more);
-        let (transport, request) = (Arc::clone(self), Arc::clone(&exchange.request));
+        let transport = Arc::clone(self);
+        let request = Arc::clone(&exchange.request);
         let session = sessions.open_lazily(move |sessions| transport.parse(sessions, &request));
         (exchange, session)
     }
@@ -67,17 +68,21 @@ impl Transport {
         (exchange, sessions.clone().open_lazily(read))
     }
 
-    /// Decides what cannot wait: an access token must be valid on arrival.
+    /// Copies the head, and decides what cannot wait until the session is used: the validity of an
+    /// access token, the carrier, and the verdict on the origin.
     fn exchange<'h>(
         &self,
         head: RequestHead<'h>,
         more: impl Iterator<Item = (&'h str, &'h [u8])>,
     ) -> Exchange<'_> {
         let header = self.header.as_ref();
-        let head = Head::new(head, more, header.map(|it| it.request_header().as_str()));
+        let header_name = header.map(|header| header.request_header().as_str());
+        let head = Head::new(head, more, header_name);
+
         let token = self.tokens().and_then(|tokens| tokens::read(tokens, &head));
         let (credential, by_token) = token.unzip();
         let by_token = by_token.flatten();
+
         // No other site can have sent a request with a token in a header: browsers add none.
         let (carrier, verdict) = if by_token.is_some() {
             (Carrier::AccessToken, OriginVerdict::Allowed)
@@ -86,11 +91,15 @@ impl Transport {
         } else {
             (Carrier::Cookie, self.same_origin.verdict(&head))
         };
+
+        // Our reload of a link from another site must not pass for a request of our own pages.
         #[cfg(feature = "bound-cookies")]
-        let verdict = match self.binding.is_some() && crate::Binding::is_reload(self, &head) {
-            true => OriginVerdict::Refused(crate::CrossOrigin::FetchSite),
-            false => verdict,
+        let verdict = if self.binding.is_some() && crate::Binding::is_reload(self, &head) {
+            OriginVerdict::Refused(crate::CrossOrigin::FetchSite)
+        } else {
+            verdict
         };
+
         let request = Arc::new(Request {
             head,
             carrier,
@@ -110,7 +119,9 @@ impl Transport {
         let head = &request.head;
         let is_safe = head.method.is_safe();
 
-        let mut presented = (request.by_token.clone())
+        let mut presented = request
+            .by_token
+            .clone()
             .unwrap_or_else(|| self.session_tokens(sessions, request))
             .leaving_idle(head.has(Name::XSessionIdle))
             .with_safe_method(is_safe);
@@ -130,17 +141,20 @@ impl Transport {
             }
             _ => self.in_cookies(sessions, head),
         };
+
         #[cfg(feature = "bound-cookies")]
         let presented = match &self.binding {
             Some(binding) => binding.present(presented, self, request),
             None => presented,
         };
+
         let (origin, detail) = request.verdict.origin(head);
-        // Frameworks serve `HEAD` with the handler of `GET`, and nobody sees that page either.
+        // `HEAD` counts as a prefetch: it runs the handler of `GET`, but nobody sees the page.
         let presented = presented
             .of_cookie(self.cookie.names())
             .as_prefetch(head.is_prefetch() || head.method == Method::HEAD)
             .with_origin(origin, detail);
+
         match request.verdict {
             OriginVerdict::Refused(_) if head.has(Name::Origin) => {
                 presented.with_compared(self.same_origin.compared(head))
@@ -160,12 +174,14 @@ impl Transport {
         // browser that sends the cookie is inside its path, whatever the path looks like here.
         let may_be_withheld =
             presented.is_empty() && (self.is_outside_cookie(head) || self.withholds_cookie(head));
+
         // Clients must see their own changes, even if they made them through another server and
         // our copy is stale.
         let copies = sessions.store().facts().copies;
         let marker = copies.and_then(|_| self.cookie.marker_value(Marker::Changed, head));
         let bits = marker.and_then(|hex| u64::from_str_radix(str::from_utf8(hex).ok()?, 16).ok());
-        self.with_adoptable(presented, sessions, head)
+
+        self.present_legacy_cookie(presented, sessions, head)
             .past_copies(marker.is_some())
             .with_last_revision(bits.map(Revision::from_u64))
             .without_answer(may_be_withheld)
@@ -174,8 +190,8 @@ impl Transport {
     fn has_cookie_of_another_key(&self, sessions: &Sessions, head: &Head) -> bool {
         cookie::values(head, self.cookie.name())
             .filter(|text| TokenFormat::is_well_formed(text))
-            // A former system's cookie may have our name, and any form.
-            .filter(|text| self.adoptable(head).all(|former| former != *text))
+            // The legacy cookie may have our name, and any form.
+            .filter(|text| self.legacy_values(head).all(|legacy| legacy != *text))
             .any(|text| sessions.read([text]).is_malformed())
     }
 }

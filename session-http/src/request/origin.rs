@@ -196,13 +196,16 @@ impl SameOrigin {
         self.guards_unless_chosen(&head.into(), false)
     }
 
-    /// As [`Self::guards`], with `by_default` in the place of a choice that the application did not
-    /// make.
+    /// As [`Self::guards`]. If the application has not chosen whether to check all routes,
+    /// `by_default` decides.
     pub(crate) fn guards_unless_chosen(&self, head: &Head, by_default: bool) -> bool {
         self.checks_all_routes(by_default)
             && is_unsafe(head)
             && !(self.browsers_only && is_from_api_client(head))
-            && !(self.exemptions.iter()).any(|is_exempt| is_exempt.0(head.path()))
+            && !self
+                .exemptions
+                .iter()
+                .any(|is_exempt| is_exempt.0(head.path()))
     }
 
     pub(crate) fn checks_all_routes(&self, by_default: bool) -> bool {
@@ -212,12 +215,17 @@ impl SameOrigin {
     /// Returns `true` if the application has turned the check off for a route that `other` checks.
     pub(crate) fn exempts_more(&self, other: &Self) -> bool {
         self.unsafe_methods == Some(false)
-            || (self.exemptions.iter()).any(|exemption| !other.exemptions.contains(exemption))
+            || self
+                .exemptions
+                .iter()
+                .any(|exemption| !other.exemptions.contains(exemption))
     }
 
     /// Returns `true` if these settings may allow a request that `other` does not.
     pub(crate) fn trusts_more(&self, other: &Self) -> bool {
-        (self.origins.iter()).any(|origin| !other.origins.contains(origin))
+        self.origins
+            .iter()
+            .any(|origin| !other.origins.contains(origin))
             || (self.predicate.is_some() && self.predicate != other.predicate)
             || (self.behind_proxy && !other.behind_proxy)
             || (self.json_clients && !other.json_clients && !other.browsers_only)
@@ -249,13 +257,21 @@ impl SameOrigin {
                 _ => OriginVerdict::Refused(CrossOrigin::FetchSite),
             };
         }
-        match (head.has(Name::Origin), head.only(Name::Origin)) {
-            (true, Some(b"null")) => OriginVerdict::NeedsCsrfToken,
-            (true, _) if self.is_own(head) => OriginVerdict::Allowed,
-            (true, _) => OriginVerdict::Refused(CrossOrigin::Origin),
-            (false, _) if self.browsers_only && is_from_api_client(head) => OriginVerdict::Allowed,
-            (false, _) if self.json_clients && is_json(head) => OriginVerdict::Allowed,
-            (false, _) => OriginVerdict::NeedsCsrfToken,
+
+        if head.has(Name::Origin) {
+            return match head.only(Name::Origin) {
+                Some(b"null") => OriginVerdict::NeedsCsrfToken,
+                _ if self.is_own(head) => OriginVerdict::Allowed,
+                _ => OriginVerdict::Refused(CrossOrigin::Origin),
+            };
+        }
+
+        let is_exempt = (self.browsers_only && is_from_api_client(head))
+            || (self.json_clients && is_json(head));
+        if is_exempt {
+            OriginVerdict::Allowed
+        } else {
+            OriginVerdict::NeedsCsrfToken
         }
     }
 
@@ -286,7 +302,10 @@ impl SameOrigin {
     pub(crate) fn lists(&self, origin: &[u8]) -> bool {
         normal(origin).is_some_and(|origin| {
             self.origins.iter().any(|listed| covers(listed, &origin))
-                || (self.predicate.as_ref()).is_some_and(|is_own| is_own.0(&origin))
+                || self
+                    .predicate
+                    .as_ref()
+                    .is_some_and(|is_own| is_own.0(&origin))
         })
     }
 
@@ -305,6 +324,7 @@ impl SameOrigin {
         if self.is_listed(head) {
             return true;
         }
+
         let origin = head.only(Name::Origin).and_then(normal).unwrap_or_default();
         if self.is_site(&origin) {
             return true;
@@ -319,8 +339,8 @@ impl SameOrigin {
         })
     }
 
-    /// Returns `true` if an address that the browser names is on the host that it requested. If the
-    /// browser says so itself, a proxy may have replaced `Host`.
+    /// Returns `true` if an address that the browser names is on the host that it requested.
+    /// `Sec-Fetch-Site: same-origin` is enough, because a proxy may have replaced `Host`.
     pub(crate) fn is_of_requested_host(&self, head: &Head, scheme: &str, authority: &str) -> bool {
         head.only(Name::SecFetchSite) == Some(b"same-origin")
             || (!head.has(Name::SecFetchSite) && self.is_site(&format!("{scheme}://{authority}")))
@@ -344,6 +364,7 @@ impl SameOrigin {
         if !self.behind_proxy || !head.has(Name::XForwardedPrefix) {
             return None;
         }
+
         let is_path = |byte: &u8| byte.is_ascii_graphic() && !b"\\?#\"<>".contains(byte);
         head.items(Name::XForwardedPrefix)
             .map(|part| {
@@ -383,7 +404,9 @@ fn is_from_api_client(head: &Head) -> bool {
 fn is_json(head: &Head) -> bool {
     let value = head.only(Name::ContentType).unwrap_or_default();
     let essence = value.split(|byte| *byte == b';').next().unwrap_or_default();
-    (essence.trim_ascii()).eq_ignore_ascii_case(b"application/json")
+    essence
+        .trim_ascii()
+        .eq_ignore_ascii_case(b"application/json")
 }
 
 /// Returns the normal form of an origin (RFC 6454, 6.2): lower case, without the default port of
@@ -408,8 +431,10 @@ fn covers(listed: &str, origin: &str) -> bool {
     let Some((scheme, domain)) = listed.split_once("://*.") else {
         return listed == origin;
     };
-    let below = origin.split_once("://").filter(|(its, _)| *its == scheme);
-    below
+
+    origin
+        .split_once("://")
+        .filter(|(origin_scheme, _)| *origin_scheme == scheme)
         .and_then(|(_, host)| host.strip_suffix(domain)?.strip_suffix('.'))
         .is_some_and(|name| !name.is_empty())
 }
@@ -420,6 +445,7 @@ fn normal_authority(scheme: &str, authority: &str) -> Option<String> {
     if authority.is_empty() || !authority.bytes().all(is_legal) {
         return None;
     }
+
     let port = match scheme {
         "https" => ":443",
         "http" => ":80",

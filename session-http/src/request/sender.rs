@@ -27,6 +27,7 @@ impl Head {
         let is_xhr = self.only(Name::XRequestedWith) == Some(b"XMLHttpRequest");
         // Scripts also fetch JSON through Turbo.
         let is_turbo = self.has(Name::XTurboRequestId) && self.position_of_html().is_some();
+
         if self.has(Name::HxRequest) {
             Sender::Htmx
         } else if self.has(Name::XInertia) {

@@ -28,6 +28,7 @@ pub(crate) fn keep_private(headers: &mut HeaderMap, default: HeaderValue) {
         }
         add(headers, CACHE_CONTROL, PRIVATE);
     }
+
     remove_overrides(headers);
 }
 
@@ -41,7 +42,7 @@ pub(crate) fn vary(headers: &mut HeaderMap, name: &HeaderName) {
 }
 
 /// Removes the headers that some shared cache obeys instead of `Cache-Control`: `CDN-Cache-Control`
-/// and its kin (RFC 9213), and those of Varnish and Fastly, Akamai and nginx. One that forbids
+/// and the like (RFC 9213), and those of Varnish and Fastly, Akamai and nginx. One that forbids
 /// storing stays, because a cache may be set up to obey nothing else.
 fn remove_overrides(headers: &mut HeaderMap) {
     let overrides = headers.keys().filter(|name| match name.as_str() {
@@ -52,6 +53,7 @@ fn remove_overrides(headers: &mut HeaderMap) {
                 && !lists(headers, name, &["no-store", "private"])
         }
     });
+
     for name in overrides.cloned().collect::<Vec<_>>() {
         headers.remove(name);
     }
@@ -74,9 +76,11 @@ fn lists(headers: &HeaderMap, name: &HeaderName, words: &[&str]) -> bool {
 }
 
 fn items<'h>(headers: &'h HeaderMap, name: &HeaderName) -> impl Iterator<Item = &'h [u8]> {
-    let lines = headers.get_all(name).into_iter();
-    let items = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
-    items.map(<[u8]>::trim_ascii)
+    headers
+        .get_all(name)
+        .into_iter()
+        .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
+        .map(<[u8]>::trim_ascii)
 }
 
 fn is_one_of(item: &[u8], words: &[&str]) -> bool {

@@ -51,6 +51,7 @@ impl ErrorPage<'_> {
         self.sign_in
     }
 
+    /// Returns the title and the text.
     fn words(&self) -> (&'static str, &'static str) {
         match self.problem.name() {
             "not-signed-in" => (
@@ -146,6 +147,7 @@ impl ErrorPage<'_> {
             Some(address) => (address, "Sign in"),
             None => (self.home, "Go to the start page"),
         };
+
         let mut html = format!(
             "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>{title}</title>\
              <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
@@ -153,6 +155,7 @@ impl ErrorPage<'_> {
              <body><main><h1>{title}</h1><p>{text}</p><p><a href=\"{}\">{label}</a></p>",
             escaped(address)
         );
+
         if let Some(hint) = self.problem.hint() {
             // Writing to a `String` cannot fail.
             let _ = write!(
@@ -162,15 +165,18 @@ impl ErrorPage<'_> {
                 escaped(hint)
             );
         }
+
         html.push_str("</main></body></html>\n");
         html
     }
 }
 
-/// Returns a text as it stands in a page.
+/// Escapes a text for HTML.
 fn escaped(text: &str) -> String {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;");
-    text.replace('>', "&gt;").replace('"', "&quot;")
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }
 
 impl Transport {

@@ -12,6 +12,7 @@ pub fn health_response(health: &Health) -> Response<String> {
     if !health.is_ready {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     }
+
     let headers = response.headers_mut();
     let text = HeaderValue::from_static("text/plain; charset=utf-8");
     headers.insert(CONTENT_TYPE, text);

@@ -295,8 +295,11 @@ impl Problem {
 
     /// Returns the document, with the address of the sign-in page if there is one.
     pub(crate) fn json_with(&self, sign_in: Option<&str>) -> String {
-        let (kind, title, status) = (self.kind(), self.title, self.status.as_u16());
+        let kind = self.kind();
+        let title = self.title;
+        let status = self.status.as_u16();
         let mut json = format!(r#"{{"type":"{kind}","title":"{title}","status":{status}"#);
+
         let optional = [
             ("detail", self.hint()),
             ("factor", self.factor),
@@ -318,6 +321,7 @@ impl Problem {
         headers.insert(CONTENT_TYPE, JSON);
         // A browser may show the response to a prefetch when the user follows the link.
         headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+
         if let Some(after) = self.retry_after() {
             headers.insert(RETRY_AFTER, HeaderValue::from(after.as_secs()));
         }

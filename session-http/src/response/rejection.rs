@@ -43,12 +43,14 @@ impl Rejection {
         ) -> Option<Rejection> {
             error.downcast_ref::<E>().cloned().map(E::into)
         }
+
         let kinds = [
             of::<Self>,
             of::<Problem>,
             of::<SessionError>,
             of::<TokenError>,
         ];
+
         std::iter::successors(Some(error), |error| (*error).source()).find_map(|error| {
             let of_store = || error.downcast_ref::<StoreError>().map(Problem::from);
             let found = kinds.iter().find_map(|of| of(error));
@@ -96,7 +98,8 @@ impl Rejection {
                 SessionError::Decode { .. } => tracing::error!(%error, "a session failed"),
                 // These were logged where they happened.
                 SessionError::Store(error) if error.kind().is_outage() => {}
-                // Only in the body: applications compare the problem with `Problem::UNAVAILABLE`.
+                // The detail goes only into the body. The problem in the extensions must stay equal
+                // to `Problem::UNAVAILABLE`, with which applications compare it.
                 SessionError::Users(_) => {
                     let detail = "the application's database of users failed, not the store";
                     let document = self.problem.with_detail(detail).to_json();
@@ -167,6 +170,7 @@ impl HandlerError {
                 source: error.into(),
             };
         }
+
         let source = error.into();
         Self {
             rejection: Rejection::find(&*source).map(Box::new),
@@ -177,7 +181,9 @@ impl HandlerError {
     /// The problem that the client gets: 500, unless the error comes from a session.
     #[must_use]
     pub fn problem(&self) -> Problem {
-        (self.rejection.as_deref()).map_or(Problem::INTERNAL, Rejection::problem)
+        self.rejection
+            .as_deref()
+            .map_or(Problem::INTERNAL, Rejection::problem)
     }
 
     /// The error as the handler returned it.
@@ -190,8 +196,13 @@ impl HandlerError {
     #[must_use]
     pub fn response(&self) -> Response<String> {
         match &self.rejection {
-            // It logs the error that it holds. A store's error cannot be cloned into one.
-            Some(it) if it.error.is_some() || it.problem != Problem::INTERNAL => it.response(),
+            // A rejection logs the error that it holds. One that was made from a `StoreError` holds
+            // none, because that cannot be cloned, so its 500 is logged below.
+            Some(rejection)
+                if rejection.error.is_some() || rejection.problem != Problem::INTERNAL =>
+            {
+                rejection.response()
+            }
             _ => {
                 tracing::error!(error = self.source() as &dyn Error, "a handler failed");
                 Problem::INTERNAL.response()

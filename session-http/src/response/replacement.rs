@@ -4,8 +4,8 @@ use http::response::Parts;
 
 use crate::response::problem::Problem;
 
-/// The beginnings of the headers that middleware adds to every response, whatever its outcome. Any
-/// other may be the handler's, and claim a success.
+/// The prefixes of the headers that middleware adds to every response, whatever its outcome. All
+/// others are dropped: they may be the handler's, and imply that the request succeeded.
 const KEPT: [&str; 9] = [
     "access-control-",
     "content-security-policy",
@@ -22,6 +22,7 @@ const KEPT: [&str; 9] = [
 pub(crate) fn replace(head: &mut Parts, problem: Problem) -> String {
     let (of_problem, document) = problem.response().into_parts();
     let replaced = std::mem::replace(head, of_problem);
+
     for (name, value) in &replaced.headers {
         if KEPT.iter().any(|kept| name.as_str().starts_with(kept)) {
             head.headers.append(name, value.clone());

@@ -92,16 +92,12 @@ impl SignInPage {
             _ => page.into_owned(),
         };
 
-        let urls = return_to.as_deref().into_iter();
-        let urls = urls.flat_map(|url| [url, url.split('?').next().unwrap_or(url)]);
-        let mut addresses = urls.map(|url| with_parameter(page.clone(), "return_to", url));
-        let address = addresses.find(|address| address.len() <= MAX_ADDRESS);
         WayToSignIn {
             sender: head.sender(),
             has_return_url: return_to.is_some(),
             is_own_page,
             is_safe: head.method.is_safe(),
-            address: address.unwrap_or(page),
+            address: with_return_url(page, return_to.as_deref()),
             was_redirected: transport.cookie.has_marker(Marker::SentToSignIn, head),
             home: transport.home(head),
             transport: Arc::clone(transport),
@@ -133,11 +129,27 @@ fn own_origin(transport: &Transport, head: &Head, front_end: &str) -> String {
     format!("//{host}")
 }
 
+/// Adds the return URL to the address of the sign-in page. If the result would be too long, the URL
+/// loses its query, or else is left out.
+fn with_return_url(page: String, return_to: Option<&str>) -> String {
+    let Some(url) = return_to else {
+        return page;
+    };
+
+    let without_query = url.split('?').next().unwrap_or(url);
+    [url, without_query]
+        .into_iter()
+        .map(|url| with_parameter(page.clone(), "return_to", url))
+        .find(|address| address.len() <= MAX_ADDRESS)
+        .unwrap_or(page)
+}
+
 /// Adds a parameter to an address.
 fn with_parameter(mut address: String, name: &str, value: &str) -> String {
     address.push(if address.contains('?') { '&' } else { '?' });
     address.push_str(name);
     address.push('=');
+
     for byte in value.bytes() {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~') {
             address.push(char::from(byte));
@@ -149,16 +161,18 @@ fn with_parameter(mut address: String, name: &str, value: &str) -> String {
     address
 }
 
-/// Returns the return URL: the requested page, or the one that the user was on, if the
-/// request was a form, which no redirect can repeat, or if it was for a part of a page.
+/// Returns the return URL, which is usually the requested page. A redirect can repeat neither a
+/// form nor a request for a part of a page, so for those it is the page that the user was on.
 fn return_url<'a>(transport: &Transport, head: &'a Head, target: &'a str) -> Option<Cow<'a, str>> {
     if head.is_for_page() && head.method.is_safe() {
         return Some(transport.in_browser(head, target));
     }
+
     let sources = [Name::HxCurrentUrl, Name::Referer, Name::Origin];
     let page = sources.into_iter().find_map(|name| head.text(name))?;
     let page = page.split('#').next()?;
     let (scheme, authority, path) = split_url(page)?;
+
     let origins = &transport.same_origin;
     if origins.is_of_requested_host(head, scheme, authority) {
         return Some(Cow::Borrowed(if path.is_empty() { "/" } else { path }));
@@ -211,11 +225,12 @@ impl SignInQuery {
     #[must_use]
     pub fn read(transport: &Transport, head: RequestHead<'_>, query: &str) -> Self {
         let find = |name: &str| {
-            let mut pairs = form_urlencoded::parse(query.as_bytes());
-            pairs.find_map(|(key, value)| (key == name).then(|| value.into_owned()))
+            form_urlencoded::parse(query.as_bytes())
+                .find_map(|(key, value)| (key == name).then(|| value.into_owned()))
         };
         let is_own = |page: &String| is_local(page) || is_listed_page(&transport.same_origin, page);
         let home = || transport.home(&head.into());
+
         Self {
             return_to: find("return_to").filter(is_own).unwrap_or_else(home),
             again: find("again").is_some_and(|again| again == "true"),
@@ -271,16 +286,19 @@ impl WayToSignIn {
             // Another method of the same path may be protected on purpose.
             warning::of_protected_sign_in();
         }
+
         if is_again {
             self.address = with_parameter(self.address, "again", "true");
         }
         if let Some(factor) = problem.factor() {
             self.address = with_parameter(self.address, "factor", factor);
         }
+
         let mut response = problem.response();
         let Ok(address) = HeaderValue::try_from(&self.address) else {
             return response;
         };
+
         let is_loop = is_again && self.was_redirected;
         match self.sender {
             Sender::Script => {
@@ -299,6 +317,8 @@ impl WayToSignIn {
                 response = redirect(StatusCode::CONFLICT, X_INERTIA_LOCATION, address);
             }
         }
+
+        // The marker lets the next request recognise a redirect loop.
         if is_again {
             let marker = self
                 .transport
@@ -316,6 +336,7 @@ impl WayToSignIn {
             "the sign-in page has just sent this user back without a new sign-in. Let it show \
              its form if it is requested with `again=true`, even to users who are signed in",
         );
+
         let address = Some(&*self.address);
         if let Some(html) = self.transport.error_page(problem, &self.home, address) {
             error_page::describe(response.headers_mut());

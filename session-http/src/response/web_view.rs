@@ -28,7 +28,7 @@ const PAGE: &str = concat!(
     "</script>"
 );
 
-/// No other script or style counts on the page, and no other page can show it in a frame.
+/// Allows only the page's own script and style, and keeps other pages from showing it in a frame.
 const POLICY: &str = "default-src 'none'; script-src 'sha256-2E9EASjq8MBYbzZElwJTqNS/a6pJVydrpw4ymxOwdJU='; \
                       style-src 'sha256-TftO3stsfgCIF+jrK2Q0hgmeobSPP+NS31sg0RChA1Q='; \
                       form-action 'self'; frame-ancestors 'none'; base-uri 'none'";

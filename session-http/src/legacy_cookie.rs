@@ -1,4 +1,4 @@
-//! The cookie of tower-sessions and actix-session, for the bridges.
+//! The legacy cookie of tower-sessions and actix-session, for the bridges.
 
 /// Defines `OldCookie` for a bridge. The peers use different versions of the crate `cookie`, whose
 /// `Cookie`, `CookieJar` and `Key` must be in scope, as must `PreviousCookie`.
@@ -45,7 +45,7 @@ macro_rules! old_cookie {
                 Some(Cookie::new(name, decoded.value().to_owned()))
             }
 
-            /// Returns the session's key in the old store, if the cookie is genuine.
+            /// Returns the session's key in the legacy store, if the cookie is genuine.
             fn verify(&self, cookie: Cookie<'static>) -> Option<String> {
                 let jar = CookieJar::new();
                 let cookie = match &self.key {
@@ -56,8 +56,8 @@ macro_rules! old_cookie {
                 Some(cookie.value().to_owned())
             }
 
-            /// Returns the secret from which the new cookie is derived. Whoever has only read the
-            /// old store must not be able to make it, if they could not make the old cookie.
+            /// Returns the secret from which the new cookie is derived. It includes the key, so
+            /// that reading the legacy store is not enough to forge either cookie.
             fn secret(&self, id: &[u8]) -> Vec<u8> {
                 [id, self.key.as_ref().map_or(&[], Key::master)].concat()
             }

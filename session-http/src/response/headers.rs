@@ -1,0 +1,198 @@
+//! The headers that follow from a commit: the client's token, the other cookies, and caching.
+
+use std::time::Duration;
+
+use http::header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
+use session_core::Sessions;
+use session_core::adapter::{Commit, CookieAction};
+
+use crate::cookie::Marker;
+use crate::exchange::Exchange;
+use crate::header::HeaderCarrier;
+use crate::request::open::Carrier;
+use crate::response::caching;
+use crate::warning;
+
+const CLEAR_SITE_DATA: HeaderName = HeaderName::from_static("clear-site-data");
+
+impl<'t> Exchange<'t> {
+    /// Completes the response: sets or removes the client's token according to the commit, and sets
+    /// the caching headers. [`finish`](Self::finish) calls this.
+    ///
+    /// A response that sets or removes a token is `no-store`. One that may depend on the session or
+    /// on an access token is `private`, unless the application said `public` or `s-maxage`. Both
+    /// lose the headers that outrank `Cache-Control` in some cache, such as `CDN-Cache-Control`.
+    pub fn write(&self, sessions: &Sessions, commit: &Commit, headers: &mut HeaderMap) {
+        self.write_with(|| sessions, commit, headers);
+    }
+
+    /// Calls `sessions` only if it needs them, because a handle parses its request to return them.
+    pub(crate) fn write_with<'s>(
+        &self,
+        sessions: impl FnOnce() -> &'s Sessions,
+        commit: &Commit,
+        headers: &mut HeaderMap,
+    ) {
+        // A handler can read the claims of an access token without using the session.
+        let is_by_token = self.request.carrier == Carrier::AccessToken;
+        let is_personal = commit.was_used || commit.may_be_used_later || is_by_token;
+
+        let needs_token = commit.was_used || !matches!(commit.cookie, CookieAction::Keep);
+        if needs_token && self.write_token(sessions(), commit, headers) {
+            // A cache must never replay one client's token or cookie to another.
+            caching::forbid(headers);
+        } else if is_personal {
+            caching::keep_private(headers, self.default_cache_control(commit));
+        }
+
+        if is_personal {
+            let header = self.transport.header.as_ref();
+            let names = [
+                Some(&COOKIE),
+                header.map(HeaderCarrier::request_header),
+                is_by_token.then_some(&AUTHORIZATION),
+            ];
+            for name in names.into_iter().flatten() {
+                caching::vary(headers, name);
+            }
+        }
+    }
+
+    /// Returns the `Cache-Control` for a personal response whose handler has set none.
+    fn default_cache_control(&self, commit: &Commit) -> HeaderValue {
+        // If only the body uses the session, it may yet find a signed-in user. The head does not
+        // wait for the store to find out.
+        let may_be_signed_in = commit.may_be_used_later
+            && !commit.was_used
+            && (self.presents_token()
+                || self.transport.legacy_values(&self.request.head).count() > 0);
+
+        if commit.is_signed_in || may_be_signed_in {
+            caching::NO_STORE
+        } else {
+            caching::PRIVATE
+        }
+    }
+
+    /// Sets or removes the client's token, and the cookies that go with it. Returns `true` if the
+    /// response carries any of them.
+    fn write_token(&self, sessions: &Sessions, commit: &Commit, headers: &mut HeaderMap) -> bool {
+        // If an inner middleware has changed the same cookie, its decision stands.
+        if self.is_by_cookie() && self.transport.cookie.is_changed_by(headers) {
+            return true;
+        }
+
+        let sets_marker = self.set_change_marker(sessions, commit, headers);
+        let sends_token = match &commit.cookie {
+            CookieAction::Set {
+                token,
+                max_age,
+                outlives_browser,
+            } => {
+                let token = sessions.encode(token);
+                match (self.request.carrier, &self.transport.header) {
+                    (Carrier::AccessToken, _) => {}
+                    (Carrier::Header, Some(header)) => header.write(&token, headers),
+                    _ => self.set_cookie(sessions, &token, *outlives_browser, *max_age, headers),
+                }
+                true
+            }
+            // Another site must not be able to sign the visitor out.
+            CookieAction::Remove if self.withholds_cookie() => false,
+            CookieAction::Remove => {
+                self.remove_token(headers);
+                true
+            }
+            CookieAction::Keep => false,
+        };
+
+        let removes_legacy = commit.removes_former_cookie && !self.withholds_cookie();
+        if removes_legacy {
+            self.transport.remove_legacy_cookie(headers);
+        }
+
+        let sticks = self.stick(sessions, commit, headers);
+        sends_token || sets_marker || removes_legacy || sticks
+    }
+
+    fn set_cookie(
+        &self,
+        sessions: &Sessions,
+        token: &str,
+        outlives_browser: bool,
+        max_age: Duration,
+        headers: &mut HeaderMap,
+    ) {
+        let cookie = &self.transport.cookie;
+        let head = &self.request.head;
+
+        if let Some(reason) = self.drop_reason() {
+            warning::of_dropped_cookie(reason);
+        }
+        if !cookie.is_secure() && self.transport.is_served_over_https(head) {
+            warning::of_insecure_cookie();
+        }
+
+        for value in cookie.set(token, outlives_browser, max_age, sessions.now()) {
+            headers.append(SET_COOKIE, value);
+        }
+
+        // The user has just confirmed who they are. If the next page sends them to the sign-in page
+        // for another factor, that must not count as a redirect loop.
+        if !head.method.is_safe() && cookie.has_marker(Marker::SentToSignIn, head) {
+            let removal = cookie.marker(Marker::SentToSignIn, Duration::ZERO);
+            headers.extend(removal.map(|removal| (SET_COOKIE, removal)));
+        }
+    }
+
+    fn remove_token(&self, headers: &mut HeaderMap) {
+        match (self.request.carrier, &self.transport.header) {
+            (Carrier::AccessToken, _) => {}
+            (Carrier::Header, Some(header)) => header.write("", headers),
+            _ => {
+                for value in self.transport.cookie.removals() {
+                    headers.append(SET_COOKIE, value);
+                }
+            }
+        }
+
+        if self.transport.clear_site_data {
+            let kinds = HeaderValue::from_static(r#""cache", "storage""#);
+            headers.insert(CLEAR_SITE_DATA, kinds);
+        }
+    }
+
+    /// Sets the marker cookie that makes the client bypass caches, for as long as a cached session
+    /// on another server may be stale (read-your-writes).
+    fn set_change_marker(
+        &self,
+        sessions: &Sessions,
+        commit: &Commit,
+        headers: &mut HeaderMap,
+    ) -> bool {
+        match (self.request.carrier, sessions.store().facts().copies) {
+            (Carrier::Cookie, Some(age)) if commit.has_changed => {
+                let time = age + Duration::from_secs(2);
+                let bits = commit.revision.map_or(0, |revision| revision.to_u64());
+                let hex = format!("{bits:016x}");
+                let marker = self.transport.cookie.companion(Marker::Changed, &hex, time);
+                headers.extend(marker.map(|marker| (SET_COOKIE, marker)));
+                true
+            }
+            _ => false,
+        }
+    }
+
+    /// Makes the load balancer send the client's next requests to the server that has its session.
+    fn stick(&self, sessions: &Sessions, commit: &Commit, headers: &mut HeaderMap) -> bool {
+        let (Carrier::Cookie, Some(sticky)) = (self.request.carrier, &self.transport.sticky) else {
+            return false;
+        };
+
+        let cookie = &self.transport.cookie;
+        let value = sticky.after(commit, &self.request.head, cookie, sessions.now());
+        let sticks = value.is_some();
+        headers.extend(value.map(|value| (SET_COOKIE, value)));
+        sticks
+    }
+}
