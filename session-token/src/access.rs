@@ -102,10 +102,11 @@ impl AccessToken {
         issuer: &str,
         audience: &str,
     ) -> Result<Self, InvalidToken> {
-        // Checked once, for all texts in it and for `claims`.
+        // UTF-8 is checked once here, instead of for each string and in each call of `claims`.
         let payload = String::from_utf8(payload).map_err(|_| InvalidToken::Claims)?;
         let Object(claims): Object<Claims<'_>> =
             serde_json::from_str(&payload).map_err(|_| InvalidToken::Claims)?;
+
         if claims.iss != issuer {
             return Err(InvalidToken::Issuer);
         }
@@ -116,6 +117,7 @@ impl AccessToken {
         if claims.sub.is_empty() {
             return Err(InvalidToken::Claims);
         }
+
         Ok(Self {
             subject: claims.sub.into_owned(),
             session,

@@ -55,6 +55,7 @@ impl Claims {
         if let Some(name) = self.entries.iter().find(|name| is_reserved(name)) {
             return Err(InvalidTokens::Claim(name.clone()));
         }
+
         match &self.of_user {
             Some(of_user) if !of_user.fits(sessions) => Err(InvalidTokens::Users),
             _ => Ok(()),
@@ -72,6 +73,7 @@ impl Claims {
                 claims.insert(name.clone(), claim(name, &text)?);
             }
         }
+
         for (name, value) in self.of_user(session).await? {
             let value = claim(&name, &value.to_string())?;
             claims.insert(name, value);
@@ -87,6 +89,7 @@ impl Claims {
         let Some(of_user) = &self.of_user else {
             return Ok(Map::new());
         };
+
         match of_user.claims(session).await? {
             Some(Value::Object(claims)) if !claims.keys().any(|name| is_reserved(name)) => {
                 Ok(claims)
@@ -136,8 +139,7 @@ fn is_reserved(name: &str) -> bool {
 }
 
 /// Returns the text of an entry as a claim, if those who get the token can decode it. An entry may
-/// hold a number, or half of a surrogate pair, that is JSON and that decoders refuse; and a claim
-/// is one level deeper than its entry.
+/// be valid JSON that decoders refuse, such as a huge number or half of a surrogate pair.
 fn claim(name: &str, text: &str) -> Result<Box<RawValue>, TokenError> {
     let refused = |_| {
         tracing::error!(
@@ -146,6 +148,8 @@ fn claim(name: &str, text: &str) -> Result<Box<RawValue>, TokenError> {
         );
         TokenError::Claim(name.to_owned())
     };
+
+    // Decoders also limit nesting, and a claim is one level deeper than its entry.
     serde_json::from_str::<[Value; 1]>(&format!("[{text}]")).map_err(refused)?;
     serde_json::from_str(text).map_err(refused)
 }

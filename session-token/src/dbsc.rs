@@ -25,8 +25,10 @@ struct Claims {
 /// has signed.
 #[must_use]
 pub fn registration(proof: &str) -> Option<(String, String)> {
-    let header = URL_SAFE_NO_PAD.decode(Compact::split(proof).ok()?.header);
-    let Object(Registration { jwk }) = serde_json::from_slice(&header.ok()?).ok()?;
+    let parts = Compact::split(proof).ok()?;
+    let header = URL_SAFE_NO_PAD.decode(parts.header).ok()?;
+    let Object(Registration { jwk }) = serde_json::from_slice(&header).ok()?;
+
     let key = serde_json::to_string(&jwk.0).ok()?;
     let challenge = signed_challenge(proof, &key)?;
     Some((key, challenge))
@@ -35,15 +37,20 @@ pub fn registration(proof: &str) -> Option<(String, String)> {
 /// Returns the challenge in a proof, if the key of a [`registration`] has signed it.
 #[must_use]
 pub fn signed_challenge(proof: &str, key: &str) -> Option<String> {
-    let header = Header::read(Compact::split(proof).ok()?.header).ok()?;
-    header.kind.as_deref().filter(|kind| *kind == "dbsc+jwt")?;
-    // A key of another type is refused for this algorithm.
+    let parts = Compact::split(proof).ok()?;
+    let header = Header::read(parts.header).ok()?;
+    if header.kind.as_deref() != Some("dbsc+jwt") {
+        return None;
+    }
+
+    // The proof names the algorithm, but `verifying_key` refuses one that does not fit the key.
     let algorithm = ALGORITHMS
         .into_iter()
-        .find(|it| it.name() == header.algorithm)?;
-    let key = serde_json::from_str::<Jwk>(key)
-        .ok()?
-        .verifying_key(algorithm);
-    let Object(Claims { jti }) = serde_json::from_slice(&key.ok()?.verify(proof).ok()?).ok()?;
+        .find(|algorithm| algorithm.name() == header.algorithm)?;
+    let jwk: Jwk = serde_json::from_str(key).ok()?;
+    let key = jwk.verifying_key(algorithm).ok()?;
+
+    let payload = key.verify(proof).ok()?;
+    let Object(Claims { jti }) = serde_json::from_slice(&payload).ok()?;
     Some(jti)
 }

@@ -49,11 +49,12 @@ impl FormAnswer {
         Self::new(400, body.to_string())
     }
 
-    /// The refusal of a body that lacks a parameter.
+    /// Refuses a body that lacks a parameter, with a hint if the client has sent JSON.
     fn incomplete(body: &[u8]) -> Self {
         if !body.trim_ascii_start().starts_with(b"{") {
             return Self::refused("invalid_request");
         }
+
         let description = "send a form (application/x-www-form-urlencoded), not JSON";
         tracing::warn!("a request to refresh or revoke a token was refused: {description}");
         Self::explained("invalid_request", description)
@@ -85,6 +86,7 @@ impl From<&TokenError> for FormAnswer {
             }
             TokenError::Signing => false,
         };
+
         if is_transient {
             return Self::unavailable(Duration::from_secs(1));
         }
@@ -123,6 +125,7 @@ impl Tokens {
         if only(form, "grant_type")?.ok_or_else(missing)? != "refresh_token" {
             return Err(FormAnswer::refused("unsupported_grant_type"));
         }
+
         let token = only(form, "refresh_token")?.ok_or_else(missing)?;
         if only(form, "client_id")?.is_some_and(|client| client != self.shared.client) {
             tracing::warn!(
@@ -133,8 +136,9 @@ impl Tokens {
             let description = "client_id is not the client that this server issues tokens to";
             return Err(FormAnswer::explained("invalid_grant", description));
         }
-        let response = self.refresh(&token).await;
-        response
+
+        self.refresh(&token)
+            .await
             .map(|response| FormAnswer::from(&response))
             .map_err(|error| FormAnswer::from(&error))
     }
@@ -146,6 +150,7 @@ impl Tokens {
             Ok(None) => return FormAnswer::incomplete(form),
             Err(refusal) => return refusal,
         };
+
         match self.revoke(&token).await {
             Ok(()) => FormAnswer::new(200, String::new()),
             Err(error) => FormAnswer::from(&error),

@@ -22,6 +22,7 @@ impl Introspection {
         let Ok(mut members) = token.claims::<Map<String, Value>>() else {
             return Self::inactive();
         };
+
         members.insert("active".to_owned(), Value::Bool(true));
         members.insert("token_type".to_owned(), json!("Bearer"));
         Self(members)

@@ -29,6 +29,7 @@ impl<'a> Compact<'a> {
         if token.len() > MAX_BYTES {
             return Err(InvalidToken::Malformed);
         }
+
         // A fourth part would be in the payload, whose alphabet has no dot.
         let (signed, signature) = token.rsplit_once('.').ok_or(InvalidToken::Malformed)?;
         let (header, payload) = signed.split_once('.').ok_or(InvalidToken::Malformed)?;
@@ -106,6 +107,7 @@ impl Header {
         let bytes = decode(part)?;
         let Object(header): Object<Self> =
             serde_json::from_slice(&bytes).map_err(|_| InvalidToken::Header)?;
+
         if header.crit.is_some() || header.b64.is_some() {
             return Err(InvalidToken::Header);
         }

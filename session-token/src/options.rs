@@ -162,27 +162,22 @@ impl TokensBuilder {
             return Err(InvalidTokens::Empty);
         }
         self.claims.check(&self.sessions)?;
+
         if self.life < Duration::from_secs(1) {
             return Err(InvalidTokens::Life);
         }
-        // In the window, a thief can use a refresh token a second time. So it is brief beside a
-        // token's life.
+
+        // In the window, a thief can use a refresh token a second time, so it must be much shorter
+        // than a token's life.
         let longest = self.life / 20;
         let window = self.window.unwrap_or(WINDOW.min(longest));
         if window > longest {
             return Err(InvalidTokens::Window);
         }
-        // All keys check tokens. Only those with an id are published: a shared secret has none.
+
         let signing = self.signer.verifying_key();
-        let mut keys: Vec<_> = self.secrets.iter().map(VerifyingKey::from).collect();
-        for key in std::iter::once(signing.clone()).chain(self.published) {
-            if key.id().is_some() {
-                if keys.iter().any(|known| known.id() == key.id()) {
-                    return Err(InvalidTokens::Duplicate);
-                }
-                keys.push(key);
-            }
-        }
+        let keys = verifying_keys(&self.secrets, &signing, self.published)?;
+
         self.sessions
             .note_tokens(&format!("{} {audience}", self.client));
         Ok(Tokens {
@@ -208,4 +203,25 @@ impl TokensBuilder {
             }),
         })
     }
+}
+
+/// Returns all keys that check tokens: the secrets, and the public keys.
+fn verifying_keys(
+    secrets: &[Secret],
+    signing: &VerifyingKey,
+    published: Vec<VerifyingKey>,
+) -> Result<Vec<VerifyingKey>, InvalidTokens> {
+    let mut keys: Vec<_> = secrets.iter().map(VerifyingKey::from).collect();
+
+    for key in std::iter::once(signing.clone()).chain(published) {
+        // A key without an id is a shared secret.
+        if key.id().is_none() {
+            continue;
+        }
+        if keys.iter().any(|known| known.id() == key.id()) {
+            return Err(InvalidTokens::Duplicate);
+        }
+        keys.push(key);
+    }
+    Ok(keys)
 }

@@ -37,12 +37,14 @@ impl RefreshToken {
         if text.len() != TEXT {
             return None;
         }
+
         let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
         let (plain, signed) = bytes.split_at_checked(PLAIN)?;
         let is_signed = |secret| bool::from(mac(secret, plain, client).as_slice().ct_eq(signed));
         if !secrets.iter().any(is_signed) {
             return None;
         }
+
         let (id, number) = plain.split_at_checked(ID)?;
         Some(Self {
             session: SessionId::from_bytes(id.try_into().ok()?),

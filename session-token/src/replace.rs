@@ -107,7 +107,7 @@ impl Tokens {
             .await
             .map_err(refused)?;
 
-        // A claim that cannot be made must not cost the client its tokens.
+        // A dry run: if a claim cannot be made, fail before the client's tokens are revoked.
         self.replacements(&holder).await?;
 
         // This ends the session that the current one replaces, if there is one.

@@ -132,11 +132,13 @@ impl Tokens {
     pub async fn issue(&self, session: &SessionHandle) -> Result<TokenResponse, TokenError> {
         let generation = generation_of_cookie(session).await?;
         let number = session.number().await?;
+
         // A web view's record has no owner. It gets no refresh token, which could open more views.
         let record = session.record().await?;
         if record.is_none_or(|record| record.subject().is_none()) {
             return Err(SessionError::NotSignedIn.into());
         }
+
         let response = self.response(session, generation, Some(number)).await?;
         session.keep_listed().await?;
         Ok(response)
@@ -164,19 +166,26 @@ impl Tokens {
     /// client can try again with the same token.
     #[doc(alias = "exchange", alias = "refresh token rotation")]
     pub async fn refresh(&self, refresh_token: &str) -> Result<TokenResponse, TokenError> {
-        let token = self.read_refresh(refresh_token);
-        let token = token.ok_or(TokenError::InvalidGrant)?;
+        let token = self
+            .read_refresh(refresh_token)
+            .ok_or(TokenError::InvalidGrant)?;
         let session = self.open(Self::presenting_refresh(token));
-        // Before the token is spent: a bug in `claims_from` must not sign the client out.
+
+        // Try `claims_from` before the token is spent: a bug in it must not sign the client out.
         self.shared
             .claims
             .of_user(&session)
             .await
             .map_err(refused)?;
-        let next = session.rotate(token.number, self.shared.repeats).await;
-        let next = next.map_err(refused)?;
+
+        let next = session
+            .rotate(token.number, self.shared.repeats)
+            .await
+            .map_err(refused)?;
+
         // This ends the session that the current one replaces, if there is one.
         session.commit(HandlerOutcome::Answered).await;
+
         let generation = session.generation().await.map_err(refused)?;
         match self.response(&session, generation, Some(next)).await {
             Err(TokenError::Session(error)) => Err(refused(error)),
@@ -193,9 +202,11 @@ impl Tokens {
     /// [`TokenError::InvalidGrant`] if the token is not the client's newest refresh token; the
     /// store's failure.
     pub async fn web_view_code(&self, refresh_token: &str) -> Result<String, TokenError> {
-        let token = self.read_refresh(refresh_token);
-        let token = token.ok_or(TokenError::InvalidGrant)?;
+        let token = self
+            .read_refresh(refresh_token)
+            .ok_or(TokenError::InvalidGrant)?;
         let session = self.open(Self::presenting_refresh(token).past_copies(true));
+
         if token.number < session.number().await.map_err(refused)? {
             return Err(TokenError::InvalidGrant);
         }
@@ -212,6 +223,7 @@ impl Tokens {
         let refresh = self.read_refresh(token).map(|token| token.session);
         let access = || self.shared.verifier.read(token).ok();
         let id = refresh.or_else(|| access().map(|token| token.session()));
+
         if let Some(id) = id {
             self.open(Self::presenting(id)).destroy().await?;
         }
@@ -226,30 +238,36 @@ impl Tokens {
     /// The store's failure to load.
     pub async fn introspect(&self, token: &str) -> Result<Introspection, TokenError> {
         if let Some(token) = self.read_refresh(token) {
-            let session = self.open(Self::presenting_refresh(token).past_copies(true));
-            let Some(record) = session.record().await? else {
-                return Ok(Introspection::inactive());
-            };
-            let is_next = token.number >= session.number().await?;
-            let shared = &self.shared;
-            return Ok(match record.subject().filter(|_| is_next) {
-                Some(subject) => Introspection::of_refresh(
-                    &shared.issuer,
-                    &shared.client,
-                    subject,
-                    token.session,
-                    record.expires_at(),
-                ),
-                None => Introspection::inactive(),
-            });
+            return self.introspect_refresh(token).await;
         }
+
         let Ok((token, presented)) = self.read(token) else {
             return Ok(Introspection::inactive());
         };
+
         let session = self.open(presented.past_copies(true));
         Ok(match session.subject().await? {
             Some(_) => Introspection::of_access(&token),
             None => Introspection::inactive(),
+        })
+    }
+
+    async fn introspect_refresh(&self, token: RefreshToken) -> Result<Introspection, TokenError> {
+        let session = self.open(Self::presenting_refresh(token).past_copies(true));
+        let Some(record) = session.record().await? else {
+            return Ok(Introspection::inactive());
+        };
+
+        let is_unspent = token.number >= session.number().await?;
+        Ok(match record.subject() {
+            Some(subject) if is_unspent => Introspection::of_refresh(
+                &self.shared.issuer,
+                &self.shared.client,
+                subject,
+                token.session,
+                record.expires_at(),
+            ),
+            _ => Introspection::inactive(),
         })
     }
 
@@ -261,11 +279,13 @@ impl Tokens {
     /// An [`InvalidToken`] that says what is wrong: for logs, not for the client.
     pub fn verify(&self, access_token: &str) -> Result<AccessToken, InvalidToken> {
         let now = self.sessions.now();
-        let checked = self.shared.verifier.verify(access_token, now);
-        checked.map_err(|reason| match self.read_refresh(access_token) {
-            Some(_) => InvalidToken::Refresh,
-            None => reason,
-        })
+        self.shared
+            .verifier
+            .verify(access_token, now)
+            .map_err(|reason| match self.read_refresh(access_token) {
+                Some(_) => InvalidToken::Refresh,
+                None => reason,
+            })
     }
 
     /// Checks an access token as [`Tokens::verify`] does, and also returns the value from which
@@ -302,6 +322,7 @@ impl Tokens {
         RefreshToken::decode(token, &self.shared.secrets, &self.shared.client)
     }
 
+    /// Makes an access token and, if there is a `number`, a refresh token.
     pub(crate) async fn response(
         &self,
         session: &SessionHandle,
@@ -309,21 +330,30 @@ impl Tokens {
         number: Option<u32>,
     ) -> Result<TokenResponse, TokenError> {
         let shared = &self.shared;
-        let (id, identity) = (session.id().await?, session.identity().await?);
+        let id = session.id().await?;
+        let identity = session.identity().await?;
         let (id, identity) = id.zip(identity).ok_or(SessionError::NotSignedIn)?;
-        // Other services could not tell the impersonator from the user.
+        // An impersonator gets no token: other services could not tell them from the user.
         if identity.actor.is_some() {
             return Err(SessionError::Acting.into());
         }
-        let session_end = session.expires_at().await?;
-        let session_end = session_end.ok_or(SessionError::NotSignedIn)?;
+
+        let session_end = session
+            .expires_at()
+            .await?
+            .ok_or(SessionError::NotSignedIn)?;
         let entries = shared.claims.of(session).await?;
-        // Tokens of one moment do not expire at one moment, and none outlives its session.
-        let (token_id, cut) = self.random();
+
+        // With the jitter, tokens that are issued together do not expire together. No token
+        // outlives its session.
+        let (token_id, jitter) = self.id_and_jitter();
         let now = self.sessions.now();
-        let expires_at = (now + (shared.life - cut)).min(session_end);
+        let expires_at = (now + (shared.life - jitter)).min(session_end);
+
         let auth_time = seconds(identity.authenticated_at);
-        let factors: BTreeMap<_, _> = (identity.factors.iter())
+        let factors: BTreeMap<_, _> = identity
+            .factors
+            .iter()
             .map(|(name, at)| (name.as_str(), seconds(*at)))
             .collect();
         let claims = NewClaims {
@@ -342,23 +372,12 @@ impl Tokens {
             confirmed_at_millis: identity.confirmed_at.map(Timestamp::as_millis),
             entries: &entries,
         };
-        // Without a number, the caller wants an access token alone.
-        let secret = shared.secrets.first().zip(number);
-        let refresh_token = secret.map(|(secret, number)| {
-            let token = RefreshToken {
-                session: id,
-                number,
-            };
-            token.encode(secret, &shared.client)
-        });
-        let access_token = self.sign(&claims).inspect_err(|error| {
-            // The error does not say which entry to shorten, so the log names the longest.
-            let longest = entries.iter().max_by_key(|(_, text)| text.get().len());
-            if let (TokenError::TooLong(_), Some((claim, text))) = (error, longest) {
-                let bytes = text.get().len();
-                tracing::error!(claim, bytes, %error, "no token is issued: this entry is too long for a claim");
-            }
-        })?;
+
+        let refresh_token = number.and_then(|number| self.write_refresh(id, number));
+        let access_token = self
+            .sign(&claims)
+            .inspect_err(|error| log_longest_claim(&claims, error))?;
+
         session.note_token();
         Ok(TokenResponse {
             access_token,
@@ -368,14 +387,22 @@ impl Tokens {
         })
     }
 
+    fn write_refresh(&self, session: SessionId, number: u32) -> Option<String> {
+        let secret = self.shared.secrets.first()?;
+        let token = RefreshToken { session, number };
+        Some(token.encode(secret, &self.shared.client))
+    }
+
     fn sign(&self, claims: &NewClaims<'_>) -> Result<String, TokenError> {
         let payload = serde_json::to_vec(claims).map_err(|_| TokenError::Signing)?;
         let mut token = self.shared.header.clone();
         token.push('.');
         URL_SAFE_NO_PAD.encode_string(payload, &mut token);
+
         let signature = self.shared.signer.sign(token.as_bytes())?;
         token.push('.');
         URL_SAFE_NO_PAD.encode_string(signature, &mut token);
+
         if token.len() > MAX_BYTES {
             return Err(TokenError::TooLong(token.len()));
         }
@@ -383,13 +410,31 @@ impl Tokens {
     }
 
     /// Returns a `jti`, and the part of the lifetime to cut off: up to a fifth.
-    fn random(&self) -> (String, Duration) {
-        // An id consists of random bytes of the operating system, whatever it is used for.
+    fn id_and_jitter(&self) -> (String, Duration) {
+        // This id names no session. It is only a source of random bytes from the operating system.
         let id = SessionId::generate(Shard::random());
         let [.., high, low] = *id.as_bytes();
         let fraction = u32::from(u16::from_be_bytes([high, low]));
-        let cut = self.shared.life / 5 * fraction / (1 << 16);
-        (URL_SAFE_NO_PAD.encode(id.as_bytes()), cut)
+        let jitter = self.shared.life / 5 * fraction / (1 << 16);
+        (URL_SAFE_NO_PAD.encode(id.as_bytes()), jitter)
+    }
+}
+
+/// If a token is too long, logs its longest claim: the error does not say which one to shorten.
+fn log_longest_claim(claims: &NewClaims<'_>, error: &TokenError) {
+    let longest = claims
+        .entries
+        .iter()
+        .max_by_key(|(_, text)| text.get().len());
+
+    if let (TokenError::TooLong(_), Some((claim, text))) = (error, longest) {
+        let bytes = text.get().len();
+        tracing::error!(
+            claim,
+            bytes,
+            %error,
+            "no token is issued: this entry is too long for a claim"
+        );
     }
 }
 
@@ -397,10 +442,10 @@ impl Tokens {
 /// otherwise a stolen one could renew itself.
 async fn generation_of_cookie(session: &SessionHandle) -> Result<u32, TokenError> {
     let generation = session.generation().await?;
-    match session.is_vouched().await? {
-        true => Err(TokenError::ByAccessToken),
-        false => Ok(generation),
+    if session.is_vouched().await? {
+        return Err(TokenError::ByAccessToken);
     }
+    Ok(generation)
 }
 
 const fn seconds(at: Timestamp) -> u64 {

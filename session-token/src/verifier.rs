@@ -73,6 +73,8 @@ impl Verifier {
         let parts = Compact::split(token)?;
         let is_own = |key: &VerifyingKey| key.own_header() == parts.header;
         let is_signed = |key: &VerifyingKey| key.has_signed(parts.signed, parts.signature);
+
+        // A header that is exactly as we write it for one of the keys needs no decoding.
         let is_genuine = if self.keys.iter().any(is_own) {
             self.keys.iter().filter(|key| is_own(key)).any(is_signed)
         } else {
@@ -86,6 +88,7 @@ impl Verifier {
         if !is_genuine {
             return Err(InvalidToken::Signature);
         }
+
         AccessToken::read(parts.payload()?, &self.issuer, &self.audience)
     }
 }

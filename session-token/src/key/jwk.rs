@@ -54,18 +54,15 @@ pub(crate) struct Jwk {
 impl Jwk {
     /// Creates the key that checks signatures of `algorithm`.
     pub(crate) fn verifying_key(self, algorithm: Algorithm) -> Result<VerifyingKey, InvalidKey> {
-        // These members are optional, but an issuer that sets them restricts the key's use (RFC
-        // 7517, 4.2 to 4.4).
-        let is_for_signatures = self.purpose.as_deref().is_none_or(|it| it == "sig");
-        let has_verify = |uses: &[String]| uses.iter().any(|operation| operation == "verify");
-        if !is_for_signatures || !self.key_ops.as_deref().is_none_or(has_verify) {
+        if !self.is_for_verifying() {
             return Err(InvalidKey::Use);
         }
         if !self.allows(algorithm) {
             return Err(InvalidKey::Unfit);
         }
-        // The algorithm was chosen by us, and the key must fit it: a key that chose could turn a
-        // public key into a secret.
+
+        // The caller chooses the algorithm, and the key must fit it. Otherwise a public key could
+        // be used as an HMAC secret (algorithm confusion).
         let crv = self.crv.as_deref();
         let key = match (algorithm, self.kty.as_str(), crv) {
             (Algorithm::Hs256, "oct", _) => {
@@ -91,7 +88,8 @@ impl Jwk {
             }
             (_, "RSA", _) => {
                 let parameters = rsa(algorithm).ok_or(InvalidKey::Unfit)?;
-                let (n, e) = (member(self.n.as_deref())?, member(self.e.as_deref())?);
+                let n = member(self.n.as_deref())?;
+                let e = member(self.e.as_deref())?;
                 // With an exponent of 1, the signature would be the message itself.
                 if n.len() < 256 || matches!(e.as_slice(), [] | [0 | 1]) {
                     return Err(InvalidKey::Unfit);
@@ -116,15 +114,28 @@ impl Jwk {
         Ok(VerifyingKey::new(algorithm, Some(id), material))
     }
 
+    /// `use` and `key_ops` are optional, but an issuer that sets them restricts the key's use
+    /// (RFC 7517, 4.2 and 4.3).
+    fn is_for_verifying(&self) -> bool {
+        let is_for_signatures = self
+            .purpose
+            .as_deref()
+            .is_none_or(|purpose| purpose == "sig");
+        let has_verify = |uses: &[String]| uses.iter().any(|operation| operation == "verify");
+        is_for_signatures && self.key_ops.as_deref().is_none_or(has_verify)
+    }
+
     fn allows(&self, algorithm: Algorithm) -> bool {
-        (self.alg.as_deref()).is_none_or(|name| algorithm.is_named(name))
+        self.alg
+            .as_deref()
+            .is_none_or(|name| algorithm.is_named(name))
     }
 
     /// Returns the point of a curve in its uncompressed form (SEC 1, 2.3.3).
     fn point(&self, len: usize) -> Result<Vec<u8>, InvalidKey> {
         let mut point = vec![4];
         for coordinate in [&self.x, &self.y] {
-            // Some issuers drop leading zeros, which every other coordinate on P-521 has.
+            // Some issuers drop leading zero bytes, which half of all coordinates on P-521 have.
             let bytes = member(coordinate.as_deref())?;
             let zeros = len.checked_sub(bytes.len()).ok_or(InvalidKey::Unfit)?;
             point.extend(std::iter::repeat_n(0, zeros).chain(bytes));
@@ -143,6 +154,7 @@ impl Jwk {
             ("y", self.y.as_deref()),
         ]);
         members.retain(|_, text| text.is_some());
+
         let text = serde_json::to_string(&members).map_err(|_| InvalidKey::Jwk)?;
         let mut id = URL_SAFE_NO_PAD.encode(Sha256::digest(text));
         id.truncate(11);
@@ -152,14 +164,19 @@ impl Jwk {
     /// Creates a key for each algorithm that this one fits. Only an RSA key without `alg` fits
     /// several.
     fn verifying_keys(&self) -> Result<Vec<VerifyingKey>, InvalidKey> {
-        let (mut keys, mut refusal) = (Vec::new(), InvalidKey::Unfit);
-        for algorithm in Algorithm::PUBLIC.into_iter().filter(|it| self.allows(*it)) {
+        let mut keys = Vec::new();
+        let mut refusal = InvalidKey::Unfit;
+        for algorithm in Algorithm::PUBLIC {
+            if !self.allows(algorithm) {
+                continue;
+            }
             match self.clone().verifying_key(algorithm) {
                 Ok(key) => keys.push(key),
                 Err(InvalidKey::Unfit) => {}
                 Err(reason) => refusal = reason,
             }
         }
+
         if keys.is_empty() {
             return Err(refusal);
         }
@@ -206,23 +223,30 @@ pub(crate) fn read_set(document: &str) -> Result<Vec<VerifyingKey>, InvalidKey> 
         #[serde(borrow)]
         keys: Vec<&'a RawValue>,
     }
+
     let Object(set): Object<Set<'_>> =
         serde_json::from_str(document).map_err(|_| InvalidKey::Jwk)?;
     if set.keys.len() > MAX_KEYS || set.keys.iter().any(|key| !key.get().starts_with('{')) {
         return Err(InvalidKey::Jwk);
     }
-    let (mut keys, mut names, mut left_out) = (Vec::new(), Vec::new(), None);
+
+    let mut keys = Vec::new();
+    let mut names = Vec::new();
+    let mut left_out = None;
     for text in set.keys {
         let key: Result<Jwk, _> = serde_json::from_str(text.get()).map_err(|_| InvalidKey::Jwk);
         // A secret key in a public document is no longer secret.
         if key.as_ref().is_ok_and(|key| key.kty == "oct") {
             return Err(InvalidKey::Unfit);
         }
+
         match key.and_then(|key| key.verifying_keys()) {
             Ok(new) => {
                 // Keys for different algorithms may share a `kid` (RFC 7517, 4.5).
-                let name = new.iter().map(|key| (key.id.clone(), key.algorithm));
-                let name: Vec<_> = name.collect();
+                let name: Vec<_> = new
+                    .iter()
+                    .map(|key| (key.id.clone(), key.algorithm))
+                    .collect();
                 if names.contains(&name) {
                     return Err(InvalidKey::Duplicate);
                 }
@@ -232,6 +256,7 @@ pub(crate) fn read_set(document: &str) -> Result<Vec<VerifyingKey>, InvalidKey> 
             Err(reason) => left_out = left_out.or(Some(reason)),
         }
     }
+
     match left_out {
         Some(reason) if keys.is_empty() => Err(reason),
         _ => Ok(keys),
@@ -244,6 +269,7 @@ pub(crate) fn key_set<'a>(keys: impl IntoIterator<Item = &'a VerifyingKey>) -> S
     struct Set<'a> {
         keys: Vec<&'a Jwk>,
     }
+
     let public = |key: &'a VerifyingKey| match &key.material {
         Material::Public(_, jwk) => Some(jwk),
         Material::Secret(_) => None,

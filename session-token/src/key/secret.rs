@@ -39,8 +39,9 @@ impl Secret {
 
     /// Creates a secret of any length, because other issuers choose the length of their keys.
     pub(super) fn from_bytes(bytes: &[u8]) -> Result<Self, InvalidKey> {
-        let mac = Hmac::new_from_slice(bytes);
-        mac.map(Self).map_err(|_| InvalidKey::Secret)
+        Hmac::new_from_slice(bytes)
+            .map(Self)
+            .map_err(|_| InvalidKey::Secret)
     }
 
     fn mac(&self, parts: &[&[u8]]) -> Hmac<Sha256> {

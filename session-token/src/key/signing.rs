@@ -44,14 +44,15 @@ impl SigningKey {
     ///
     /// If the text is none of these.
     pub fn from_pem(pem: &str) -> Result<Self, InvalidKey> {
-        let der = PrivateKeyDer::from_pem_slice(tidy(pem).as_bytes());
-        let der = der.map_err(|_| InvalidKey::Pem)?;
+        let der =
+            PrivateKeyDer::from_pem_slice(tidy(pem).as_bytes()).map_err(|_| InvalidKey::Pem)?;
+
         let p256 = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let pair = match &der {
             PrivateKeyDer::Pkcs8(der) => {
                 let der = der.secret_pkcs8_der();
-                let ed25519 = Ed25519KeyPair::from_pkcs8(der).map(Pair::Ed25519);
-                ed25519
+                Ed25519KeyPair::from_pkcs8(der)
+                    .map(Pair::Ed25519)
                     .or_else(|_| EcdsaKeyPair::from_pkcs8(p256, der).map(Pair::P256))
                     .or_else(|_| RsaKeyPair::from_pkcs8(der).map(Pair::Rsa))
             }
@@ -64,6 +65,7 @@ impl SigningKey {
             }
             _ => return Err(InvalidKey::Pem),
         };
+
         let pair = pair.map_err(|_| InvalidKey::Pem)?;
         let public = pair.public()?;
         Ok(Self { pair, public })
@@ -86,6 +88,7 @@ impl SigningKey {
                 return signed.map(|()| signature).map_err(|_| TokenError::Signing);
             }
         };
+
         let signature = signature.map_err(|_| TokenError::Signing)?;
         Ok(signature.as_ref().to_vec())
     }
@@ -96,21 +99,25 @@ impl SigningKey {
 fn tidy(pem: &str) -> String {
     let text = pem.replace(r"\r", "\n").replace(r"\n", "\n");
     let parts: Vec<_> = text.split("-----").collect();
-    let sections = parts.windows(2).filter_map(|part| match part {
-        [begin, body] => Some((begin.strip_prefix("BEGIN ")?, body)),
-        _ => None,
-    });
-    let sections = sections.map(|(kind, body)| {
-        let body: String = body.split_whitespace().collect();
-        format!("-----BEGIN {kind}-----\n{body}\n-----END {kind}-----\n")
-    });
-    sections.collect()
+
+    parts
+        .windows(2)
+        .filter_map(|part| match part {
+            [begin, body] => Some((begin.strip_prefix("BEGIN ")?, body)),
+            _ => None,
+        })
+        .map(|(kind, body)| {
+            let body: String = body.split_whitespace().collect();
+            format!("-----BEGIN {kind}-----\n{body}\n-----END {kind}-----\n")
+        })
+        .collect()
 }
 
 impl Pair {
     fn public(&self) -> Result<VerifyingKey, InvalidKey> {
         let text = |bytes: &[u8]| Some(URL_SAFE_NO_PAD.encode(bytes));
         let mut key = Jwk::default();
+
         match self {
             Self::Ed25519(pair) => {
                 key.kty = "OKP".to_owned();
@@ -122,6 +129,7 @@ impl Pair {
                 // The uncompressed form of a point: one byte that marks the form, and two numbers.
                 let point = pair.public_key().as_ref().get(1..65);
                 let (x, y) = point.ok_or(InvalidKey::Pem)?.split_at(32);
+
                 key.kty = "EC".to_owned();
                 key.crv = Some("P-256".to_owned());
                 key.x = text(x);

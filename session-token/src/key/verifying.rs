@@ -97,7 +97,7 @@ impl Algorithm {
     /// Returns `true` if headers and keys use this name for the algorithm. Ed25519 has a newer name
     /// as well (RFC 9864).
     pub(crate) fn is_named(self, name: &str) -> bool {
-        name == self.name() || name == "Ed25519" && self.name() == "EdDSA"
+        name == self.name() || (name == "Ed25519" && self.name() == "EdDSA")
     }
 }
 
@@ -153,6 +153,7 @@ impl VerifyingKey {
         let Some(signature) = decoded.ok().and_then(|len| bytes.get(..len)) else {
             return false;
         };
+
         match &self.material {
             Material::Secret(secret) => secret.verify(message.as_bytes(), signature),
             #[cfg(feature = "public-keys")]

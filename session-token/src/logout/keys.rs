@@ -54,6 +54,7 @@ impl Keys {
         if keys.is_empty() {
             return Err(InvalidKey::Empty);
         }
+
         self.state().current = keys.into();
         Ok(())
     }
@@ -72,12 +73,14 @@ impl Keys {
     fn start_fetch(&self, issuer: &Arc<str>, now: Timestamp) -> Option<watch::Receiver<()>> {
         let mut state = self.state();
         let fetch = state.fetch.clone()?;
-        // In both directions: a clock that was set back must not prolong the pause.
+
+        // Compare in both directions: a clock that was set back must not delay the next fetch.
         if let Some((began, over)) = &state.latest
             && now.since(*began).max(began.since(now)) < FETCH_INTERVAL
         {
             return Some(over.clone());
         }
+
         let (running, over) = watch::channel(());
         state.latest = Some((now, over.clone()));
         let runtime = state.spawner.runtime();
@@ -85,8 +88,10 @@ impl Keys {
         home.note_caller();
         drop(state);
 
-        // On a task, or a client that hangs up would cancel the only fetch that the pause allows.
-        let (keys, issuer) = (self.clone(), Arc::clone(issuer));
+        // Fetch on a task of its own. Otherwise a client that disconnects would cancel the only
+        // fetch of this interval.
+        let keys = self.clone();
+        let issuer = Arc::clone(issuer);
         runtime.spawn(async move {
             let fetching = home.run(TIMEOUT / 3, async move { fetch().await });
             let document = match tokio::time::timeout(TIMEOUT, fetching).await {
@@ -94,6 +99,7 @@ impl Keys {
                 Ok(None) => Err("the fetch was interrupted".to_owned()),
                 Err(_) => Err(format!("timeout after {TIMEOUT:?}")),
             };
+
             let replace = |text: String| keys.replace(&text).map_err(|error| error.to_string());
             if let Err(error) = document.and_then(replace) {
                 tracing::warn!(%issuer, ?error, "the identity provider's keys could not be fetched");

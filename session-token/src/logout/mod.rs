@@ -123,11 +123,13 @@ impl IdentityProvider {
         let Ok(Some(token)) = only(form, "logout_token") else {
             return self.refuse("the form has no `logout_token`, or several");
         };
+
         let mut checked = self.check(&token, sessions.now());
         if matches!(&checked, Err(refusal) if refusal.may_be_new_key) {
             self.keys.fetch(&self.issuer, sessions.now()).await;
             checked = self.check(&token, sessions.now());
         }
+
         match checked {
             Ok(token) => self
                 .sign_out(sessions, &token)
@@ -154,10 +156,13 @@ impl IdentityProvider {
         if sessions.was_used(&id).await? {
             return Ok(self.refuse("it was used before"));
         }
+
         let ended = sessions.sign_out_by_provider(&token.session).await?;
-        // Noted last: if anything failed, the provider can send the same token again.
+
+        // Mark the token as used last, so that the provider can send it again after a failure.
         let life = (token.expires_at + CLOCK_SKEW).since(sessions.now()) + CLOCK_SKEW;
         sessions.note_use(&id, life).await?;
+
         if ended == 0 {
             tracing::info!(issuer = %self.issuer, "a logout token matched no session");
         } else {

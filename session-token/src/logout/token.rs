@@ -65,10 +65,12 @@ pub(super) fn signed_payload(token: &str, keys: &[VerifyingKey]) -> Result<Vec<u
     let parts = Compact::split(token)?;
     let header = Header::read(parts.header)
         .map_err(|kind| Refusal::new(kind, "the header is malformed, or has `crit` or `b64`"))?;
+
     if !header.is_of_logout_token() {
         let kind = for_log(header.kind.as_deref().unwrap_or_default());
         return Err(refused(format!("`typ` is {kind}, not \"logout+jwt\"")));
     }
+
     let algorithm = for_log(&header.algorithm);
     if !Algorithm::PUBLIC
         .iter()
@@ -76,6 +78,7 @@ pub(super) fn signed_payload(token: &str, keys: &[VerifyingKey]) -> Result<Vec<u
     {
         return Err(refused(format!("`alg` {algorithm} is not supported")));
     }
+
     let mut fitting = keys.iter().filter(|key| key.fits(&header)).peekable();
     let kind = match fitting.peek() {
         Some(_) => InvalidToken::Signature,
@@ -84,6 +87,7 @@ pub(super) fn signed_payload(token: &str, keys: &[VerifyingKey]) -> Result<Vec<u
     if fitting.any(|key| key.has_signed(parts.signed, parts.signature)) {
         return Ok(parts.payload()?);
     }
+
     let reason = match header.key_id.as_deref().map(for_log) {
         Some(id) if kind == InvalidToken::Signature => {
             let reason = format!("the signature is not that of the key with `kid` {id}");
@@ -162,6 +166,7 @@ impl LogoutToken {
                 "`events` is missing, or names no back-channel logout",
             ));
         }
+
         let id: String = claims.jti.required("jti")?;
         if id.is_empty() {
             return Err(bad_claims("`jti` is empty"));
@@ -172,22 +177,7 @@ impl LogoutToken {
             return Err(bad_claims("it has neither `sub` nor `sid`"));
         }
 
-        let issued_at = date(claims.iat.required("iat")?);
-        let not_before = claims.nbf.optional("nbf")?.map_or(issued_at, date);
-        let expires_at = match claims.exp.optional("exp")? {
-            Some(exp) => date(exp).min(issued_at + MAX_LIFETIME),
-            None => issued_at + DEFAULT_LIFETIME,
-        };
-        if now >= expires_at + CLOCK_SKEW {
-            let reason = format!("it expired {} s ago", now.since(expires_at).as_secs());
-            return Err(Refusal::new(InvalidToken::Expired, reason));
-        }
-        for (name, at) in [("iat", issued_at), ("nbf", not_before)] {
-            if at > now + CLOCK_SKEW {
-                let reason = format!("`{name}` is {} s in the future", at.since(now).as_secs());
-                return Err(Refusal::new(InvalidToken::NotYet, reason));
-            }
-        }
+        let expires_at = claims.check_lifetime(now)?;
         Ok(Self {
             session: ProviderSession::new(issuer, sub.as_deref(), sid.as_deref()),
             id,
@@ -196,16 +186,42 @@ impl LogoutToken {
     }
 }
 
+impl Claims<'_> {
+    /// Checks that the token is valid at `now`, and returns the time at which it expires.
+    fn check_lifetime(&self, now: Timestamp) -> Result<Timestamp, Refusal> {
+        let issued_at = date(self.iat.required("iat")?);
+        let not_before = self.nbf.optional("nbf")?.map_or(issued_at, date);
+        let expires_at = match self.exp.optional("exp")? {
+            Some(exp) => date(exp).min(issued_at + MAX_LIFETIME),
+            None => issued_at + DEFAULT_LIFETIME,
+        };
+
+        if now >= expires_at + CLOCK_SKEW {
+            let reason = format!("it expired {} s ago", now.since(expires_at).as_secs());
+            return Err(Refusal::new(InvalidToken::Expired, reason));
+        }
+
+        for (name, at) in [("iat", issued_at), ("nbf", not_before)] {
+            if at > now + CLOCK_SKEW {
+                let reason = format!("`{name}` is {} s in the future", at.since(now).as_secs());
+                return Err(Refusal::new(InvalidToken::NotYet, reason));
+            }
+        }
+        Ok(expires_at)
+    }
+}
+
 impl<'a> Claim<'a> {
     fn required<T: Deserialize<'a>>(&self, name: &str) -> Result<T, Refusal> {
-        let value = self.optional(name)?;
-        value.ok_or_else(|| bad_claims(format!("`{name}` is missing")))
+        self.optional(name)?
+            .ok_or_else(|| bad_claims(format!("`{name}` is missing")))
     }
 
     fn optional<T: Deserialize<'a>>(&self, name: &str) -> Result<Option<T>, Refusal> {
-        let value = self.0.map(|text| serde_json::from_str(text.get()));
-        let wrong = |_| bad_claims(format!("`{name}` has the wrong type"));
-        value.transpose().map_err(wrong)
+        self.0
+            .map(|text| serde_json::from_str(text.get()))
+            .transpose()
+            .map_err(|_| bad_claims(format!("`{name}` has the wrong type")))
     }
 }
 
