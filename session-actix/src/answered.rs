@@ -36,9 +36,11 @@ impl AnsweredError {
         let (head, body) = response.into_parts();
         let body = match body.try_into_bytes() {
             Ok(body) => body,
-            // A stream can be sent once, whoever keeps it.
+            // A stream cannot be copied for each call of `error_response`: it can be sent only
+            // once.
             Err(body) => return InternalError::from_response(cause, head.set_body(body)).into(),
         };
+
         let problem = head.extensions().get().copied();
         Self {
             cause,

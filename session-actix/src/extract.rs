@@ -20,7 +20,8 @@ use crate::{SessionRejection, head};
 /// The part of a request's extensions that the middleware sets for extractors.
 pub(crate) struct Opened {
     pub(crate) transport: Arc<Transport>,
-    /// Shared with the middleware: a clone of the handle would outlive every commit.
+    /// Shared with the middleware. A clone of the handle would still exist at the commit, and so
+    /// keep every response out of shared caches.
     pub(crate) session: Rc<SharedSession>,
     pub(crate) credential: Option<Credential>,
 }
@@ -30,7 +31,8 @@ pub(crate) struct Opened {
 pub(crate) struct SharedSession {
     #[deref]
     pub(crate) handle: SessionHandle,
-    /// Set once the caching headers are decided, unless they cover a later use of the session.
+    /// If set, extractors refuse the session: the caching headers are already decided, and do not
+    /// allow for a response that depends on it.
     pub(crate) is_closed: Cell<bool>,
     pub(crate) interrupt: Interrupt,
 }
@@ -200,7 +202,8 @@ impl FromRequest for SignInQuery {
     type Future = Ready<Result<Self, Self::Error>>;
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        let (transport, query) = (transport_of(request), request.query_string());
+        let transport = transport_of(request);
+        let query = request.query_string();
         let read = |head: RequestHead<'_>| session_http::SignInQuery::read(&transport, head, query);
         ready(Ok(Self(head::read(request, read))))
     }

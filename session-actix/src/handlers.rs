@@ -37,9 +37,10 @@ pub fn healthz(
 ) -> impl Fn() -> Pin<Box<dyn Future<Output = HttpResponse>>> + Clone + 'static {
     move || {
         let sessions = sessions.clone();
-        Box::pin(
-            async move { head::response(session_http::health_response(&sessions.health().await)) },
-        )
+        Box::pin(async move {
+            let health = sessions.health().await;
+            head::response(session_http::health_response(&health))
+        })
     }
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use actix_web::body::BoxBody;
-use actix_web::http::header as old;
+use actix_web::http::header as actix;
 use actix_web::{HttpRequest, HttpResponse};
 use http::header::{HeaderMap, HeaderName, HeaderValue};
 use http::{Method, Response, StatusCode};
@@ -22,15 +22,17 @@ pub(crate) fn open<'t>(
     request: &HttpRequest,
 ) -> (Exchange<'t>, SessionHandle) {
     with_headers(request, &HeaderMap::new(), |head| {
-        let headers = request.headers().iter();
-        let headers = headers.map(|(name, value)| (name.as_str(), value.as_bytes()));
+        let headers = request
+            .headers()
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_bytes()));
         transport.open(sessions, head, headers)
     })
 }
 
 /// Calls `read` with the head of a request.
 pub(crate) fn read<T>(request: &HttpRequest, read: impl FnOnce(RequestHead<'_>) -> T) -> T {
-    with_headers(request, &new_headers(request.headers()), read)
+    with_headers(request, &copy_headers(request.headers()), read)
 }
 
 fn with_headers<T>(
@@ -54,7 +56,8 @@ pub(crate) fn of_response(response: &HttpResponse) -> http::response::Parts {
     let (mut head, ()) = Response::new(()).into_parts();
     let status = StatusCode::from_u16(response.status().as_u16());
     head.status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    head.headers = new_headers(response.headers());
+    head.headers = copy_headers(response.headers());
+
     if let Some(problem) = problem(response) {
         head.extensions.insert(problem);
     }
@@ -72,8 +75,9 @@ pub(crate) fn replace_headers(response: &mut HttpResponse, headers: &HeaderMap) 
 /// Makes a response for actix-web. A problem in its extensions is kept.
 pub(crate) fn response(response: Response<String>) -> HttpResponse {
     let (head, body) = response.into_parts();
-    let mut response = HttpResponse::with_body(old_status(head.status), BoxBody::new(body));
+    let mut response = HttpResponse::with_body(actix_status(head.status), BoxBody::new(body));
     append(response.headers_mut(), &head.headers);
+
     if let Some(problem) = head.extensions.get::<Problem>() {
         response.extensions_mut().insert(*problem);
     }
@@ -83,9 +87,9 @@ pub(crate) fn response(response: Response<String>) -> HttpResponse {
     response
 }
 
-pub(crate) fn old_status(status: StatusCode) -> actix_web::http::StatusCode {
-    let status = actix_web::http::StatusCode::from_u16(status.as_u16());
-    status.unwrap_or(actix_web::http::StatusCode::INTERNAL_SERVER_ERROR)
+pub(crate) fn actix_status(status: StatusCode) -> actix_web::http::StatusCode {
+    actix_web::http::StatusCode::from_u16(status.as_u16())
+        .unwrap_or(actix_web::http::StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// Returns the problem of a route without a session, and logs it.
@@ -102,11 +106,11 @@ pub(crate) fn problem<B>(response: &HttpResponse<B>) -> Option<Problem> {
     response.extensions().get().copied()
 }
 
-pub(crate) fn new_headers(headers: &old::HeaderMap) -> HeaderMap {
+pub(crate) fn copy_headers(headers: &actix::HeaderMap) -> HeaderMap {
     let mut copy = HeaderMap::with_capacity(headers.len_keys().min(MAX_NAMES));
     for (name, value) in headers {
-        let name = HeaderName::from_bytes(name.as_str().as_bytes());
-        if let (Ok(name), Ok(value)) = (name, HeaderValue::from_bytes(value.as_bytes()))
+        if let Ok(name) = HeaderName::from_bytes(name.as_str().as_bytes())
+            && let Ok(value) = HeaderValue::from_bytes(value.as_bytes())
             && copy.keys_len() < MAX_NAMES
         {
             copy.append(name, value);
@@ -115,10 +119,11 @@ pub(crate) fn new_headers(headers: &old::HeaderMap) -> HeaderMap {
     copy
 }
 
-fn append(headers: &mut old::HeaderMap, more: &HeaderMap) {
+fn append(headers: &mut actix::HeaderMap, more: &HeaderMap) {
     for (name, value) in more {
-        let name = old::HeaderName::from_bytes(name.as_str().as_bytes());
-        if let (Ok(name), Ok(mut copy)) = (name, old::HeaderValue::from_bytes(value.as_bytes())) {
+        if let Ok(name) = actix::HeaderName::from_bytes(name.as_str().as_bytes())
+            && let Ok(mut copy) = actix::HeaderValue::from_bytes(value.as_bytes())
+        {
             copy.set_sensitive(value.is_sensitive());
             headers.append(name, copy);
         }

@@ -1,4 +1,4 @@
-//! The way of an extractor's rejection past the handler.
+//! How an extractor's rejection bypasses the handler.
 //!
 //! actix-web turns each error of an extractor into `None` if a handler takes an `Option`, and calls
 //! the handler in the same poll. An outage must not look like a user who is signed out, and an
@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use crate::extract::opened;
 use crate::{SessionRejection, head};
 
-/// Leads to the innermost middleware that waits for an extractor's response.
+/// The channel to the innermost middleware that waits for an extractor's response.
 pub(crate) type Interrupt = Cell<Option<oneshot::Sender<ServiceResponse>>>;
 
 /// Lets middleware inside the [`SessionMiddleware`](crate::SessionMiddleware) see the 503 of an
@@ -57,10 +57,14 @@ async fn catch<B: MessageBody + 'static>(
     let Some(session) = session else {
         return Ok(request.error_response(SessionRejection::from(head::without_middleware())));
     };
+
     let (interrupt, interrupted) = oneshot::channel();
     let outer = session.interrupt.replace(Some(interrupt));
-    // Also if a timeout drops this future: middleware further out may still use an extractor.
-    let _restore = Restore(&session.interrupt, outer);
+    let _restore = Restore {
+        interrupt: &session.interrupt,
+        outer,
+    };
+
     tokio::select! {
         biased;
         result = next.call(request) => result.map(ServiceResponse::map_into_boxed_body),
@@ -68,20 +72,26 @@ async fn catch<B: MessageBody + 'static>(
     }
 }
 
-struct Restore<'a>(&'a Interrupt, Option<oneshot::Sender<ServiceResponse>>);
+/// Puts the outer middleware's channel back, even if a timeout drops the future of [`catch`]:
+/// middleware further out may still use an extractor.
+struct Restore<'a> {
+    interrupt: &'a Interrupt,
+    outer: Option<oneshot::Sender<ServiceResponse>>,
+}
 
 impl Drop for Restore<'_> {
     fn drop(&mut self) {
-        self.0.set(self.1.take());
+        self.interrupt.set(self.outer.take());
     }
 }
 
-/// Returns a rejection that an `Option` may take for "nobody is signed in". With any other, it
-/// sends the response directly.
+/// Returns the rejection if nobody is signed in, which an `Option` may turn into `None`. Any other
+/// rejection goes directly to the middleware, if one is waiting.
 pub(crate) async fn refuse(request: HttpRequest, rejection: SessionRejection) -> SessionRejection {
     if rejection.is_not_signed_in() {
         return rejection;
     }
+
     let interrupt = opened(&request).and_then(|opened| opened.session.interrupt.take());
     let response = ServiceResponse::from_err(rejection.clone(), request);
     if interrupt.is_some_and(|interrupt| interrupt.send(response).is_ok()) {
@@ -91,7 +101,8 @@ pub(crate) async fn refuse(request: HttpRequest, rejection: SessionRejection) ->
     rejection
 }
 
-/// Names the right order, once per process. actix-web does not tell whether anything was skipped.
+/// Logs the right order of middleware, once per process. actix-web does not tell whether any was
+/// skipped.
 pub(crate) fn log_skipped_middleware() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {

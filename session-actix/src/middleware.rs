@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use actix_web::body::{BodySize, BodyStream, BoxBody, MessageBody};
 use actix_web::dev::{Service, ServiceRequest, ServiceResponse, Transform, forward_ready};
+use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, ETAG, LAST_MODIFIED};
 use actix_web::{Error, HttpMessage, HttpResponse};
 use futures_util::FutureExt;
@@ -61,10 +62,10 @@ impl SessionMiddleware {
     fn inside(&self, request: &ServiceRequest) -> Option<(Inside, Rc<SharedSession>)> {
         let extensions = request.extensions();
         let outer = extensions.get::<Opened>()?;
-        let part = self
+        let role = self
             .transport
             .inside(&outer.transport, &self.sessions, &outer.session);
-        Some((part, Rc::clone(&outer.session)))
+        Some((role, Rc::clone(&outer.session)))
     }
 }
 
@@ -112,23 +113,28 @@ where
             let result = inner.call(request);
             return Box::pin(result.map(|result| result.map(ServiceResponse::map_into_boxed_body)));
         }
-        let of = self.middleware.clone();
+
+        let middleware = self.middleware.clone();
         Box::pin(async move {
             let peer = request.peer_addr().map(|peer| peer.ip());
-            let sessions = of.sessions.for_client(Client::new(peer, None));
-            let (exchange, session) = head::open(&of.transport, sessions, request.request());
+            let sessions = middleware.sessions.for_client(Client::new(peer, None));
+            let transport = &middleware.transport;
+            let (exchange, session) = head::open(transport, sessions, request.request());
+
+            // The outer middleware has the same session, and commits it.
             if let Some((Inside::Guard, session)) = outer {
                 return match exchange.guard(&session).await {
                     Ok(()) => Ok(inner.call(request).await?.map_into_boxed_body()),
                     Err(problem) => Ok(request.into_response(head::response(problem.response()))),
                 };
             }
+
             let session = Rc::new(SharedSession {
                 handle: session,
                 is_closed: Cell::new(false),
                 interrupt: Cell::new(None),
             });
-            let result = handle(&*inner, request, &of.transport, &exchange, &session).await;
+            let result = handle(&*inner, request, transport, &exchange, &session).await;
             commit(result, &exchange, &session).await
         })
     }
@@ -150,6 +156,7 @@ where
         let refused = head::response(problem.response());
         return Ok(request.into_response(refused));
     }
+
     let (interrupt, interrupted) = oneshot::channel();
     session.interrupt.set(Some(interrupt));
     let outer = request.extensions_mut().insert(Opened {
@@ -157,6 +164,7 @@ where
         session: Rc::clone(session),
         credential: exchange.credential().cloned(),
     });
+
     // A panic drops everything the handler held but the session, whose state is consistent between
     // calls.
     let result = session.keep_alive_during(async { inner.call(request).await });
@@ -172,8 +180,9 @@ where
             Ok(response)
         }
     };
+
     if let (Ok(response), Some(outer)) = (&result, outer) {
-        // What is between the two middlewares finds its own session again.
+        // Middleware between the outer session middleware and this one needs the outer session.
         response.request().extensions_mut().insert(outer);
     }
     result
@@ -193,19 +202,29 @@ async fn commit(
         }
         Err(error) => error,
     };
+
     // An error is a response as well: actix-web asks it for one when it has passed all middleware.
     let response = error.error_response();
-    let headers = |it: &HttpResponse| head::new_headers(it.headers());
-    let parts = |it: &HttpResponse| (it.status(), it.body().size(), headers(it));
-    let own = parts(&response);
+    let original = outline(&response);
+
     let response = complete(response, exchange, session).await;
     let response = close(response, session);
-    // Middleware further out may look for its type. But some errors give their response away when
-    // first asked for it.
-    if parts(&response) == own && parts(&error.error_response()) == own {
+
+    // Pass the error on unwrapped if the session has added nothing, because middleware further out
+    // may look for its type. Some errors return their response only once, so ask for it again.
+    if outline(&response) == original && outline(&error.error_response()) == original {
         return Err(error);
     }
     Err(AnsweredError::wrap(error, response))
+}
+
+/// Returns what can be compared of a response without reading its body.
+fn outline(response: &HttpResponse) -> (StatusCode, BodySize, http::HeaderMap) {
+    (
+        response.status(),
+        response.body().size(),
+        head::copy_headers(response.headers()),
+    )
 }
 
 async fn complete(
@@ -215,38 +234,46 @@ async fn complete(
 ) -> HttpResponse {
     let mut head = head::of_response(&response);
     let own = (head.status, head::problem(&response));
-    let body = exchange.finish(session, &mut head, is_still_to_be_made(&response));
-    let body = body.await;
+    let body = exchange
+        .finish(session, &mut head, has_lazy_body(&response))
+        .await;
+
     // A response that only gets headers or a page keeps its extensions, and its error.
     let is_same = own == (head.status, head.extensions.get().copied());
     match body {
         Some(body) if !is_same => head::response(http::Response::from_parts(head, body)),
-        body => {
+        Some(page) => {
             head::replace_headers(&mut response, &head.headers);
-            match body {
-                Some(page) => response.set_body(BoxBody::new(page)),
-                None => response,
-            }
+            response.set_body(BoxBody::new(page))
+        }
+        None => {
+            head::replace_headers(&mut response, &head.headers);
+            response
         }
     }
 }
 
-/// Takes the session from whoever still holds the request, unless the response may depend on it.
+/// Closes the session to code that still holds the request, unless the caching headers allow for a
+/// response that depends on it.
 ///
-/// That is never assumed of an error: an outer error page may replace it, with all its headers.
+/// The headers of an error do not count, because an outer error page may replace them all.
 fn close(response: HttpResponse, session: &Rc<SharedSession>) -> HttpResponse {
     let is_error = response.status().as_u16() >= 400;
-    let is_streamed = is_still_to_be_made(&response);
-    let is_private = (response.headers().get_all(CACHE_CONTROL))
+    let is_streamed = has_lazy_body(&response);
+    let is_private = response
+        .headers()
+        .get_all(CACHE_CONTROL)
         .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
         .any(|directive| matches!(directive.trim_ascii(), b"private" | b"no-store"));
+
     session
         .is_closed
         .set(is_error || !(is_streamed || is_private));
     if !(is_error && is_streamed) {
         return response;
     }
-    // A body that is being sent has not been replaced.
+
+    // Once the error's own body is being sent, nothing has replaced it, and it may use the session.
     let session = Rc::clone(session);
     response.map_body(|_, mut body| {
         BoxBody::new(BodyStream::new(poll_fn(move |context| {
@@ -259,7 +286,7 @@ fn close(response: HttpResponse, session: &Rc<SharedSession>) -> HttpResponse {
 /// Returns `true` if the head knows neither the length nor the version of the body. Such a body may
 /// hold the `HttpRequest`, as in Leptos, and take the session from it. actix-web does not tell who
 /// holds a request.
-fn is_still_to_be_made(response: &HttpResponse) -> bool {
+fn has_lazy_body(response: &HttpResponse) -> bool {
     let headers = response.headers();
     response.body().size() == BodySize::Stream
         && !headers.contains_key(ETAG)

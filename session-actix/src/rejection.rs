@@ -38,7 +38,7 @@ impl<E: Into<BoxError> + 'static> From<E> for Error {
 
 impl ResponseError for Error {
     fn status_code(&self) -> StatusCode {
-        head::old_status(self.problem().status())
+        head::actix_status(self.problem().status())
     }
 
     fn error_response(&self) -> HttpResponse {
@@ -71,8 +71,10 @@ impl<E: std::error::Error + 'static> From<E> for LocalError {
             Ok(of_actix) => return Self(*of_actix),
             Err(error) => error,
         };
+
         let rejection = Rejection::find(&*error).unwrap_or_else(|| Problem::INTERNAL.into());
-        // A rejection logs only an error that it holds.
+
+        // A rejection logs only an error that it holds, so any other cause of a 500 is logged here.
         if rejection.error().is_none() && rejection.problem() == Problem::INTERNAL {
             tracing::error!(error = &*error, "a handler failed");
         }
@@ -105,7 +107,7 @@ impl<E: Into<Rejection>> From<E> for SessionRejection {
 
 impl ResponseError for SessionRejection {
     fn status_code(&self) -> StatusCode {
-        head::old_status(self.problem().status())
+        head::actix_status(self.problem().status())
     }
 
     fn error_response(&self) -> HttpResponse {

@@ -61,6 +61,7 @@ async fn admit<B: MessageBody + 'static>(
         Ok(session) => session,
         Err(rejection) => return Ok(request.error_response(rejection)),
     };
+
     let refused = match session.subject().await {
         Ok(Some(_)) => {
             let to_sign_in = sign_in_redirect(&page, request.request());
@@ -80,20 +81,28 @@ fn redirect<B: MessageBody + 'static>(
 ) -> Result<ServiceResponse, Error> {
     let problem = match &result {
         Ok(response) => head::problem(response.response()),
-        Err(error) => {
-            let of_handler = || error.as_error::<crate::Error>().map(|it| it.problem());
-            let rejection = error.as_error::<SessionRejection>();
-            rejection.map(|it| it.problem()).or_else(of_handler)
-        }
+        Err(error) => problem_of(error),
     };
+
     let refusal = match problem {
         Some(problem) if WayToSignIn::remedies(problem, session) => to_sign_in.refuse(problem),
         _ => return result.map(ServiceResponse::map_into_boxed_body),
     };
+
     match result {
         Ok(response) => Ok(response.into_response(head::response(refusal))),
         Err(error) => Err(AnsweredError::wrap(error, head::response(refusal))),
     }
+}
+
+/// Returns the problem in the rejection of an extractor, or in the error of a handler.
+fn problem_of(error: &Error) -> Option<Problem> {
+    if let Some(rejection) = error.as_error::<SessionRejection>() {
+        return Some(rejection.problem());
+    }
+    error
+        .as_error::<crate::Error>()
+        .map(|error| error.problem())
 }
 
 /// Returns the problem of a request that has no session yet, and logs it.
@@ -107,8 +116,10 @@ fn outside_middleware() -> Problem {
 
 /// Prepares a request's redirect to the sign-in page.
 fn sign_in_redirect(page: &SignInPage, request: &HttpRequest) -> WayToSignIn {
-    let target = request.uri().path_and_query();
-    let target = target.map_or("/", |target| target.as_str());
+    let target = request
+        .uri()
+        .path_and_query()
+        .map_or("/", |target| target.as_str());
     head::read(request, |head| {
         page.way(&transport_of(request), head, target)
     })

@@ -69,9 +69,10 @@ pub use session_token::{IdentityProvider, LogoutToken, SigningKey};
 
 /// Returns what the application gave to `app_data`, with or without [`Data`] around it.
 fn shared<T: Clone + 'static>(request: &HttpRequest) -> Option<T> {
-    let bare = request.app_data::<T>();
-    let shared = bare.or_else(|| request.app_data::<Data<T>>().map(|data| data.get_ref()));
-    shared.cloned()
+    request
+        .app_data::<T>()
+        .or_else(|| request.app_data::<Data<T>>().map(|data| data.get_ref()))
+        .cloned()
 }
 
 /// The application's [`Tokens`](session_token::Tokens), from
@@ -98,6 +99,7 @@ impl FromRequest for Tokens {
             let tokens = opened.transport.tokens()?;
             Some(tokens.for_client(opened.session.sessions().client().clone()))
         });
+
         ready(match tokens.or_else(|| shared(request)) {
             Some(tokens) => Ok(Self(tokens)),
             None => {
@@ -126,13 +128,14 @@ impl<C: DeserializeOwned> FromRequest for Bearer<C> {
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
         let credential = opened(request).and_then(|opened| opened.credential.clone());
         let session = SignedIn::from_request(request, payload);
+
         Box::pin(async move {
             let token = tokens::required(credential.as_ref())?;
-            let session = session.await;
-            Ok(Self {
-                session: session.map_err(|rejection| Rejection::clone(&rejection).for_token())?,
-                claims: tokens::claims(token)?,
-            })
+            let session = session
+                .await
+                .map_err(|rejection| Rejection::clone(&rejection).for_token())?;
+            let claims = tokens::claims(token)?;
+            Ok(Self { session, claims })
         })
     }
 }
@@ -155,6 +158,7 @@ impl<C: DeserializeOwned> FromRequest for Stateless<C> {
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         let credential = opened(request).and_then(|opened| opened.credential.clone());
         let verifier = shared::<Verifier>(request);
+
         ready(head::read(request, |head| {
             let token = tokens::stateless(credential.as_ref(), head.headers, verifier.as_ref())?;
             let claims = tokens::claims(&token)?;

@@ -41,9 +41,10 @@ pub fn healthz(
 + 'static {
     move || {
         let sessions = sessions.clone();
-        Box::pin(
-            async move { session_http::health_response(&sessions.health().await).map(Body::from) },
-        )
+        Box::pin(async move {
+            let health = sessions.health().await;
+            session_http::health_response(&health).map(Body::from)
+        })
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use http::{Request, Uri};
 use session_http::RequestHead;
 
-/// The target that the client requested. A nested router takes the beginning off the request's own.
+/// The target that the client requested. In a nested router, the request's own lacks the prefix.
 pub(crate) fn target<B>(request: &Request<B>) -> &Uri {
     #[cfg(feature = "axum")]
     if let Some(original) = request.extensions().get::<axum::extract::OriginalUri>() {
@@ -15,7 +15,7 @@ pub(crate) fn target<B>(request: &Request<B>) -> &Uri {
 }
 
 /// The address from which the request came, if the server put it into the extensions: as
-/// `ConnectInfo` of axum, or as it is.
+/// `ConnectInfo` of axum, or as a bare `SocketAddr`.
 pub(crate) fn peer<B>(request: &Request<B>) -> Option<IpAddr> {
     let extensions = request.extensions();
     #[cfg(feature = "axum")]

@@ -93,10 +93,12 @@ where
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
         let page = self.page.clone();
+
         Box::pin(async move {
             let Some(session) = request.extensions().get::<SessionHandle>().cloned() else {
                 return Ok(response::of(outside_layer().response()));
             };
+
             let refused = match session.subject().await {
                 Ok(Some(_)) => {
                     let to_sign_in = sign_in_redirect(&page, &request);
@@ -127,9 +129,14 @@ fn outside_layer() -> Problem {
 
 /// Prepares a request's redirect to the sign-in page.
 fn sign_in_redirect<B>(page: &SignInPage, request: &Request<B>) -> WayToSignIn {
-    let transport = request.extensions().get::<Arc<Transport>>();
-    let transport = transport.cloned().unwrap_or_default();
-    let target = head::target(request).path_and_query();
-    let target = target.map_or("/", PathAndQuery::as_str);
+    let transport = request
+        .extensions()
+        .get::<Arc<Transport>>()
+        .cloned()
+        .unwrap_or_default();
+    let target = head::target(request)
+        .path_and_query()
+        .map_or("/", PathAndQuery::as_str);
+
     page.way(&transport, head::read(request), target)
 }

@@ -12,8 +12,8 @@ pub(crate) fn without_layer() -> Problem {
     Problem::INTERNAL.with_detail(REASON)
 }
 
-/// The same response with a body of the inner service's type. The text is kept if that is axum's.
-/// Of other bodies, it is only known that they can be empty.
+/// Converts a response to the body type of the inner service. The text is kept if that is axum's
+/// `Body`. Any other body is empty, because `Default` is the only way to make one.
 pub(crate) fn of<B: Default + 'static>(response: Response<String>) -> Response<B> {
     let (mut head, text) = response.into_parts();
     let body = body(text).unwrap_or_else(|| {
@@ -26,10 +26,14 @@ pub(crate) fn of<B: Default + 'static>(response: Response<String>) -> Response<B
 #[cfg(feature = "axum")]
 fn body<B: 'static>(text: String) -> Option<B> {
     static LOST: std::sync::Once = std::sync::Once::new();
+
     let has_text = !text.is_empty();
+
+    // The downcast succeeds if `B` is axum's `Body`. The `Option` allows moving the body out.
     let mut body = Some(axum::body::Body::from(text));
     let body: &mut dyn std::any::Any = &mut body;
     let body = body.downcast_mut::<Option<B>>().and_then(Option::take);
+
     if has_text && body.is_none() {
         LOST.call_once(|| {
             tracing::warn!(

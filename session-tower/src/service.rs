@@ -36,9 +36,11 @@ impl<S> SessionService<S> {
     /// session that the application itself put into the extensions is left alone, too.
     fn inside(&self, extensions: &Extensions) -> Option<(Inside, SessionHandle)> {
         let session = extensions.get::<SessionHandle>()?;
-        let outer = extensions.get::<Arc<Transport>>();
-        let part = outer.map(|outer| self.transport.inside(outer, &self.sessions, session));
-        Some((part.unwrap_or(Inside::Nothing), session.clone()))
+        let role = match extensions.get::<Arc<Transport>>() {
+            Some(outer) => self.transport.inside(outer, &self.sessions, session),
+            None => Inside::Nothing,
+        };
+        Some((role, session.clone()))
     }
 }
 
@@ -62,14 +64,19 @@ where
         // The service that was polled ready is the one to call.
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
+
         let outer = self.inside(request.extensions());
         if let Some((Inside::Nothing, _)) = outer {
             return Box::pin(async move { inner.call(request).await });
         }
-        let sessions = (self.sessions).for_client(Client::new(head::peer(&request), None));
+
+        let sessions = self
+            .sessions
+            .for_client(Client::new(head::peer(&request), None));
         let transport = Arc::clone(&self.transport);
         Box::pin(async move {
             let (exchange, session) = transport.open(sessions, head::read(&request), empty());
+
             // The outer layer has the same session, and commits it.
             if let Some((Inside::Guard, session)) = outer {
                 return match exchange.guard(&session).await {
@@ -77,16 +84,19 @@ where
                     Err(problem) => Ok(response::of(problem.response())),
                 };
             }
+
             #[cfg(feature = "testing")]
             if let Some(setup) = request.extensions().get::<crate::testing::Setup>().cloned() {
                 let response = setup.run(&session).await;
                 return Ok(commit(response, &exchange, &session).await);
             }
+
             let response = match exchange.guard(&session).await {
                 Ok(()) => {
-                    open(&mut request, &transport, &exchange, &session);
-                    // Called on its first poll, where a panic is caught. What is passed on to
-                    // another function would take room in this future twice.
+                    insert_extensions(&mut request, &transport, &exchange, &session);
+
+                    // `lazy` defers the call to the first poll, where a panic is caught. `pin!`
+                    // passes a reference: moved into `handle`, the future would be stored twice.
                     let response = lazy(|_| inner.call(request)).flatten();
                     handle(pin!(response), &session).await?
                 }
@@ -113,12 +123,13 @@ where
         Ok(Err(error)) => error,
         Err(panic) => return Ok(response::of(Problem::of_panic(&*panic).response())),
     };
+
     session.commit(HandlerOutcome::Failed).await;
     Err(error)
 }
 
 /// Makes the session and its tokens available to extractors.
-fn open<B>(
+fn insert_extensions<B>(
     request: &mut Request<B>,
     transport: &Arc<Transport>,
     exchange: &Exchange<'_>,
@@ -126,15 +137,17 @@ fn open<B>(
 ) {
     let client = || exchange.client(head::peer(request));
     let tokens = exchange.tokens().map(|tokens| tokens.for_client(client()));
+
     let extensions = request.extensions_mut();
     if let Some(outer) = extensions.insert(Arc::clone(transport)) {
-        // Those of the layer around this one are for its own routes. Others come from the
-        // application.
+        // The outer layer's credential and tokens apply only to its own routes. Tokens that the
+        // application has inserted itself stay.
         extensions.remove::<Credential>();
         if extensions.get() == outer.tokens() {
             extensions.remove::<Tokens>();
         }
     }
+
     extensions.insert(session.clone());
     if let Some(tokens) = tokens {
         extensions.insert(tokens);

@@ -20,7 +20,7 @@ pub trait PeerStore<Version>: Send + Sync + 'static {
     fn find(&self, key: String) -> impl Future<Output = Result<Option<Entries>, BoxError>>;
 }
 
-pub(super) fn old_store<V>(
+pub(super) fn legacy_store<V>(
     store: impl PeerStore<V>,
     cookie: OldCookie,
     lifetime: Duration,
@@ -32,8 +32,15 @@ pub(super) fn old_store<V>(
             // The store's future may not be `Send`, so it runs on this worker. Dropping the set
             // cancels it.
             let mut task = JoinSet::new();
-            task.spawn_local(async move { find(&shared.0, &shared.1, &value).await });
-            task.join_next().await.unwrap_or(Ok(Ok(None)))?
+            task.spawn_local(async move {
+                let (store, cookie) = &*shared;
+                find(store, cookie, &value).await
+            });
+
+            match task.join_next().await {
+                Some(joined) => joined?,
+                None => Ok(None),
+            }
         }
     })
 }
@@ -49,6 +56,7 @@ async fn find<V>(
     let Some(key) = cookie.verify(sent.clone()) else {
         return Ok(None);
     };
+
     // The key of `CookieSessionStore` is the session itself. Only the nonce of a private cookie
     // tells two clients with the same entries apart.
     let is_state = key.starts_with('{');
@@ -56,6 +64,7 @@ async fn find<V>(
         Some(nonce) if is_state && cookie.is_private => cookie.secret(nonce.as_bytes()),
         _ => cookie.secret(key.as_bytes()),
     };
+
     Ok(store.find(key).await?.map(|entries| OldSession {
         id,
         entries,

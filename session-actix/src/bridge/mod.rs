@@ -60,7 +60,7 @@ pub struct Bridge {
     middleware: SessionMiddleware,
     settings: Arc<Settings>,
     keeps_failed_edits: bool,
-    old: Option<(PreviousCookie, OldStore)>,
+    legacy: Option<(PreviousCookie, OldStore)>,
 }
 
 impl Bridge {
@@ -72,7 +72,7 @@ impl Bridge {
             middleware,
             settings: Arc::new(Settings::new(Expiry::OnSessionEnd(DEFAULT_LIFE))),
             keeps_failed_edits: false,
-            old: None,
+            legacy: None,
         }
     }
 
@@ -187,14 +187,18 @@ impl Bridge {
         lifetime: Duration,
     ) -> Self {
         let name = cookie.cookie.clone();
-        self.old = Some((name, adoption::old_store(store, cookie, lifetime)));
-        self.with(|_| {})
+        self.legacy = Some((name, adoption::legacy_store(store, cookie, lifetime)));
+        self.update_adoption()
     }
 
-    /// Changes the settings. The adoption depends on them, in whichever order they are given.
     fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
         change(Arc::make_mut(&mut self.settings));
-        if let Some((cookie, store)) = &self.old {
+        self.update_adoption()
+    }
+
+    /// Rebuilds the adoption from the settings, so that the order of the calls does not matter.
+    fn update_adoption(mut self) -> Self {
+        if let Some((cookie, store)) = &self.legacy {
             let adoption = store.adoption(self.middleware.sessions(), &self.settings);
             self.middleware = self.middleware.with_adoption(cookie.clone(), adoption);
         }
@@ -214,6 +218,7 @@ where
     type Future = <SessionMiddleware as Transform<BridgeService<S>, ServiceRequest>>::Future;
 
     fn new_transform(&self, inner: S) -> Self::Future {
-        (self.middleware).new_transform(BridgeService::new(inner, self))
+        self.middleware
+            .new_transform(BridgeService::new(inner, self))
     }
 }

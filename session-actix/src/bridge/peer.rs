@@ -32,10 +32,12 @@ pub(super) const VERSIONS: &[Open] = &[
     |request| Box::new(actix_session_0_10::SessionExt::get_session(request)),
 ];
 
-/// A value is its JSON text up to 0.11, and since then a `Value`, which displays as one.
+/// Up to 0.11, a value is its JSON text. Since then it is a `Value`, which displays as that text.
 fn entries_of<'a>(state: impl IntoIterator<Item = (&'a String, impl Display)>) -> Entries {
-    let entries = state.into_iter();
-    (entries.map(|(name, value)| (name.clone(), value.to_string()))).collect()
+    state
+        .into_iter()
+        .map(|(name, value)| (name.clone(), value.to_string()))
+        .collect()
 }
 
 macro_rules! version {
@@ -48,6 +50,7 @@ macro_rules! version {
                 let Ok(key) = key.try_into() else {
                     return Ok(None);
                 };
+
                 match self.load(&key).await {
                     Ok(state) => Ok(state.as_ref().map(entries_of)),
                     // No later attempt can read it, so it must not be taken for an outage.

@@ -44,14 +44,17 @@ where
     forward_ready!(inner);
 
     fn call(&self, request: ServiceRequest) -> Self::Future {
-        let (inner, settings) = (Rc::clone(&self.inner), Arc::clone(&self.settings));
+        let inner = Rc::clone(&self.inner);
+        let settings = Arc::clone(&self.settings);
         let keeps_failed_edits = self.keeps_failed_edits;
+
         Box::pin(async move {
             let Session(session) = Session::extract(request.request()).await?;
             let peers = match Peers::open(&session, &settings, &request).await {
                 Ok(peers) => peers,
                 Err(rejection) => return Ok(request.error_response(rejection)),
             };
+
             let response = match inner.call(request).await {
                 Ok(response) => response,
                 Err(error) => {
@@ -64,18 +67,20 @@ where
                     return Err(error);
                 }
             };
-            let finished = match response.status().is_server_error() {
-                false => peers.finish(|all, _| all).await,
-                // The commit would drop them.
-                true if keeps_failed_edits => match peers.finish(|all, _| all).await {
+
+            let finished = if !response.status().is_server_error() {
+                peers.finish(all_edits).await
+            } else if keeps_failed_edits {
+                // Save the edits now, because the commit drops them after a server error.
+                match peers.finish(all_edits).await {
                     Ok(()) if session.is_modified() => session.save().await,
                     finished => finished,
-                },
-                true => {
-                    peers.abandon();
-                    Ok(())
                 }
+            } else {
+                peers.abandon();
+                Ok(())
             };
+
             Ok(match finished {
                 Ok(()) => response.map_into_boxed_body(),
                 Err(error) => response.error_response(SessionRejection::from(error)),
@@ -110,11 +115,14 @@ impl Peers {
         Ok(Self(peers))
     }
 
+    /// Drops the handler's edits, with a warning if it has made any.
     fn abandon(self) {
         let has_edits = self.0.iter().any(|(peer, mirror)| {
-            let (before, after) = (mirror.snapshot(), peer.all());
+            let before = mirror.snapshot();
+            let after = peer.all();
             after.len() < before.len() || has_inserts(&before, &after)
         });
+
         if has_edits {
             tracing::warn!(
                 "the edits of a request were dropped after its server error: to store them, set \
@@ -128,6 +136,7 @@ impl Peers {
         // Sign-outs first: they drop the edits before them, also those of another version.
         let mut peers = std::mem::take(&mut self.0);
         peers.sort_by_key(|(peer, _)| peer.ending() != Some(Ending::SignOut));
+
         for (peer, mirror) in &peers {
             let result = match peer.ending() {
                 Some(Ending::SignOut) => mirror.sign_out().await,
@@ -143,12 +152,17 @@ impl Peers {
     }
 }
 
+fn all_edits(after: Entries, _: &Mirror) -> Entries {
+    after
+}
+
 /// actix-session stores nothing after the error of a middleware, but a removal may be a sign-out.
 fn only_removals(after: Entries, mirror: &Mirror) -> Entries {
     let before = mirror.snapshot();
     if has_inserts(&before, &after) {
         tracing::warn!("a request's inserts were not stored, because a middleware returned `Err`");
     }
+
     let unchanged = |name: String| before.get(&name).cloned().map(|text| (name, text));
     after.into_keys().filter_map(unchanged).collect()
 }

@@ -28,7 +28,7 @@ pub trait PeerStore<Version>: Send + Sync + 'static {
     fn find(&self, id: &str) -> impl Future<Output = Result<Option<OldSession>, BoxError>> + Send;
 }
 
-pub(super) fn old_store<V>(
+pub(super) fn legacy_store<V>(
     store: impl PeerStore<V>,
     cookie: OldCookie,
     lifetime: Duration,
@@ -38,12 +38,13 @@ pub(super) fn old_store<V>(
         let shared = Arc::clone(&shared);
         async move {
             let (store, cookie) = &*shared;
-            let Some(id) = cookie.decode(&value).and_then(|it| cookie.verify(it)) else {
+            let Some(id) = cookie.decode(&value).and_then(|sent| cookie.verify(sent)) else {
                 return Ok(None);
             };
-            Ok(store.find(&id).await?.map(|old| OldSession {
-                id: cookie.secret(&old.id),
-                ..old
+
+            Ok(store.find(&id).await?.map(|legacy| OldSession {
+                id: cookie.secret(&legacy.id),
+                ..legacy
             }))
         }
     })

@@ -51,8 +51,8 @@ const AXUM_LOGIN_ENTRY: &str = "axum-login.data";
 pub struct Bridge {
     layer: SessionLayer,
     settings: Arc<Settings>,
-    old: Option<(PreviousCookie, OldStore)>,
-    keeps_old_cookie: bool,
+    legacy: Option<(PreviousCookie, OldStore)>,
+    keeps_legacy_cookie: bool,
 }
 
 impl Bridge {
@@ -64,8 +64,8 @@ impl Bridge {
         Self {
             layer: layer.with_default_same_site(SameSite::Strict),
             settings: Arc::new(Settings::new(Expiry::OnSessionEnd(peer::DEFAULT_LIFE))),
-            old: None,
-            keeps_old_cookie: false,
+            legacy: None,
+            keeps_legacy_cookie: false,
         }
     }
 
@@ -178,27 +178,32 @@ impl Bridge {
         lifetime: Duration,
     ) -> Self {
         let name = cookie.cookie.clone();
-        self.old = Some((name, adoption::old_store(store, cookie, lifetime)));
-        self.with(|_| {})
+        self.legacy = Some((name, adoption::legacy_store(store, cookie, lifetime)));
+        self.update_adoption()
     }
 
-    /// Lets browsers keep the old cookie after [adoption](Self::adopting), so that a session
+    /// Lets browsers keep the legacy cookie after [adoption](Self::adopting), so that a session
     /// outlives the browser exactly as long as it would have. Set this if handlers call
-    /// `set_expiry`: the old store does not record who has chosen "remember me".
+    /// `set_expiry`: the legacy store does not record who has chosen "remember me".
     ///
-    /// Adopted sessions then get no automatic renewal, which would revoke the old cookie.
+    /// Adopted sessions then get no automatic renewal, which would revoke the legacy cookie.
     #[must_use]
     pub fn with_old_cookie_kept(mut self, is_kept: bool) -> Self {
-        self.keeps_old_cookie = is_kept;
-        self.with(|_| {})
+        self.keeps_legacy_cookie = is_kept;
+        self.update_adoption()
     }
 
-    /// Changes the settings. The adoption depends on them, in whichever order they are given.
     fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
         change(Arc::make_mut(&mut self.settings));
-        if let Some((cookie, store)) = &self.old {
-            let adoption = store.adoption(self.layer.sessions(), &self.settings);
-            let adoption = adoption.with_old_cookie_kept(self.keeps_old_cookie);
+        self.update_adoption()
+    }
+
+    /// Rebuilds the adoption from the settings, so that the order of the calls does not matter.
+    fn update_adoption(mut self) -> Self {
+        if let Some((cookie, store)) = &self.legacy {
+            let adoption = store
+                .adoption(self.layer.sessions(), &self.settings)
+                .with_old_cookie_kept(self.keeps_legacy_cookie);
             self.layer = self.layer.with_adoption(cookie.clone(), adoption);
         }
         self

@@ -48,8 +48,9 @@ pub(super) const VERSIONS: &[Open] = &[
 ];
 
 fn entries_of<'a>(data: impl IntoIterator<Item = (&'a String, &'a Value)>) -> Entries {
-    let entry = |(name, value): (&String, &Value)| (name.clone(), value.to_string());
-    data.into_iter().map(entry).collect()
+    data.into_iter()
+        .map(|(name, value)| (name.clone(), value.to_string()))
+        .collect()
 }
 
 fn timestamp_of(date: OffsetDateTime) -> Timestamp {
@@ -88,6 +89,7 @@ macro_rules! version {
                     let Ok(id) = id.parse::<Id>() else {
                         return Ok(None);
                     };
+
                     let record = match self.load(&id).await {
                         // No later attempt can read it, so it must not be taken for an outage.
                         Err(Error::Decode(_)) => {
@@ -96,6 +98,7 @@ macro_rules! version {
                         }
                         loaded => loaded?,
                     };
+
                     Ok(record.map(|record| OldSession {
                         id: id.0.to_le_bytes().into(),
                         entries: entries_of(&record.data),
@@ -140,7 +143,7 @@ macro_rules! version {
                 failure: Option<SessionError>,
             }
 
-            // A derived one would follow the `Session` back to its store, without end.
+            // A derived `Debug` would follow the `Session` back to its store, and recurse forever.
             impl std::fmt::Debug for State {
                 fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                     f.debug_struct("State").finish_non_exhaustive()
@@ -159,6 +162,7 @@ macro_rules! version {
                     }
                     Expiry::At(time) => $peer::Expiry::AtDateTime(date_of(time)),
                 });
+
                 let store = Arc::new(Store {
                     first_id: mirror.id(),
                     mirror,
@@ -168,9 +172,14 @@ macro_rules! version {
                     is_deleted: AtomicBool::new(false),
                     is_tentative: AtomicBool::new(false),
                 });
-                // Without an id, `flush` would not reach this store. A random one opens nothing.
-                let id = (store.id()).or_else(|| store.mirror.has_orphaned().then(Id::default));
+
+                // `flush` calls this store only if the `Session` has an id. So a request with an
+                // orphaned session gets a random one, which opens nothing.
+                let id = store
+                    .id()
+                    .or_else(|| store.mirror.has_orphaned().then(Id::default));
                 let session = Session::new(id, Arc::clone(&store), expiry);
+
                 extensions.insert(session.clone());
                 store.state.lock().session = Some(session);
                 store
@@ -193,19 +202,27 @@ macro_rules! version {
                 }
 
                 async fn write(&self, record: &Record, can_wait: bool) -> Result<(), SessionError> {
-                    let expiry = self.session().map(|session| session.expiry());
-                    let expiry = expiry.filter(|expiry| *expiry != self.expiry);
-                    let expiry = expiry.map(|set| set.unwrap_or($peer::Expiry::OnSessionEnd));
-                    let expiry = expiry.map(PeerExpiry::into_expiry);
+                    let expiry = self.changed_expiry();
                     self.mirror.write(entries_of(&record.data), expiry).await?;
-                    match can_wait {
-                        true => Ok(()),
-                        false => self.mirror.save().await,
+
+                    if can_wait {
+                        return Ok(());
                     }
+                    self.mirror.save().await
+                }
+
+                /// Returns the expiry of the `Session`, if the handler has changed it.
+                fn changed_expiry(&self) -> Option<Expiry> {
+                    let expiry = self.session()?.expiry();
+                    if expiry == self.expiry {
+                        return None;
+                    }
+                    Some(expiry.unwrap_or($peer::Expiry::OnSessionEnd).into_expiry())
                 }
 
                 /// Returns `true` if the `Session` has saved a user, and so begun a new session.
                 fn has_signed_in(&self) -> bool {
+                    // Only a session that has a user would lose one with all its entries.
                     let has_user = self.mirror.has_lost_user(&Entries::new());
                     has_user && self.mirror.id().is_some_and(|id| Some(id) != self.first_id)
                 }
@@ -224,6 +241,7 @@ macro_rules! version {
                 async fn create(&self, record: &mut Record) -> StoreResult<()> {
                     // It cannot wait for the commit, because the caller gets the id.
                     self.report(self.write(record, false).await)?;
+
                     self.is_deleted.store(false, Relaxed);
                     self.is_tentative
                         .store(!self.is_finishing.load(Relaxed), Relaxed);
@@ -240,6 +258,7 @@ macro_rules! version {
                         );
                         return Ok(());
                     }
+
                     self.report(self.write(record, self.is_finishing.load(Relaxed)).await)
                 }
 
@@ -252,13 +271,16 @@ macro_rules! version {
                     let Some(expires_at) = self.mirror.expires_at().or(orphaned) else {
                         return Ok(None);
                     };
+
                     let data = entries.iter().map(|(name, text)| {
                         let value = serde_json::from_str(text).map_err(|source| {
-                            let (name, source) = (name.clone(), Arc::new(source));
+                            let name = name.clone();
+                            let source = Arc::new(source);
                             SessionError::Decode { name, source }
                         })?;
                         Ok((name.clone(), value))
                     });
+
                     Ok(Some(Record {
                         id: *id,
                         data: self.report(data.collect())?,
@@ -273,6 +295,7 @@ macro_rules! version {
                         self.mirror.note(Ending::Renew);
                         return Ok(());
                     }
+
                     self.is_deleted.store(true, Relaxed);
                     self.report(self.mirror.sign_out().await)
                 }
@@ -298,16 +321,19 @@ macro_rules! version {
                     let Some(session) = self.session() else {
                         return Ok(());
                     };
+
                     if self.was_flushed_unseen(&session) {
                         return self.mirror.sign_out().await;
                     }
+
                     if session.is_empty().await {
-                        // `cycle_id` makes a session without entries look like none.
+                        // After `cycle_id`, a stored session without entries counts as empty, too.
                         return match self.mirror.noted() {
                             Some(Ending::Renew) => self.mirror.write(Entries::new(), None).await,
                             Some(Ending::SignOut) | None => Ok(()),
                         };
                     }
+
                     self.is_finishing.store(true, Relaxed);
                     // It fails only if this store does, which keeps the original error.
                     session.save().await.or_else(|_| self.last_result())
@@ -316,7 +342,9 @@ macro_rules! version {
                 fn close(&self) {
                     self.is_finishing.store(false, Relaxed);
                     let session = self.state.lock().session.take();
-                    // The peer sends no cookie after a failure, so its user is not signed in.
+
+                    // tower-sessions sends no cookie if the handler fails after a sign-in, so that
+                    // sign-in is undone here.
                     let has_failed = self.is_tentative.load(Relaxed)
                         && session.as_ref().is_some_and(Session::is_modified)
                         && self.has_signed_in();
@@ -325,6 +353,7 @@ macro_rules! version {
                     {
                         self.mirror.note(Ending::SignOut);
                     }
+
                     self.mirror.settle();
                 }
             }

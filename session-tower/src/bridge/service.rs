@@ -47,20 +47,24 @@ where
         let clone = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, clone);
         let settings = Arc::clone(&self.settings);
+
         Box::pin(async move {
             let refuse = |problem: Problem| Ok(response::of(problem.response()));
             let Some(session) = request.extensions().get::<SessionHandle>().cloned() else {
                 return refuse(response::without_layer());
             };
+
             let stores = match Stores::open(&session, &settings, request.extensions_mut()).await {
                 Ok(stores) => stores,
                 Err(error) => return refuse(Problem::from(&error)),
             };
+
             // The layer of tower-sessions includes that of tower-cookies.
             let response = match request.extensions().get::<Cookies>() {
                 Some(_) => inner.call(request).await?,
                 None => CookieManager::new(inner).call(request).await?,
             };
+
             match stores.finish(response.status()).await {
                 Ok(()) => Ok(response),
                 Err(error) => refuse(Problem::from(&error)),
@@ -89,13 +93,15 @@ impl Stores {
 
     /// Passes on what the handler has changed. An error replaces its response.
     async fn finish(&self, status: StatusCode) -> Result<(), SessionError> {
-        // The handler got this error as one of tower-sessions, and has probably made a 500 of it.
+        // A store's error has reached the handler as an error of tower-sessions, and has probably
+        // become a 500 there. The original error has the right status.
         let mut result = self.0.iter().try_for_each(|store| store.last_result());
         for store in &self.0 {
             if result.is_ok() && !status.is_server_error() && store.is_modified() {
                 result = store.finish().await;
             }
         }
+
         if let (Err(_), Some(store)) = (&result, self.0.first()) {
             store.mirror().discard();
         }

@@ -21,7 +21,9 @@ const UNAVAILABLE: (u16, &str) = (503, "The sessions or the users are unavailabl
 fn response(description: &str, content_type: &str) -> Response {
     let mut response = Response::default();
     response.description.push_str(description);
-    (response.content).insert(content_type.to_owned(), MediaType::default());
+    response
+        .content
+        .insert(content_type.to_owned(), MediaType::default());
     response
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
 use http::request::Parts;
-use session_http::Transport;
+use session_http::{RequestHead, Transport};
 
 /// The query of the sign-in page: the page to return to, and what the user has to confirm.
 ///
@@ -41,11 +41,15 @@ impl<S: Send + Sync> FromRequestParts<S> for SignInQuery {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        let transport = parts.extensions.get::<Arc<Transport>>();
-        let transport = transport.cloned().unwrap_or_default();
-        let (head, query) = ((&*parts).into(), parts.uri.query().unwrap_or_default());
-        Ok(Self(session_http::SignInQuery::read(
-            &transport, head, query,
-        )))
+        let transport = parts
+            .extensions
+            .get::<Arc<Transport>>()
+            .cloned()
+            .unwrap_or_default();
+        let head = RequestHead::from(&*parts);
+        let text = parts.uri.query().unwrap_or_default();
+
+        let query = session_http::SignInQuery::read(&transport, head, text);
+        Ok(Self(query))
     }
 }

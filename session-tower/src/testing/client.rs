@@ -52,9 +52,11 @@ impl TestClient {
         let name = key.name().to_owned();
         let value = JsonText::encode(value).expect("a value with a JSON form");
         let setup = Setup::new(move |session| {
-            let (name, value) = (name.clone(), value.clone());
+            let name = name.clone();
+            let value = value.clone();
             async move { session.insert_text(&name, value).await }
         });
+
         self.set_up(setup).await;
         self
     }
@@ -98,10 +100,12 @@ impl TestClient {
         if let Some(cookies) = self.jar().header(now) {
             request.headers_mut().insert(COOKIE, cookies);
         }
+
         // A `Router` is always ready.
         let Ok(response) = self.app.clone().call(request).await;
         let (head, body) = response.into_parts();
         self.jar().take(&head.headers, self.sessions.now());
+
         let body = axum::body::to_bytes(body, MAX_BODY)
             .await
             .expect("a body that ends");
@@ -121,6 +125,7 @@ impl TestClient {
         let mut request = Request::new(Body::empty());
         request.extensions_mut().insert(setup);
         let reply = self.request(request).await;
+
         assert!(
             reply.status == StatusCode::NO_CONTENT,
             "the session was not set up: is there a `SessionLayer` around the whole application? ({})",
@@ -134,6 +139,7 @@ impl TestClient {
         headers.insert("sec-fetch-mode", HeaderValue::from_static("navigate"));
         headers.insert("sec-fetch-dest", HeaderValue::from_static("document"));
         headers.insert(ACCEPT, HeaderValue::from_static("text/html,*/*;q=0.8"));
+
         let path = request.uri().to_string();
         let reply = self.request(request).await;
         if !reply.status.is_redirection() {
@@ -153,6 +159,7 @@ impl TestClient {
             .header("sec-fetch-site", "same-origin")
             .header("sec-fetch-mode", "cors")
             .header("sec-fetch-dest", "empty");
+
         if !method.is_safe() {
             request = request.header(ORIGIN, origin);
         }
@@ -192,8 +199,9 @@ impl Reply {
     /// The address that a redirect names; empty without one.
     #[must_use]
     pub fn location(&self) -> &str {
-        let location = self.headers.get(LOCATION);
-        location.map_or("", |value| value.to_str().unwrap_or_default())
+        self.headers
+            .get(LOCATION)
+            .map_or("", |value| value.to_str().unwrap_or_default())
     }
 
     /// The body as text.

@@ -18,6 +18,7 @@ impl Jar {
             let Some((name, value)) = parts.next().and_then(|pair| pair.split_once('=')) else {
                 continue;
             };
+
             let max_age = parts
                 .filter_map(|attribute| attribute.split_once('='))
                 .find(|(name, _)| name.eq_ignore_ascii_case("max-age"))
@@ -30,10 +31,13 @@ impl Jar {
 
     /// The `Cookie` header of the next request; `None` without cookies.
     pub(super) fn header(&self, now: Timestamp) -> Option<HeaderValue> {
-        let live = self.0.iter().filter(|(_, (_, until))| now < *until);
-        let pairs: Vec<_> = live
+        let pairs: Vec<_> = self
+            .0
+            .iter()
+            .filter(|(_, (_, until))| now < *until)
             .map(|(name, (value, _))| format!("{name}={value}"))
             .collect();
+
         if pairs.is_empty() {
             return None;
         }

@@ -57,7 +57,7 @@ pub struct TestApp {
 }
 
 /// Work on a [`TestClient`]'s session, which the layer does instead of calling a handler. It
-/// travels as an extension, which no network can bring.
+/// is an extension of the request, so no client on the network can send it.
 #[derive(Clone)]
 pub(crate) struct Setup(Arc<Work>);
 
@@ -72,8 +72,10 @@ impl Setup {
     }
 
     pub(crate) async fn run<B: Default>(&self, session: &SessionHandle) -> Response<B> {
-        let done = self.0(session.clone()).await;
-        done.expect("a store that works, and a user whom `Users::load` finds");
+        self.0(session.clone())
+            .await
+            .expect("a store that works, and a user whom `Users::load` finds");
+
         let mut response = Response::default();
         *response.status_mut() = StatusCode::NO_CONTENT;
         response
@@ -126,9 +128,13 @@ impl TestApp {
         subject: impl std::fmt::Display,
         settings: impl FnOnce(SignIn) -> SignIn,
     ) -> TestClient {
-        let ticket = self.sessions.begin_sign_in(subject.to_string()).await;
-        let ticket = ticket.expect("a valid subject, and a store that works");
+        let ticket = self
+            .sessions
+            .begin_sign_in(subject.to_string())
+            .await
+            .expect("a valid subject, and a store that works");
         let sign_in = settings(SignIn::new(ticket)).from_any_origin();
+
         let client = self.client();
         let setup = Setup::new(move |session| {
             let sign_in = sign_in.clone();
