@@ -77,8 +77,10 @@ impl Backend {
 
     pub(crate) async fn open_twice(self: Arc<Self>) -> Opened {
         let address = self.address().await;
-        let first = self.open_at(address).await;
-        let first = first.unwrap_or_else(|error| panic!("{error}"));
+        let first = self
+            .open_at(address)
+            .await
+            .unwrap_or_else(|error| panic!("{error}"));
 
         let second = self.open_at(address).await.unwrap_or_else(|error| {
             panic!("it opened once, but not twice (if that is intended, use Suite::new): {error}")

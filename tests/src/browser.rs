@@ -6,8 +6,9 @@ use session_core::{SessionError, SessionHandle, Sessions, SignIn};
 
 /// An application on a store.
 pub(crate) fn application(store: &SharedStore) -> Sessions {
-    let sessions = Sessions::shared_builder(SharedStore::clone(store));
-    sessions.upkeep(None).build()
+    Sessions::shared_builder(SharedStore::clone(store))
+        .upkeep(None)
+        .build()
 }
 
 /// A browser, at first without a cookie.
@@ -15,13 +16,14 @@ pub(crate) fn application(store: &SharedStore) -> Sessions {
 pub(crate) struct Browser(Option<String>);
 
 impl Browser {
-    /// One whose user has just signed in.
+    /// Returns a browser whose user has just signed in.
     pub(crate) async fn signed_in(
         server: &Sessions,
         user: &str,
         with: impl FnOnce(SignIn) -> SignIn,
     ) -> Result<Self, SessionError> {
         let sign_in = with(SignIn::new(server.begin_sign_in(user).await?));
+
         let mut browser = Self::default();
         let handler = |session: SessionHandle| async move { session.sign_in(sign_in).await };
         browser.request(server, handler).await?;
@@ -41,6 +43,7 @@ impl Browser {
         };
         let session = server.open(presented.past_copies(true));
         let result = handler(session.clone()).await;
+
         let outcome = match &result {
             Ok(_) => HandlerOutcome::Answered,
             Err(_) => HandlerOutcome::Failed,
@@ -60,9 +63,10 @@ impl Browser {
     ) -> Result<Option<[String; 2]>, SessionError> {
         let handler = |session: SessionHandle| async move { session.identity().await };
         let identity = self.request(server, handler).await?;
-        Ok(identity.map(|it| {
-            let actor = it.actor.as_ref().map_or("", |actor| actor.as_str());
-            [it.subject.as_str(), actor].map(str::to_owned)
+
+        Ok(identity.map(|identity| {
+            let actor = identity.actor.as_ref().map_or("", |actor| actor.as_str());
+            [identity.subject.as_str(), actor].map(str::to_owned)
         }))
     }
 }

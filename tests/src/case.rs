@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::gaps::Gap;
 use crate::suite::Outcome;
 
-/// The code of a case. It fails by panicking, or says so.
+/// The code of a case. It fails by panicking, or by returning [`Outcome::Failed`].
 pub(crate) type Run = Arc<dyn Fn(Context) -> BoxFuture<'static, Outcome> + Send + Sync>;
 
 /// One named test.
@@ -35,11 +35,11 @@ pub(crate) enum Need {
     Clock,
     /// A test clock that the store itself reads, inside its steps.
     InjectedClock,
-    /// A clock that runs by itself: the server's own is the subject.
+    /// The real clock, because the case tests the server's own time.
     RunningClock,
     /// No other case that runs at the same time.
     Exclusive,
-    /// Calls that go through one node, for they are made at the same time and exclude each other.
+    /// All calls go through one node, because the case expects concurrent calls to be serialised.
     OneNode,
     /// Another handle to the same sessions.
     SecondHandle,
@@ -51,7 +51,7 @@ pub(crate) enum Need {
     OneInstant,
     /// A limit on all sessions of a subject, wherever they are kept.
     OneLimit,
-    /// Ids that may be had again once nothing of their sessions is left.
+    /// An id can be reused once nothing of its session is left.
     IdsAgain,
     /// A store of another prefix, schema or cluster name on the same server.
     Neighbour,

@@ -55,10 +55,11 @@ impl Context {
 
     /// A new store that holds at most `max` sessions. For cases that need one.
     pub(crate) async fn bounded(&self, max: usize) -> Opened {
-        self.bounded
+        let open = self
+            .bounded
             .as_ref()
-            .expect("the case needs a bounded store")(max)
-        .await
+            .expect("the case needs a bounded store");
+        open(max).await
     }
 
     /// The test clock. For cases that need one.
@@ -66,7 +67,7 @@ impl Context {
         self.clock.as_ref().expect("the case needs a test clock")
     }
 
-    /// The present by the test clock.
+    /// The time of the test clock.
     pub(crate) fn now(&self) -> Timestamp {
         self.clock().now()
     }

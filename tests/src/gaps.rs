@@ -180,8 +180,12 @@ impl fmt::Display for Report {
         }
 
         for gap in ALL {
-            let noted = self.gaps.iter().filter(|(noted, _)| noted == gap);
-            let mut suites: Vec<_> = noted.map(|(_, suite)| suite.as_str()).collect();
+            let mut suites: Vec<_> = self
+                .gaps
+                .iter()
+                .filter(|(noted, _)| noted == gap)
+                .map(|(_, suite)| suite.as_str())
+                .collect();
             suites.sort_unstable();
             suites.dedup();
 

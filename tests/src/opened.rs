@@ -21,7 +21,7 @@ use session_core::store::{SessionStore, SharedStore};
 /// ```
 #[must_use]
 pub struct Opened {
-    // Dropped in this order: what the handles speak to must outlive them.
+    // Dropped in this order: a guard may hold the server, which must outlive the handles.
     handles: Vec<SharedStore>,
     guards: Vec<Box<dyn Any + Send + Sync>>,
 }

@@ -30,9 +30,10 @@ impl Context {
         self.visitor_for(Timeouts::default()).await
     }
 
-    /// A new anonymous session with these limits.
+    /// A new anonymous session with these timeouts.
     pub(crate) async fn visitor_for(&self, timeouts: Timeouts) -> Session {
-        let (id, secret) = (fresh_id(), fresh_secret());
+        let id = fresh_id();
+        let secret = fresh_secret();
         let new = NewRecord::new(secret, timeouts);
         let record = self.store().create(id, &new).await.created();
         Session { id, secret, record }
@@ -43,7 +44,7 @@ impl Context {
         self.user_for(subject, Timeouts::default()).await
     }
 
-    /// A new session of `subject` with these limits in time.
+    /// A new session of `subject` with these timeouts.
     pub(crate) async fn user_for(&self, subject: &Subject, timeouts: Timeouts) -> Session {
         let secret = fresh_secret();
         let new = NewRecord::new(secret, timeouts);
@@ -52,7 +53,7 @@ impl Context {
         Session { id, secret, record }
     }
 
-    /// The ids of so many new sessions of `subject`.
+    /// The ids of `count` new sessions of `subject`.
     pub(crate) async fn users(&self, subject: &Subject, count: usize) -> Vec<SessionId> {
         let mut ids = Vec::new();
         for _ in 0..count {
@@ -105,7 +106,7 @@ impl Context {
         self.store().apply(id, change, seen).await
     }
 
-    /// A try to sign in with a new session of default limits.
+    /// Tries to sign in with a new session that has the default timeouts.
     pub(crate) async fn sign_in(
         &self,
         ticket: &Ticket,
@@ -132,7 +133,7 @@ impl Context {
     }
 }
 
-/// A try to sign in with a new ticket and a new id.
+/// Tries to sign in with a new ticket and a new id.
 pub(crate) async fn try_sign_in(
     store: &dyn SessionStore,
     subject: &Subject,
@@ -144,7 +145,7 @@ pub(crate) async fn try_sign_in(
     (id, store.sign_in(&ticket, id, new, limit).await)
 }
 
-/// A new session of `subject` in `store`, for which none ends.
+/// Signs `subject` in to `store`, and expects that no other session ends.
 pub(crate) async fn user_of(store: &dyn SessionStore, subject: &Subject) -> SessionId {
     let (id, admission) = try_sign_in(store, subject, &new_record(), None).await;
     admission.admitted_alone();
@@ -163,7 +164,7 @@ pub(crate) fn sorted(ids: impl IntoIterator<Item = SessionId>) -> Vec<SessionId>
     ids
 }
 
-/// A new session with default limits and a secret of its own.
+/// A new session with the default timeouts and a secret of its own.
 pub(crate) fn new_record() -> NewRecord {
     NewRecord::new(fresh_secret(), Timeouts::default())
 }
@@ -224,7 +225,7 @@ pub(crate) const fn mins(mins: u64) -> Duration {
     Duration::from_secs(mins * 60)
 }
 
-/// Runs `count` tasks that start together, and gives what they answered, in their order.
+/// Runs `count` tasks that start together, and returns their results in the order of the tasks.
 pub(crate) async fn together<T, F>(count: usize, task: impl Fn(usize) -> F) -> Vec<T>
 where
     T: Send + 'static,
@@ -233,13 +234,15 @@ where
     let barrier = Arc::new(Barrier::new(count));
     let tasks: Vec<_> = (0..count)
         .map(|index| {
-            let (barrier, task) = (Arc::clone(&barrier), task(index));
+            let barrier = Arc::clone(&barrier);
+            let task = task(index);
             tokio::spawn(async move {
                 barrier.wait().await;
                 task.await
             })
         })
         .collect();
+
     let mut answers = Vec::with_capacity(count);
     for task in tasks {
         match task.await {

@@ -1,4 +1,4 @@
-//! Clause 4: the dead stay dead, whatever arrives late.
+//! Clause 4: no late change revives a session that has ended or expired.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,6 +48,7 @@ fn every_kind(session: &Session) -> Vec<Change> {
 
 async fn clause_04_apply_never_inserts(given: Context) {
     let session = given.visitor().await;
+
     for change in every_kind(&session) {
         let id = fresh_id();
         for seen in [None, Some(&session.record)] {
@@ -60,8 +61,7 @@ async fn clause_04_apply_never_inserts(given: Context) {
 async fn stays_dead(given: &Context, session: &Session) {
     for change in every_kind(session) {
         for seen in [None, Some(&session.record)] {
-            let late = given.apply(session.id, &change, seen).await;
-            late.absent();
+            given.apply(session.id, &change, seen).await.absent();
             given.load(session.id).await.dead();
         }
     }
@@ -70,15 +70,18 @@ async fn stays_dead(given: &Context, session: &Session) {
 /// SECURITY 24
 async fn clause_04_a_late_change_does_not_revive_a_destroyed_session(given: Context) {
     let (subject, user) = given.some_user().await;
+
     for session in [user, given.visitor().await] {
         expect_eq!(given.delete(session.id).await, true);
         stays_dead(&given, &session).await;
     }
+
     expect_eq!(given.listed(&subject).await, []);
 }
 
 async fn clause_04_a_late_change_does_not_revive_a_revoked_session(given: Context) {
     let (subject, user) = given.some_user().await;
+
     given.store().revoke(&subject, None).await.unwrap();
     stays_dead(&given, &user).await;
     expect_eq!(given.listed(&subject).await, []);
@@ -92,6 +95,7 @@ async fn clause_04_a_late_change_does_not_revive_an_expired_session(given: Conte
     let absolute = given
         .visitor_for(Timeouts::new(mins(5)).without_idle())
         .await;
+
     given.advance(mins(5));
     stays_dead(&given, &idle).await;
     stays_dead(&given, &absolute).await;
@@ -105,6 +109,7 @@ async fn keep_changing(store: SharedStore, session: Session, is_over: Arc<Atomic
         let changes = every_kind(&session);
         let change = &changes[round % changes.len()];
         let seen = (round % 2 == 0).then_some(&session.record);
+
         match store.apply(session.id, change, seen).await.unwrap() {
             ApplyOutcome::Absent => return,
             ApplyOutcome::Applied { .. } | ApplyOutcome::Conflict => {
@@ -121,10 +126,12 @@ where
 {
     let id = session.id;
     let is_over = Arc::new(AtomicBool::new(false));
-    let answers = together(7, |index| {
+
+    together(7, |index| {
         let store = given.handle(index);
         let end = (index == 6).then(|| end(Arc::clone(&store)));
-        let (session, is_over) = (session.clone(), Arc::clone(&is_over));
+        let session = session.clone();
+        let is_over = Arc::clone(&is_over);
         async move {
             match end {
                 Some(end) => {
@@ -137,8 +144,9 @@ where
                 None => keep_changing(store, session, is_over).await,
             }
         }
-    });
-    answers.await;
+    })
+    .await;
+
     given.load(id).await.dead();
 }
 
@@ -157,7 +165,9 @@ async fn clause_04_a_destroyed_session_stays_dead_among_concurrent_changes(given
 async fn clause_04_a_revoked_session_stays_dead_among_concurrent_changes(given: Context) {
     for _ in 0..30 {
         let (subject, session) = given.some_user().await;
-        let (id, revoked) = (session.id, subject.clone());
+        let id = session.id;
+        let revoked = subject.clone();
+
         stays_dead_in_a_race(&given, session, |store| {
             let subject = revoked.clone();
             async move {
@@ -165,37 +175,47 @@ async fn clause_04_a_revoked_session_stays_dead_among_concurrent_changes(given: 
             }
         })
         .await;
+
         expect_eq!(given.listed(&subject).await, []);
     }
 }
 
 async fn clause_04_a_change_that_waited_past_the_expiry_revives_nothing(given: Context) {
     let timeouts = Timeouts::new(mins(60)).with_idle(millis(10));
-    // One touch or two, and the clock, each after so many turns: one of them comes in between.
+    // Task 0 moves the clock to the expiry, while one or two others touch the session. Each round
+    // varies how often they yield first, so that the clock sometimes moves in the middle of a
+    // touch.
     for round in 0..600 {
         let id = given.visitor_for(timeouts).await.id;
         given.advance(millis(9));
+
         let was_dead = together(2 + round % 2, |index| {
-            let (store, clock) = (given.handle(index), given.clock().clone());
+            let store = given.handle(index);
+            let clock = given.clock().clone();
             async move {
                 let turns = if index == 0 {
                     round / 2 % 4
                 } else {
                     round / 8 % 3
                 };
+
                 for _ in 0..turns {
                     yield_now().await;
                 }
+
                 if index > 0 {
                     store.apply(id, &touch(), None).await.unwrap();
                     return false;
                 }
+
                 clock.advance(millis(1));
                 let loaded = store.load(id, Freshness::Source).await.unwrap();
                 !matches!(loaded, LoadOutcome::Live(_))
             }
-        });
-        if was_dead.await[0] {
+        })
+        .await;
+
+        if was_dead[0] {
             given.load(id).await.dead();
         }
     }

@@ -3,17 +3,22 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use session_core::Timeouts;
+use session_core::store::record::{Renewal, SecretHash};
 use session_core::store::{
-    Change, ErrorKind, Freshness, Record, Remember, SessionId, SignInOutcome,
+    Change, ErrorKind, Freshness, LoadOutcome, NewRecord, Record, Remember, SessionId,
+    SignInOutcome,
 };
 use tokio::task::yield_now;
 
 use crate::case::Case;
-use crate::context::{Context, fresh_secret, fresh_subject};
-use crate::expect::{ExpectApplication, ExpectLoaded, ExpectRefusal};
+use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
+use crate::expect::{
+    ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded, ExpectRefusal,
+};
 use crate::sample::{
-    Session, dropped_after, json, json_of, mins, name, new_record, promote, renew, set, sorted,
-    together, touch,
+    Session, dropped_after, json, json_of, millis, mins, name, new_record, promote, renew, set,
+    sorted, together, touch,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -44,14 +49,14 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 /// A change with a part of every kind.
-fn of_every_part(session: &Session, next: session_core::store::record::SecretHash) -> Change {
+fn of_every_part(session: &Session, next: SecretHash) -> Change {
     set("a", "1")
         .remove(name("gone"))
         .touch()
         .promote(session.secret)
         .shorten(mins(30))
         .settle_predecessor()
-        .renew(session_core::store::record::Renewal {
+        .renew(Renewal {
             issue: next,
             replaces: session.secret,
             soft: false,
@@ -61,13 +66,18 @@ fn of_every_part(session: &Session, next: session_core::store::record::SecretHas
 /// A signed-in session with an entry and a predecessor, none of whose secrets was presented.
 async fn full_session(given: &Context) -> Session {
     let subject = fresh_subject();
-    let (id, secret) = (given.id_of(&subject), fresh_secret());
-    let new = session_core::store::NewRecord::new(secret, session_core::Timeouts::default())
+    let id = given.id_of(&subject);
+    let secret = fresh_secret();
+    let new = NewRecord::new(secret, Timeouts::default())
         .with_entries([(name("gone"), json("0"))])
         .with_predecessor(Some(given.id_of(&subject)));
+
     let ticket = given.ticket(&subject).await;
-    let admission = given.store().sign_in(&ticket, id, &new, None).await;
-    let record = crate::expect::ExpectAdmission::admitted_alone(admission);
+    let record = given
+        .store()
+        .sign_in(&ticket, id, &new, None)
+        .await
+        .admitted_alone();
     Session { id, secret, record }
 }
 
@@ -78,7 +88,8 @@ async fn clause_06_a_change_of_many_parts_is_applied_whole(given: Context) {
     given.change(session.id, change.clone()).await;
 
     let record = given.load(session.id).await.live();
-    let (before, after) = (session.record.header(), record.header());
+    let before = session.record.header();
+    let after = record.header();
     expect_eq!(record.entries().collect::<Vec<_>>(), [("a", "1")]);
     expect_eq!(after.revision, change.revision());
     assert!(after.last_seen_at >= before.last_seen_at);
@@ -96,9 +107,11 @@ async fn clause_06_a_change_of_many_parts_is_applied_whole(given: Context) {
 
 async fn clause_06_a_conflict_changes_nothing(given: Context) {
     let session = full_session(&given).await;
+
     let guarded = of_every_part(&session, fresh_secret()).guarded_by(Default::default());
     given.apply(session.id, &guarded, None).await.conflict();
     expect_eq!(given.load(session.id).await.live(), session.record);
+
     let unknown = Session {
         secret: fresh_secret(),
         ..session.clone()
@@ -112,6 +125,7 @@ async fn clause_06_a_conflict_changes_nothing(given: Context) {
 async fn clause_06_a_touch_with_a_revoked_secret_changes_nothing(given: Context) {
     let Session { id, secret, record } = given.visitor().await;
     let renewed = given.change(id, renew(secret, fresh_secret())).await;
+
     given.advance(mins(1));
     let late = touch().presenting(secret);
     for seen in [Some(&record), Some(&renewed), None] {
@@ -124,9 +138,12 @@ async fn clause_06_a_change_too_large_changes_nothing(given: Context) {
     let session = full_session(&given).await;
     let over = json_of(given.store().facts().bounds.value_bytes + 1);
     let change = of_every_part(&session, fresh_secret()).set(name("over"), over);
+
     for seen in [None, Some(&session.record)] {
-        let refused = given.apply(session.id, &change, seen).await;
-        refused.refused(ErrorKind::TooLarge);
+        given
+            .apply(session.id, &change, seen)
+            .await
+            .refused(ErrorKind::TooLarge);
         expect_eq!(given.load(session.id).await.live(), session.record);
     }
 }
@@ -152,8 +169,10 @@ fn is_whole(record: &Record) {
 async fn clause_06_nobody_reads_half_a_change(given: Context) {
     let id = given.visitor().await.id;
     let is_over = Arc::new(AtomicBool::new(false));
-    let answers = together(6, |task| {
-        let (store, is_over) = (given.handle(task), Arc::clone(&is_over));
+
+    together(6, |task| {
+        let store = given.handle(task);
+        let is_over = Arc::clone(&is_over);
         async move {
             if task == 0 {
                 for round in 0..60 {
@@ -167,46 +186,51 @@ async fn clause_06_nobody_reads_half_a_change(given: Context) {
                 }
                 is_over.store(true, Ordering::SeqCst);
             }
+
             while !is_over.load(Ordering::SeqCst) {
                 is_whole(&store.load(id, Freshness::Source).await.live());
                 yield_now().await;
             }
         }
-    });
-    answers.await;
+    })
+    .await;
 }
 
 async fn clause_06_a_dropped_change_is_applied_whole_or_not_at_all(given: Context) {
     let id = given.visitor().await.id;
+
     for round in 0..60 {
         let change = everywhere(round);
         dropped_after(round % 6, given.apply(id, &change, None)).await;
         is_whole(&given.load(id).await.live());
     }
+
     given.change(id, everywhere(1000)).await;
     is_whole(&given.load(id).await.live());
 }
 
 async fn clause_06_a_dropped_create_is_made_whole_or_not_at_all(given: Context) {
     for round in 0..30 {
-        let id = crate::context::fresh_id();
+        let id = fresh_id();
         let entries = (0..8).map(|at| (name(format!("entry-{at}")), json("1")));
         let new = new_record().with_entries(entries);
+
         dropped_after(round % 6, given.create(id, &new)).await;
-        if let session_core::store::LoadOutcome::Live(record) = given.load(id).await.unwrap() {
+        if let LoadOutcome::Live(record) = given.load(id).await.unwrap() {
             expect_eq!(record.entries().count(), 8);
             expect_eq!(record.revision(), new.revision());
         }
     }
 }
 
-/// Waits for `holds`: what a dropped call had sent may yet arrive, but must arrive whole.
+/// Waits until `holds` is true. The request of a cancelled call may still reach the server, and
+/// take effect between the reads of one check.
 async fn comes_to_hold<F: Future<Output = bool>>(what: &str, holds: impl Fn() -> F) {
     for _ in 0..200 {
         if holds().await {
             return;
         }
-        tokio::time::sleep(crate::sample::millis(50)).await;
+        tokio::time::sleep(millis(50)).await;
     }
     panic!("{what}");
 }
@@ -221,11 +245,14 @@ async fn clause_06_a_dropped_sign_in_is_listed_exactly_if_it_lives(given: Contex
         let new = new_record();
         dropped_after(round % 6, given.store().sign_in(&ticket, id, &new, None)).await;
     }
-    let (given, ids) = (&given, &ids);
+
+    let given = &given;
+    let ids = &ids;
     comes_to_hold("sessions that live and those listed differ", || async {
         given.listed(&subject).await == sorted(live_among(given, ids).await)
     })
     .await;
+
     let live = live_among(given, ids).await;
     let ended = given.store().revoke(&subject, None).await.unwrap();
     let all_ended = live.iter().all(|id| ended.contains(id));
@@ -236,7 +263,7 @@ async fn clause_06_a_dropped_sign_in_is_listed_exactly_if_it_lives(given: Contex
 async fn live_among(given: &Context, ids: &[SessionId]) -> Vec<SessionId> {
     let mut live = Vec::new();
     for id in ids {
-        if let session_core::store::LoadOutcome::Live(_) = given.load(*id).await.unwrap() {
+        if let LoadOutcome::Live(_) = given.load(*id).await.unwrap() {
             live.push(*id);
         }
     }
@@ -248,17 +275,23 @@ async fn clause_06_a_dropped_revoke_ends_all_or_none(given: Context) {
         let subject = fresh_subject();
         let ticket = given.ticket(&subject).await;
         let mut ids = given.users(&subject, 4).await;
+
         dropped_after(round % 6, given.store().revoke(&subject, None)).await;
-        // The fence and the ends are one step: an older ticket is refused exactly if all have
-        // ended, and what it made before that ends with them.
-        let (id, new) = (given.id_of(&subject), new_record());
+
+        // A revoke changes the fence and ends the sessions in one step. So an older ticket is
+        // refused only if all have ended. If it is admitted, a late revoke must end its session,
+        // too.
+        let id = given.id_of(&subject);
+        let new = new_record();
         let answer = given.store().sign_in(&ticket, id, &new, None).await;
         if let SignInOutcome::Admitted { .. } = answer.unwrap() {
             ids.push(id);
         } else {
             expect_eq!(live_among(&given, &ids).await, []);
         }
-        let (given, ids) = (&given, &ids);
+
+        let given = &given;
+        let ids = &ids;
         let halved = "a dropped revoke ended some sessions, and not others";
         comes_to_hold(halved, || async {
             let live = live_among(given, ids).await.len();
@@ -276,7 +309,9 @@ async fn clause_06_a_dropped_delete_ends_a_session_wholly_or_not_at_all(given: C
         ids.push(id);
         dropped_after(round % 6, given.store().delete(id, Remember::Id)).await;
     }
-    let (given, ids) = (&given, &ids);
+
+    let given = &given;
+    let ids = &ids;
     comes_to_hold("sessions that live and those listed differ", || async {
         given.listed(&subject).await == sorted(live_among(given, ids).await)
     })
@@ -288,16 +323,19 @@ async fn clause_06_refusals_come_in_their_order(given: Context) {
     let store = given.store();
     let over = json_of(store.facts().bounds.value_bytes + 1);
     let large = Change::new().set(name("over"), over.clone());
-    let absent = crate::context::fresh_id();
+
+    let absent = fresh_id();
     store
         .apply(absent, &large.clone().guarded_by(Default::default()), None)
         .await
         .absent();
+
     let guarded = large.guarded_by(Default::default());
     store.apply(session.id, &guarded, None).await.conflict();
 
     let large = new_record().with_entries([(name("over"), over)]);
-    crate::expect::ExpectCreation::exists(store.create(session.id, &large).await);
+    store.create(session.id, &large).await.exists();
+
     let renewal = renew(session.secret, fresh_secret());
     store.apply(absent, &renewal, None).await.absent();
     store

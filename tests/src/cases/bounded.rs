@@ -1,4 +1,4 @@
-//! A store that holds a stated number of sessions: it refuses, and never drops one.
+//! A store that holds a stated number of sessions: it refuses new ones, and never drops a live one.
 
 use session_core::Timeouts;
 use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SharedStore};
@@ -58,47 +58,56 @@ async fn bounded_refuses_visitors_at_80_percent_and_users_at_100(given: Context)
     for _ in 0..MAX * 4 / 5 {
         visitor(store).await;
     }
+
     let id = fresh_id();
     visitor_is_refused(store, id).await;
     store.load(id, Freshness::Source).await.absent();
+
     for _ in 0..MAX / 5 {
         user(store).await;
     }
+
     visitor_is_refused(store, id).await;
     let id = user_is_refused(store).await;
     store.load(id, Freshness::Source).await.absent();
 }
 
-/// The session between two steps of a sign-in, which holds its ticket, is no visitor's.
+/// A session that holds a ticket is between two steps of a sign-in, and counts as a user's.
 async fn clause_14_a_store_refuses_visitors_first_and_nobody_who_is_signing_in(given: Context) {
     let opened = given.bounded(MAX).await;
     let store = &opened.handles()[0];
     for _ in 0..MAX * 4 / 5 {
         visitor(store).await;
     }
+
     let create = async |entry| {
         let new = new_record().with_entries([(name(entry), json("1"))]);
         store.create(fresh_id(), &new).await
     };
+
     for _ in 0..MAX / 5 {
         create("cart").await.refused(ErrorKind::Full);
         create("session:csrf").await.refused(ErrorKind::Full);
         create("session:ticket").await.created();
     }
+
     create("session:ticket").await.refused(ErrorKind::Full);
 }
 
 async fn bounded_drops_no_live_session(given: Context) {
     let opened = given.bounded(MAX).await;
     let store = &opened.handles()[0];
+
     let mut ids = Vec::new();
     for _ in 0..MAX {
         ids.push(user(store).await);
     }
+
     for _ in 0..3 * MAX {
         visitor_is_refused(store, fresh_id()).await;
         user_is_refused(store).await;
     }
+
     for id in ids {
         store.load(id, Freshness::Source).await.live();
         store.apply(id, &touch(), None).await.applied();
@@ -108,15 +117,18 @@ async fn bounded_drops_no_live_session(given: Context) {
 async fn bounded_takes_new_sessions_once_others_have_ended(given: Context) {
     let opened = given.bounded(MAX).await;
     let store = &opened.handles()[0];
+
     for _ in 0..3 {
         let mut ids = Vec::new();
         for _ in 0..MAX {
             ids.push(user(store).await);
         }
         user_is_refused(store).await;
+
         for id in ids {
             expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
         }
+
         let id = visitor(store).await;
         expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
     }
@@ -126,12 +138,14 @@ async fn bounded_takes_new_sessions_once_others_have_expired(given: Context) {
     let opened = given.bounded(MAX).await;
     let store = &opened.handles()[0];
     let short = Timeouts::new(mins(1));
+
     for _ in 0..3 {
         for _ in 0..MAX * 4 / 5 {
             let new = session_core::store::NewRecord::new(fresh_secret(), short);
             store.create(fresh_id(), &new).await.created();
         }
         visitor_is_refused(store, fresh_id()).await;
+
         given.advance(mins(1));
     }
     visitor(store).await;
@@ -145,10 +159,12 @@ async fn bounded_takes_a_sign_in_that_ends_another(given: Context) {
         let (id, admission) = try_sign_in(store, &subject, &new_record(), end_oldest(1)).await;
         (id, admission.admitted().1)
     };
+
     let (first, _) = sign_in().await;
     for _ in 1..MAX {
         user(store).await;
     }
+
     let (_, ended) = sign_in().await;
     expect_eq!(ended, [first]);
 }

@@ -41,7 +41,8 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 async fn clause_01_create_makes_a_live_anonymous_session(given: Context) {
-    let (id, secret) = (fresh_id(), fresh_secret());
+    let id = fresh_id();
+    let secret = fresh_secret();
     let timeouts = Timeouts::new(mins(300))
         .with_idle(mins(7))
         .with_renewal(mins(3));
@@ -66,15 +67,19 @@ async fn clause_01_create_makes_a_live_anonymous_session(given: Context) {
 }
 
 async fn clause_01_sign_in_makes_a_live_session_of_its_subject(given: Context) {
-    let (subject, predecessor) = (fresh_subject(), fresh_id());
-    let (id, secret) = (given.id_of(&subject), fresh_secret());
+    let subject = fresh_subject();
+    let predecessor = fresh_id();
+    let id = given.id_of(&subject);
+    let secret = fresh_secret();
     let timeouts = Timeouts::new(mins(300)).without_idle().without_renewal();
     let new = NewRecord::new(secret, timeouts)
         .with_entries([(name("cart"), json("[1, 2]"))])
         .with_predecessor(Some(predecessor));
+
     let ticket = given.ticket(&subject).await;
     expect_eq!(ticket.subject(), &subject);
     expect_eq!(ticket.attempt(), 1);
+
     let record = given
         .store()
         .sign_in(&ticket, id, &new, None)
@@ -89,6 +94,7 @@ async fn clause_01_sign_in_makes_a_live_session_of_its_subject(given: Context) {
     expect_eq!(header.idle, None);
     expect_eq!(header.renewal, None);
     expect_eq!(header.predecessor, Some(predecessor));
+
     let owner = header.owner.unwrap();
     expect_eq!(owner.subject, subject);
     expect_eq!((owner.nonce, owner.attempt), (ticket.nonce(), 1));
@@ -103,6 +109,7 @@ async fn clause_01_sign_in_makes_a_live_session_of_its_subject(given: Context) {
 async fn clause_01_create_never_overwrites_a_live_session(given: Context) {
     let visitor = given.visitor().await;
     let (_, user) = given.some_user().await;
+
     for session in [visitor, user] {
         given.create(session.id, &new_record()).await.exists();
         expect_eq!(given.load(session.id).await.live(), session.record);
@@ -126,6 +133,7 @@ async fn clause_01_a_sign_in_on_a_taken_id_ends_nothing(given: Context) {
     let (subject, user) = given.some_user().await;
     let taken = given.id_of(&subject);
     given.create(taken, &new_record()).await.created();
+
     let ticket = given.ticket(&subject).await;
     given.sign_in(&ticket, taken, end_oldest(1)).await.exists();
     expect_eq!(given.load(user.id).await.live(), user.record);
@@ -134,12 +142,14 @@ async fn clause_01_a_sign_in_on_a_taken_id_ends_nothing(given: Context) {
 async fn clause_01_of_concurrent_creates_on_one_id_exactly_one_wins(given: Context) {
     for _ in 0..8 {
         let id = fresh_id();
+
         let answers = together(32, |index| {
             let store = given.handle(index);
             async move { store.create(id, &new_record()).await.unwrap() }
-        });
+        })
+        .await;
+
         let created: Vec<_> = answers
-            .await
             .into_iter()
             .filter_map(|creation| match creation {
                 CreateOutcome::Created(record) => Some(record),
@@ -155,8 +165,10 @@ async fn clause_01_of_concurrent_sign_ins_and_creates_on_one_id_exactly_one_wins
     for _ in 0..8 {
         let subject = fresh_subject();
         let id = given.id_of(&subject);
+
         let won = together(24, |index| {
-            let (store, subject) = (given.handle(index), subject.clone());
+            let store = given.handle(index);
+            let subject = subject.clone();
             async move {
                 if index % 3 == 0 {
                     match store.create(id, &new_record()).await.unwrap() {
@@ -176,10 +188,13 @@ async fn clause_01_of_concurrent_sign_ins_and_creates_on_one_id_exactly_one_wins
                     }
                 }
             }
-        });
-        let won: Vec<_> = won.await.into_iter().flatten().collect();
+        })
+        .await;
+
+        let won: Vec<_> = won.into_iter().flatten().collect();
         expect_eq!(won.len(), 1, "exactly one call wins");
         expect_eq!(given.load(id).await.live(), won[0]);
+
         let expected: &[SessionId] = if won[0].subject().is_some() {
             &[id]
         } else {
@@ -193,12 +208,15 @@ async fn clause_01_of_concurrent_sign_ins_and_creates_on_one_id_exactly_one_wins
 async fn ended_in_every_way(given: &Context, timeouts: Timeouts) -> (Subject, Vec<SessionId>) {
     let subject = fresh_subject();
     let store = given.store();
+
     let deleted = given.user_for(&subject, timeouts).await.id;
     expect_eq!(store.delete(deleted, Remember::Id).await.unwrap(), true);
+
     let visitor = given.id_of(&subject);
     let new = NewRecord::new(fresh_secret(), timeouts);
     store.create(visitor, &new).await.created();
     expect_eq!(store.delete(visitor, Remember::Id).await.unwrap(), true);
+
     let evicted = given.user_for(&subject, timeouts).await.id;
     let ticket = given.ticket(&subject).await;
     let revoked = given.id_of(&subject);
@@ -207,6 +225,7 @@ async fn ended_in_every_way(given: &Context, timeouts: Timeouts) -> (Subject, Ve
         .await
         .admitted();
     expect_eq!(ended, [evicted]);
+
     expect_eq!(store.revoke(&subject, None).await.unwrap(), [revoked]);
     (subject, vec![deleted, visitor, evicted, revoked])
 }
@@ -228,12 +247,14 @@ async fn clause_01_an_ended_id_is_refused(given: Context) {
 
 async fn clause_01_an_ended_id_is_refused_for_60_s(given: Context) {
     let (subject, ids) = ended_in_every_way(&given, Timeouts::default()).await;
+
     given.advance(REMEMBERED - millis(1));
     are_refused(&given, &subject, &ids).await;
+
     given.advance(millis(1));
     for id in ids {
         given.load(id).await.absent();
-        // Nodes of a cluster keep an end until all have heard of it: an id is used once anyway.
+        // Nodes of a cluster keep a tombstone until all have received it, which may take longer.
         if given.consistency == Consistency::Linearizable {
             given.create(id, &new_record()).await.created();
         }
@@ -243,6 +264,7 @@ async fn clause_01_an_ended_id_is_refused_for_60_s(given: Context) {
 async fn clause_01_an_ended_id_is_refused_for_60_s_past_its_own_deadline_too(given: Context) {
     let short = Timeouts::new(secs(2)).with_idle(secs(1));
     let (subject, ids) = ended_in_every_way(&given, short).await;
+
     given.advance(REMEMBERED - millis(1));
     are_refused(&given, &subject, &ids).await;
 }
@@ -251,11 +273,15 @@ async fn clause_01_sign_in_refuses_an_id_outside_its_subjects_shard(given: Conte
     let (subject, user) = given.some_user().await;
     let own = user.id.shard().number();
     let ticket = given.ticket(&subject).await;
+
     for number in [own ^ 1, own ^ 0x8000, !own] {
         let id = SessionId::generate(Shard::new(number));
-        let sign_in = given.sign_in(&ticket, id, end_oldest(1));
-        sign_in.await.refused(ErrorKind::Config);
+        given
+            .sign_in(&ticket, id, end_oldest(1))
+            .await
+            .refused(ErrorKind::Config);
         given.store().load(id, Freshness::Source).await.absent();
     }
+
     expect_eq!(given.listed(&subject).await, [user.id]);
 }

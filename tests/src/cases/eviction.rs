@@ -52,8 +52,10 @@ async fn clause_11_a_session_and_its_predecessor_count_as_one(given: Context) {
         let subject = fresh_subject();
         let before = presented(&given, &subject, None).await;
         let other = presented(&given, &subject, None).await;
+
         let (after, ended) = replace(&given, &subject, before.id, limit).await;
         expect_eq!(ended, [], "the predecessor's place is the new one's");
+
         let all = sorted([before.id, other.id, after]);
         expect_eq!(given.listed(&subject).await, all);
         is_refused(&given, &subject, refuse(2)).await;
@@ -63,31 +65,37 @@ async fn clause_11_a_session_and_its_predecessor_count_as_one(given: Context) {
 async fn clause_11_a_session_and_its_anonymous_predecessor_count_as_one(given: Context) {
     let subject = fresh_subject();
     let visitor = given.visitor().await;
+
     let (_, ended) = replace(&given, &subject, visitor.id, refuse(1)).await;
     expect_eq!(ended, []);
     given.load(visitor.id).await.live();
     is_refused(&given, &subject, refuse(1)).await;
-    // One that is long gone, or of somebody else, does not count either.
+
+    // A predecessor that does not exist, or is somebody else's, neither frees a slot nor takes one.
     let (_, other) = given.some_user().await;
     for gone in [fresh_id(), other.id] {
         let subject = fresh_subject();
         presented(&given, &subject, None).await;
+
         let new = new_record().with_predecessor(Some(gone));
         let (_, admission) = try_sign_in(&**given.store(), &subject, &new, refuse(1)).await;
         admission.limit_reached();
         replace(&given, &subject, gone, refuse(2)).await;
     }
+
     given.load(other.id).await.live();
 }
 
 async fn clause_11_a_chain_of_predecessors_counts_as_one(given: Context) {
     let subject = fresh_subject();
     let mut ids = vec![presented(&given, &subject, None).await.id];
+
     for _ in 0..3 {
         let (id, ended) = replace(&given, &subject, ids[ids.len() - 1], refuse(1)).await;
         expect_eq!(ended, []);
         ids.push(id);
     }
+
     expect_eq!(given.listed(&subject).await, sorted(ids));
     is_refused(&given, &subject, refuse(1)).await;
 }
@@ -96,12 +104,13 @@ async fn clause_11_with_a_session_goes_the_predecessor_that_only_it_replaced(giv
     let subject = fresh_subject();
     let before = presented(&given, &subject, None).await;
     let after = presented(&given, &subject, Some(before.id)).await;
+
     let (newest, ended) = sign_in(&given, &subject, end_oldest(1)).await;
     expect_eq!(sorted(ended), sorted([before.id, after.id]));
     expect_eq!(given.listed(&subject).await, [newest]);
 }
 
-/// A session whose secret nobody presented, because the answer was lost.
+/// A session whose secret nobody presented, because the response was lost.
 async fn lost(given: &Context, subject: &Subject) -> SessionId {
     sign_in(given, subject, None).await.0
 }
@@ -112,6 +121,7 @@ async fn clause_11_a_sign_in_never_presented_is_the_first_to_go(given: Context) 
     given.advance(secs(5));
     let lost = lost(&given, &subject).await;
     given.advance(UNPRESENTED_GRACE);
+
     let (_, ended) = sign_in(&given, &subject, end_oldest(2)).await;
     expect_eq!(ended, [lost]);
     given.load(old.id).await.live();
@@ -121,9 +131,11 @@ async fn clause_11_a_sign_in_never_presented_makes_room_under_refuse_too(given: 
     let subject = fresh_subject();
     let old = presented(&given, &subject, None).await;
     let lost = lost(&given, &subject).await;
+
     given.advance(UNPRESENTED_GRACE - millis(1));
     is_refused(&given, &subject, refuse(2)).await;
     given.load(lost).await.live();
+
     given.advance(millis(1));
     given.load(lost).await.live();
     let (_, ended) = sign_in(&given, &subject, refuse(2)).await;
@@ -142,34 +154,40 @@ async fn clause_11_only_as_many_of_those_never_presented_go_as_are_needed(given:
         given.advance(millis(1));
         let third = presented(&given, &subject, None).await;
         given.advance(UNPRESENTED_GRACE);
+
         let (id, ended) = sign_in(&given, &subject, limit).await;
         expect_eq!(ended, [first]);
         expect_eq!(given.listed(&subject).await, sorted([second, third.id, id]));
+
         let (_, ended) = sign_in(&given, &subject, limit).await;
         expect_eq!(ended, [second]);
     }
-    // And none while the limit is not reached.
+
+    // Below the limit, none is evicted.
     let subject = fresh_subject();
     lost(&given, &subject).await;
     given.advance(UNPRESENTED_GRACE);
     expect_eq!(sign_in(&given, &subject, refuse(2)).await.1, []);
 }
 
-/// A client that signed in again and got no answer goes on with the session before; another device
-/// cannot end it.
+/// A client that signed in again and got no response keeps using its earlier session, which another
+/// device must not evict.
 async fn clause_11_a_lost_sign_in_costs_the_one_before_it_nothing(given: Context) {
     let subject = fresh_subject();
     let used = presented(&given, &subject, None).await;
     let (lost, _) = replace(&given, &subject, used.id, None).await;
     given.advance(UNPRESENTED_GRACE);
+
     is_refused(&given, &subject, refuse(1)).await;
     given.load(used.id).await.live();
+
     // Of two that were lost, one is evicted.
     let (last, _) = replace(&given, &subject, used.id, None).await;
     given.advance(UNPRESENTED_GRACE);
     expect_eq!(sign_in(&given, &subject, refuse(2)).await.1, [lost]);
     is_refused(&given, &subject, refuse(2)).await;
-    // And it is the client's own next try that needs the last one's.
+
+    // The other one is evicted only when the same client tries again.
     let (_, ended) = replace(&given, &subject, used.id, refuse(2)).await;
     expect_eq!(ended, [last]);
     given.load(used.id).await.live();
@@ -179,12 +197,13 @@ async fn clause_11_a_sign_in_presented_late_is_as_safe_as_any(given: Context) {
     let subject = fresh_subject();
     let user = given.user(&subject).await;
     given.advance(UNPRESENTED_GRACE * 2);
+
     given.change(user.id, promote(user.secret)).await;
     is_refused(&given, &subject, refuse(1)).await;
     given.load(user.id).await.live();
 }
 
-/// The renewal of a secret that nobody had seen yet does not make it one that somebody used.
+/// A renewal does not count as a presentation of the secret.
 async fn clause_11_a_sign_in_renewed_but_never_presented_is_the_first_to_go(given: Context) {
     let subject = fresh_subject();
     let old = presented(&given, &subject, None).await;
@@ -193,6 +212,7 @@ async fn clause_11_a_sign_in_renewed_but_never_presented_is_the_first_to_go(give
         .change(lost.id, renew(lost.secret, fresh_secret()))
         .await;
     given.advance(UNPRESENTED_GRACE);
+
     let (_, ended) = sign_in(&given, &subject, refuse(2)).await;
     expect_eq!(ended, [lost.id]);
     given.load(old.id).await.live();

@@ -45,11 +45,14 @@ pub(super) fn cases() -> Vec<Case> {
     ]
 }
 
+/// Checks that a session is live 1 ms before its expiry, and gone exactly at it.
 async fn expires_at(given: &Context, session: &Session) {
     let expiry = given.load(session.id).await.live().expires_at();
+
     given.clock().set(expiry - millis(1));
     given.load(session.id).await.live();
     given.change(session.id, set("last", "1")).await;
+
     given.clock().set(expiry);
     given.load(session.id).await.absent();
     let late = set("late", "1").touch();
@@ -64,9 +67,11 @@ async fn clause_08_at_the_very_millisecond_of_its_idle_timeout_a_session_is_expi
 ) {
     for idle in [millis(1), millis(1001), mins(30)] {
         let timeouts = Timeouts::new(mins(60)).with_idle(idle);
-        let (visitor, created) = (given.visitor_for(timeouts).await, given.now());
+        let visitor = given.visitor_for(timeouts).await;
+        let created = given.now();
         expect_eq!(visitor.record.expires_at(), created + idle);
         expires_at(&given, &visitor).await;
+
         let user = given.user_for(&fresh_subject(), timeouts).await;
         expires_at(&given, &user).await;
     }
@@ -76,9 +81,11 @@ async fn clause_08_at_the_very_millisecond_of_its_idle_timeout_a_session_is_expi
 async fn clause_08_at_the_very_millisecond_of_its_deadline_a_session_is_expired(given: Context) {
     for absolute in [millis(1), millis(1001), mins(60), Timeouts::MAX_ABSOLUTE] {
         let timeouts = Timeouts::new(absolute).without_idle();
-        let (visitor, created) = (given.visitor_for(timeouts).await, given.now());
+        let visitor = given.visitor_for(timeouts).await;
+        let created = given.now();
         expect_eq!(visitor.record.expires_at(), created + absolute);
         expires_at(&given, &visitor).await;
+
         let user = given.user_for(&fresh_subject(), timeouts).await;
         expires_at(&given, &user).await;
     }
@@ -92,6 +99,7 @@ async fn clause_08_no_verb_sees_an_expired_session(given: Context) {
     }
     given.advance(secs(30));
     let lives = given.user_for(&subject, short).await;
+
     given.advance(secs(30));
     expect_eq!(given.listed(&subject).await, [lives.id]);
 
@@ -107,10 +115,12 @@ async fn clause_08_an_edit_does_not_postpone_the_idle_timeout(given: Context) {
         .visitor_for(Timeouts::new(mins(60)).with_idle(secs(10)))
         .await
         .id;
+
     for _ in 0..9 {
         given.advance(secs(1));
         given.change(id, set("a", "1")).await;
     }
+
     given.advance(secs(1));
     given.load(id).await.absent();
 }
@@ -121,14 +131,17 @@ async fn clause_08_a_shortened_life_ends_at_its_millisecond(given: Context) {
             .visitor_for(Timeouts::new(mins(120)).with_idle(idle))
             .await;
         given.advance(secs(10));
+
         let shortened = given.now() + millis(1234);
         let record = given
             .change(session.id, Change::new().shorten(millis(1234)))
             .await;
         expect_eq!(record.deadline(), shortened);
         expect_eq!(given.load(session.id).await.live(), record);
+
         given.advance(millis(1233));
         given.change(session.id, touch()).await;
+
         given.advance(millis(1));
         given.load(session.id).await.absent();
     }
@@ -137,10 +150,12 @@ async fn clause_08_a_shortened_life_ends_at_its_millisecond(given: Context) {
 async fn clause_08_a_deadline_is_never_moved_out(given: Context) {
     let session = given.visitor_for(Timeouts::new(mins(10))).await;
     let deadline = session.record.deadline();
+
     for life in [mins(10) + millis(1), Timeouts::MAX_ABSOLUTE, Duration::MAX] {
         given.change(session.id, Change::new().shorten(life)).await;
         expect_eq!(given.load(session.id).await.live().deadline(), deadline);
     }
+
     given
         .change(session.id, Change::new().shorten(mins(5)))
         .await;
@@ -156,6 +171,7 @@ async fn clause_08_a_life_shortened_to_nothing_ends_at_once(given: Context) {
     given
         .change(user.id, Change::new().shorten(Duration::ZERO))
         .await;
+
     given.load(user.id).await.dead();
     given.apply(user.id, &touch(), None).await.absent();
     expect_eq!(given.listed(&subject).await, []);
@@ -176,9 +192,11 @@ async fn clause_08_limits_of_any_length_neither_panic_nor_last_for_ever(given: C
         sessions.push(given.visitor_for(timeouts).await);
         sessions.push(given.user_for(&fresh_subject(), timeouts).await);
     }
+
     for session in &sessions {
         expect_eq!(session.record.deadline(), start + Timeouts::MAX_ABSOLUTE);
     }
+
     given
         .clock()
         .set(start + Timeouts::MAX_ABSOLUTE - millis(1));
@@ -186,6 +204,7 @@ async fn clause_08_limits_of_any_length_neither_panic_nor_last_for_ever(given: C
         given.change(session.id, touch()).await;
         given.load(session.id).await.live();
     }
+
     given.advance(millis(1));
     for session in &sessions {
         given.load(session.id).await.absent();
@@ -198,10 +217,12 @@ async fn clause_08_a_session_without_limits_at_all_is_expired_at_once(given: Con
         Timeouts::new(Duration::ZERO),
         Timeouts::new(mins(1)).with_idle(Duration::ZERO),
     ] {
-        let (id, subject) = (fresh_id(), fresh_subject());
+        let id = fresh_id();
+        let subject = fresh_subject();
         let new = NewRecord::new(fresh_secret(), timeouts);
         given.create(id, &new).await.created();
         given.load(id).await.dead();
+
         let user = given.user_for(&subject, timeouts).await;
         given.load(user.id).await.dead();
         expect_eq!(given.listed(&subject).await, []);
@@ -212,11 +233,13 @@ async fn clause_08_a_session_without_limits_at_all_is_expired_at_once(given: Con
 async fn clause_08_a_clock_that_steps_back_ends_nothing(given: Context) {
     let (subject, user) = given.some_user().await;
     let start = given.now();
+
     given.clock().set(start - mins(90));
     expect_eq!(given.load(user.id).await.live(), user.record);
     let record = given.change(user.id, set("a", "1").touch()).await;
     expect_eq!(record.last_seen_at(), start);
     expect_eq!(given.listed(&subject).await, [user.id]);
+
     given.clock().set(start);
     expect_eq!(given.load(user.id).await.live(), record);
 }
@@ -230,6 +253,7 @@ async fn clause_08_a_session_expires_by_a_clock_that_runs(given: Context) {
         let subject = fresh_subject();
         let user = given.user_for(&subject, timeouts).await;
         let visitor = given.visitor_for(timeouts).await;
+
         sleep(millis(500)).await;
         for id in [user.id, visitor.id] {
             given.load(id).await.dead();
@@ -245,6 +269,7 @@ async fn clause_08_uses_keep_a_session_alive_by_a_clock_that_runs(given: Context
     let timeouts = Timeouts::new(mins(60)).with_idle(secs(4));
     let id = given.visitor_for(timeouts).await.id;
     let mut last = given.load(id).await.live();
+
     for _ in 0..6 {
         sleep(millis(900)).await;
         let touched = given.change(id, touch()).await;
@@ -252,6 +277,7 @@ async fn clause_08_uses_keep_a_session_alive_by_a_clock_that_runs(given: Context
         expect_eq!(touched.revision(), last.revision());
         last = touched;
     }
+
     assert!(last.last_seen_at() > last.created_at() + secs(4));
     given.load(id).await.live();
 }
@@ -259,18 +285,21 @@ async fn clause_08_uses_keep_a_session_alive_by_a_clock_that_runs(given: Context
 async fn clause_08_no_use_outlives_the_deadline_by_a_clock_that_runs(given: Context) {
     let timeouts = Timeouts::new(secs(2)).with_idle(secs(2));
     let id = given.visitor_for(timeouts).await.id;
+
     for _ in 0..5 {
         sleep(millis(500)).await;
         given.apply(id, &touch(), None).await.unwrap();
     }
+
     given.load(id).await.dead();
 }
 
-/// The time of a database may be that of a time zone. It is hours away, and all idle sessions
-/// expire in spring.
+/// Catches a database that reports local time instead of UTC. Its clock would jump by an hour when
+/// daylight saving time begins, and so expire sessions early.
 async fn clause_08_a_clock_that_runs_tells_the_time(given: Context) {
     let there = given.visitor().await.record.last_seen_at();
     let here = SystemClock.now();
+
     let apart = here.since(there).max(there.since(here));
     assert!(
         apart < mins(1),

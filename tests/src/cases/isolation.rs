@@ -41,10 +41,14 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 async fn clause_15_one_id_is_two_sessions_in_two_stores(given: Context) {
-    let (ours, theirs, id) = (given.store(), given.neighbour(), fresh_id());
+    let ours = given.store();
+    let theirs = given.neighbour();
+    let id = fresh_id();
+
     ours.create(id, &new_record()).await.created();
     theirs.load(id, Freshness::Source).await.absent();
     theirs.create(id, &new_record()).await.created();
+
     ours.apply(id, &set("a", "1"), None).await.applied();
     theirs.apply(id, &set("a", "2"), None).await.applied();
     expect_eq!(
@@ -55,6 +59,7 @@ async fn clause_15_one_id_is_two_sessions_in_two_stores(given: Context) {
         theirs.load(id, Freshness::Source).await.live().get("a"),
         Some("2")
     );
+
     expect_eq!(theirs.delete(id, Remember::Id).await.unwrap(), true);
     expect_eq!(
         ours.load(id, Freshness::Source).await.live().get("a"),
@@ -66,10 +71,12 @@ async fn clause_15_a_neighbour_neither_reads_nor_ends_anything(given: Context) {
     let (subject, user) = given.some_user().await;
     let visitor = given.visitor().await;
     let theirs = given.neighbour();
+
     for session in [&user, &visitor] {
         for freshness in [Freshness::Any, Freshness::Source] {
             theirs.load(session.id, freshness).await.absent();
         }
+
         let seen = Some(&session.record);
         theirs
             .apply(session.id, &set("a", "1"), seen)
@@ -81,22 +88,29 @@ async fn clause_15_a_neighbour_neither_reads_nor_ends_anything(given: Context) {
             false
         );
     }
+
     expect_eq!(theirs.revoke(&subject, None).await.unwrap(), []);
+
     for session in [user, visitor] {
         expect_eq!(given.load(session.id).await.live(), session.record);
     }
 }
 
 async fn clause_15_a_subject_is_two_subjects_in_two_stores(given: Context) {
-    let (ours, theirs, subject) = (given.store(), given.neighbour(), fresh_subject());
+    let ours = given.store();
+    let theirs = given.neighbour();
+    let subject = fresh_subject();
     let ticket = ours.ticket(&subject).await.unwrap();
     let our_id = user_of(ours, &subject).await;
     let their_id = user_of(theirs, &subject).await;
+
     expect_eq!(listed(&**ours, &subject).await, [our_id]);
     expect_eq!(listed(&**theirs, &subject).await, [their_id]);
+
     expect_eq!(theirs.revoke(&subject, None).await.unwrap(), [their_id]);
     expect_eq!(listed(&**ours, &subject).await, [our_id]);
-    // Their fence rose, and ours did not.
+
+    // The neighbour's revoke has not changed our fence, so the older ticket still works.
     let id = given.id_of(&subject);
     ours.sign_in(&ticket, id, &new_record(), None)
         .await
@@ -104,9 +118,13 @@ async fn clause_15_a_subject_is_two_subjects_in_two_stores(given: Context) {
 }
 
 async fn clause_15_a_neighbours_end_refuses_no_id(given: Context) {
-    let (ours, theirs, id) = (given.store(), given.neighbour(), fresh_id());
+    let ours = given.store();
+    let theirs = given.neighbour();
+    let id = fresh_id();
+
     theirs.create(id, &new_record()).await.created();
     expect_eq!(theirs.delete(id, Remember::Id).await.unwrap(), true);
+
     ours.load(id, Freshness::Source).await.absent();
     ours.create(id, &new_record()).await.created();
     theirs.load(id, Freshness::Source).await.ended();
@@ -120,10 +138,12 @@ async fn clause_15_a_neighbour_scans_its_own_sessions_only(given: Context) {
         .create(theirs, &new_record())
         .await
         .created();
+
     let seen_there = super::scan::all(&**given.neighbour()).await;
     let seen_here = super::scan::all(&**given.store()).await;
     let there: Vec<_> = seen_there.iter().map(|(id, _)| *id).collect();
     let here: Vec<_> = seen_here.iter().map(|(id, _)| *id).collect();
+
     let is_complete = there.contains(&theirs) && here.contains(&ours);
     assert!(is_complete, "a scan lacks a session of its own store");
     let is_isolated = !there.contains(&ours) && !here.contains(&theirs);
@@ -133,11 +153,13 @@ async fn clause_15_a_neighbour_scans_its_own_sessions_only(given: Context) {
 async fn clause_15_a_neighbours_feed_tells_of_its_own_sessions_only(given: Context) {
     let theirs = given.neighbour();
     let mut feed = super::watch::watch(theirs, &mut given.rng()).await;
+
     let (_, user) = given.some_user().await;
     let next = fresh_secret();
     given.change(user.id, renew(user.secret, next)).await;
     given.change(user.id, promote(next)).await;
     expect_eq!(given.delete(user.id).await, true);
+
     let id = fresh_id();
     theirs.create(id, &new_record()).await.created();
     expect_eq!(theirs.delete(id, Remember::Id).await.unwrap(), true);
@@ -145,15 +167,19 @@ async fn clause_15_a_neighbours_feed_tells_of_its_own_sessions_only(given: Conte
 }
 
 async fn clause_16_what_one_handle_wrote_the_other_reads(given: Context) {
-    let (one, two) = (given.handle(0), given.handle(1));
-    let (subject, id) = (fresh_subject(), fresh_id());
+    let one = given.handle(0);
+    let two = given.handle(1);
+    let subject = fresh_subject();
+    let id = fresh_id();
     one.create(id, &new_record()).await.created();
+
     for round in 0..20 {
         let (writer, reader) = if round % 2 == 0 {
             (&one, &two)
         } else {
             (&two, &one)
         };
+
         let record = writer
             .apply(id, &set("a", round.to_string()), None)
             .await
@@ -161,6 +187,7 @@ async fn clause_16_what_one_handle_wrote_the_other_reads(given: Context) {
         expect_eq!(reader.load(id, Freshness::Source).await.live(), record);
         expect_eq!(reader.load(id, Freshness::Source).await.live(), record);
     }
+
     two.create(id, &new_record()).await.exists();
     let first = user_of(&one, &subject).await;
     let second = user_of(&two, &subject).await;
@@ -175,13 +202,16 @@ async fn clause_16_what_one_handle_ended_is_dead_to_the_other(given: Context) {
         (given.handle(1), given.handle(0)),
     ] {
         let subject = fresh_subject();
-        let (deleted, revoked) = (user_of(&one, &subject).await, user_of(&one, &subject).await);
+        let deleted = user_of(&one, &subject).await;
+        let revoked = user_of(&one, &subject).await;
         two.load(deleted, Freshness::Source).await.live();
         two.load(revoked, Freshness::Source).await.live();
+
         expect_eq!(one.delete(deleted, Remember::Id).await.unwrap(), true);
         two.load(deleted, Freshness::Source).await.ended();
         expect_eq!(two.delete(deleted, Remember::Id).await.unwrap(), false);
         two.create(deleted, &new_record()).await.exists();
+
         expect_eq!(two.revoke(&subject, None).await.unwrap(), [revoked]);
         one.load(revoked, Freshness::Source).await.ended();
         one.apply(revoked, &touch(), None).await.absent();
@@ -200,17 +230,22 @@ async fn clause_16_a_limit_holds_over_all_handles(given: Context) {
 }
 
 async fn clause_16_a_ticket_and_a_fence_hold_over_all_handles(given: Context) {
-    let (one, two, subject) = (given.handle(0), given.handle(1), fresh_subject());
+    let one = given.handle(0);
+    let two = given.handle(1);
+    let subject = fresh_subject();
+
     let good = one.ticket(&subject).await.unwrap();
     let id = given.id_of(&subject);
     two.sign_in(&good, id, &new_record(), None)
         .await
         .admitted_alone();
+
     let late = one.ticket(&subject).await.unwrap();
     expect_eq!(two.revoke(&subject, None).await.unwrap(), [id]);
     one.sign_in(&late, given.id_of(&subject), &new_record(), None)
         .await
         .revoked();
+
     let younger = one.ticket(&subject).await.unwrap();
     let id = given.id_of(&subject);
     two.sign_in(&younger, id, &new_record(), None)
@@ -221,8 +256,10 @@ async fn clause_16_a_ticket_and_a_fence_hold_over_all_handles(given: Context) {
 async fn clause_16_a_burst_of_calls_ends_with_an_answer_to_each(given: Context) {
     let id = given.visitor().await.id;
     let subject = fresh_subject();
-    let answers = together(200, |task| {
-        let (given, subject) = (given.clone(), subject.clone());
+
+    together(200, |task| {
+        let given = given.clone();
+        let subject = subject.clone();
         async move {
             let store = given.handle(task);
             match task % 5 {
@@ -238,8 +275,9 @@ async fn clause_16_a_burst_of_calls_ends_with_an_answer_to_each(given: Context) 
                 _ => drop(store.create(fresh_id(), &new_record()).await.created()),
             }
         }
-    });
-    answers.await;
+    })
+    .await;
+
     expect_eq!(given.load(id).await.live().entries().count(), 40);
     expect_eq!(given.listed(&subject).await.len(), 40);
 }
@@ -257,11 +295,13 @@ async fn facts_state_what_the_store_is(given: Context) {
         expect_eq!(facts.sharding, given.store().facts().sharding);
         expect_eq!(facts.bounds, given.store().facts().bounds);
     }
+
     let store: &dyn SessionStore = &**given.store();
     let over = crate::sample::json_of(store.facts().bounds.value_bytes + 1);
     let new = new_record().with_entries([(crate::sample::name("a"), over)]);
     let error = store.create(fresh_id(), &new).await.unwrap_err();
-    // A store over several says which of them it was.
+
+    // A store that is made of several names the one that failed.
     if given.consistency != Consistency::PerSession {
         expect_eq!(error.store(), store.facts().name);
     }

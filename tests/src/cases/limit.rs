@@ -73,11 +73,12 @@ pub(super) async fn presented(
     let new = NewRecord::new(secret, Timeouts::default()).with_predecessor(predecessor);
     let (id, admission) = try_sign_in(&**given.store(), subject, &new, None).await;
     admission.admitted_alone();
+
     let record = given.change(id, promote(secret)).await;
     Session { id, secret, record }
 }
 
-/// Another presented session, which begins measurably later where there is a clock that says so.
+/// Another presented session. With the real clock, it is created measurably later than the last.
 async fn later(given: &Context, subject: &Subject) -> Session {
     if given.clock.is_none() {
         tokio::time::sleep(millis(3)).await;
@@ -89,7 +90,7 @@ async fn later(given: &Context, subject: &Subject) -> Session {
 fn oldest_first(sessions: &[Session]) -> Vec<SessionId> {
     let mut order: Vec<_> = sessions
         .iter()
-        .map(|one| (one.record.created_at(), one.id))
+        .map(|session| (session.record.created_at(), session.id))
         .collect();
     order.sort();
     order.into_iter().map(|(_, id)| id).collect()
@@ -118,12 +119,15 @@ async fn clause_11_one_too_many_ends_the_oldest(given: Context) {
     for _ in 0..3 {
         sessions.push(later(&given, &subject).await);
     }
+
     for _ in 0..4 {
         let oldest = oldest_first(&sessions)[0];
         let (id, ended) = sign_in(&given, &subject, end_oldest(3)).await;
         expect_eq!(ended, [oldest]);
         given.load(oldest).await.ended();
-        let (secret, record) = (fresh_secret(), given.load(id).await.live());
+
+        let secret = fresh_secret();
+        let record = given.load(id).await.live();
         sessions.retain(|session| session.id != oldest);
         sessions.push(Session { id, secret, record });
         expect_eq!(given.listed(&subject).await.len(), 3);
@@ -137,11 +141,13 @@ async fn clause_11_the_oldest_is_the_one_that_signed_in_first(given: Context) {
         given.advance(millis(1));
         ids.push(presented(&given, &subject, None).await.id);
     }
+
     given.advance(mins(5));
     for id in ids.iter().rev() {
         given.advance(secs(1));
         given.change(*id, touch()).await;
     }
+
     for oldest in ids {
         given.advance(millis(1));
         expect_eq!(sign_in(&given, &subject, end_oldest(4)).await.1, [oldest]);
@@ -154,12 +160,14 @@ async fn clause_11_one_too_many_is_refused_and_changes_nothing(given: Context) {
         expect_eq!(sign_in(&given, &subject, refuse(3)).await.1, []);
     }
     let sessions = given.store().sessions_of(&subject).await.unwrap();
+
     for _ in 0..3 {
         is_refused(&given, &subject, refuse(3)).await;
     }
     for (id, record) in &sessions {
         expect_eq!(given.load(*id).await.live(), *record);
     }
+
     expect_eq!(given.delete(sessions[1].0).await, true);
     let (_, ended) = sign_in(&given, &subject, refuse(3)).await;
     expect_eq!(ended, []);
@@ -172,24 +180,29 @@ const N: usize = 3;
 async fn clause_11_n_plus_fifty_concurrent_sign_ins_leave_exactly_n(given: Context) {
     for _ in 0..4 {
         let subject = fresh_subject();
+
         let answers = together(N + 50, |task| {
-            let (store, subject) = (given.handle(task), subject.clone());
+            let store = given.handle(task);
+            let subject = subject.clone();
             async move {
                 let new = new_record();
                 let (id, admission) = try_sign_in(&*store, &subject, &new, end_oldest(N)).await;
                 (id, admission.admitted().1)
             }
-        });
-        let answers = answers.await;
+        })
+        .await;
+
         let admitted: BTreeSet<_> = answers.iter().map(|(id, _)| *id).collect();
         let ended: Vec<_> = answers.into_iter().flat_map(|(_, ended)| ended).collect();
         let ended_once: BTreeSet<_> = ended.iter().copied().collect();
+
         expect_eq!(
             ended.len(),
             50,
             "each sign-in beyond the limit ends one session"
         );
         expect_eq!(ended_once.len(), 50, "no session is ended twice");
+
         let left: Vec<_> = admitted.difference(&ended_once).copied().collect();
         expect_eq!(given.listed(&subject).await, left);
         for id in &ended {
@@ -205,8 +218,10 @@ async fn clause_11_n_plus_fifty_concurrent_sign_ins_leave_exactly_n(given: Conte
 async fn clause_11_n_plus_fifty_concurrent_sign_ins_admit_exactly_n(given: Context) {
     for _ in 0..4 {
         let subject = fresh_subject();
+
         let admitted = together(N + 50, |task| {
-            let (store, subject) = (given.handle(task), subject.clone());
+            let store = given.handle(task);
+            let subject = subject.clone();
             async move {
                 let new = new_record();
                 match try_sign_in(&*store, &subject, &new, refuse(N)).await {
@@ -218,8 +233,10 @@ async fn clause_11_n_plus_fifty_concurrent_sign_ins_admit_exactly_n(given: Conte
                     (_, other) => panic!("neither admitted nor refused: {other:?}"),
                 }
             }
-        });
-        let admitted = sorted(admitted.await.into_iter().flatten());
+        })
+        .await;
+
+        let admitted = sorted(admitted.into_iter().flatten());
         expect_eq!(
             admitted.len(),
             N,
@@ -233,29 +250,33 @@ async fn clause_11_no_list_ever_shows_more_than_the_limit(given: Context) {
     for limit in [end_oldest(N), refuse(N)] {
         let subject = fresh_subject();
         let is_over = Arc::new(AtomicBool::new(false));
+
         let most = together(14, |task| {
-            let (store, subject) = (given.handle(task), subject.clone());
+            let store = given.handle(task);
+            let subject = subject.clone();
             let is_over = Arc::clone(&is_over);
             async move {
                 let mut most = 0;
                 if task < 12 {
                     for _ in 0..6 {
-                        try_sign_in(&*store, &subject, &new_record(), limit)
-                            .await
-                            .1
-                            .unwrap();
+                        let (_, admission) =
+                            try_sign_in(&*store, &subject, &new_record(), limit).await;
+                        admission.unwrap();
                         yield_now().await;
                     }
                     is_over.store(true, Ordering::SeqCst);
                 }
+
                 while !is_over.load(Ordering::SeqCst) {
                     most = most.max(listed(&*store, &subject).await.len());
                     yield_now().await;
                 }
                 most
             }
-        });
-        let most = most.await.into_iter().max().unwrap();
+        })
+        .await;
+
+        let most = most.into_iter().max().unwrap();
         assert!(most <= N, "{most} sessions were usable at once");
         expect_eq!(given.listed(&subject).await.len(), N);
     }
@@ -265,9 +286,11 @@ async fn clause_11_a_limit_concerns_its_subject_only(given: Context) {
     let (subject, other) = given.subjects_in_one_shard();
     let kept = given.user(&other).await;
     let visitor = given.visitor().await;
+
     for _ in 0..3 {
         sign_in(&given, &subject, end_oldest(1)).await;
     }
+
     expect_eq!(given.listed(&subject).await.len(), 1);
     expect_eq!(given.listed(&other).await, [kept.id]);
     given.load(visitor.id).await.live();
@@ -289,7 +312,9 @@ async fn clause_11_a_lower_limit_ends_as_many_as_it_takes(given: Context) {
     for _ in 0..5 {
         sessions.push(later(&given, &subject).await);
     }
+
     is_refused(&given, &subject, refuse(2)).await;
+
     let (id, ended) = sign_in(&given, &subject, end_oldest(2)).await;
     let order = oldest_first(&sessions);
     expect_eq!(sorted(ended), sorted(order[..4].iter().copied()));
@@ -300,10 +325,12 @@ async fn clause_11_the_dead_do_not_count(given: Context) {
     let subject = fresh_subject();
     let first = presented(&given, &subject, None).await;
     let second = presented(&given, &subject, None).await;
+
     expect_eq!(given.delete(first.id).await, true);
     let (third, ended) = sign_in(&given, &subject, refuse(2)).await;
     expect_eq!(ended, []);
     is_refused(&given, &subject, refuse(2)).await;
+
     given.store().revoke(&subject, Some(third)).await.unwrap();
     given.load(second.id).await.dead();
     let (_, ended) = sign_in(&given, &subject, end_oldest(2)).await;
@@ -317,6 +344,7 @@ async fn clause_11_the_expired_do_not_count(given: Context) {
         for _ in 0..2 {
             given.user_for(&subject, short).await;
         }
+
         given.advance(mins(5));
         for _ in 0..2 {
             let (_, ended) = sign_in(&given, &subject, limit).await;
@@ -332,12 +360,13 @@ async fn clause_11_refused_sign_ins_are_refused_before_their_size_is_judged(give
     let over = json_of(given.store().facts().bounds.value_bytes + 1);
     let large = new_record().with_entries([(name("over"), over)]);
     let store = &**given.store();
-    try_sign_in(store, &subject, &large, refuse(1))
-        .await
-        .1
-        .limit_reached();
+
+    let (_, at_limit) = try_sign_in(store, &subject, &large, refuse(1)).await;
+    at_limit.limit_reached();
+
     let (_, too_large) = try_sign_in(store, &subject, &large, end_oldest(1)).await;
     too_large.refused(ErrorKind::TooLarge);
+
     expect_eq!(given.load(user.id).await.live(), user.record);
     expect_eq!(given.listed(&subject).await, [user.id]);
 }

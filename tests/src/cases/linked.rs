@@ -25,13 +25,17 @@ fn servers(given: &Context) -> [Sessions; 2] {
 }
 
 async fn signed_in(server: &Sessions, user: &str) -> Browser {
-    Browser::signed_in(server, user, |it| it).await.unwrap()
+    Browser::signed_in(server, user, |sign_in| sign_in)
+        .await
+        .unwrap()
 }
 
 async fn people_of_the_staff_act_as_a_user_until_they_go_back_or_are_signed_out(given: Context) {
     let [here, there] = servers(&given);
-    let [bob, carol] = [fresh_subject(), fresh_subject()].map(|name| name.as_str().to_owned());
-    let (own, impersonating) = ([bob.clone(), String::new()], [carol.clone(), bob.clone()]);
+    let bob = fresh_subject().as_str().to_owned();
+    let carol = fresh_subject().as_str().to_owned();
+    let own = [bob.clone(), String::new()];
+    let impersonating = [carol.clone(), bob.clone()];
     let act = |session: SessionHandle| {
         let carol = carol.clone();
         async move { session.act_as(carol).await }
@@ -44,6 +48,7 @@ async fn people_of_the_staff_act_as_a_user_until_they_go_back_or_are_signed_out(
         browser.identities(&here).await.unwrap(),
         Some(impersonating.clone())
     );
+
     assert!(here.devices_of(&carol).await.unwrap().is_empty());
     let devices = here.devices_of(&bob).await.unwrap();
     let acting_as = devices[0].acting_as.as_ref().map(|user| user.as_str());
@@ -73,13 +78,18 @@ async fn people_open_one_web_view_by_a_code_and_it_ends_with_their_phone(given: 
         async move { session.open_web_view(&code).await }
     };
     let mut views = vec![Browser::default(); 6];
-    let opened = views.iter_mut().zip(servers.iter().cycle());
-    let opened = join_all(opened.map(|(view, server)| view.request(server, open))).await;
+    let requests = views
+        .iter_mut()
+        .zip(servers.iter().cycle())
+        .map(|(view, server)| view.request(server, open));
+    let opened = join_all(requests).await;
+
     let accepted = opened.iter().filter(|opened| opened.is_ok()).count();
     if !given.is_across_nodes {
         expect_eq!(accepted, 1, "the browsers that were admitted: {opened:?}");
     }
     assert!(Browser::default().request(here, open).await.is_err());
+
     let mut signed_in = Vec::new();
     for mut view in views {
         if let Some([user, _]) = view.identities(there).await.unwrap() {
@@ -100,19 +110,24 @@ async fn people_open_one_web_view_by_a_code_and_it_ends_with_their_phone(given: 
 async fn people_are_signed_out_by_their_provider_where_it_says_so(given: Context) {
     let [here, there] = servers(&given);
     let emil = fresh_subject().as_str().to_owned();
-    // The provider has names of its own.
+    // The provider identifies the user by `sub`, and each session by `sid`.
     let names = |sid: &str| {
         let sid = format!("{sid} of {emil}");
         ProviderSession::new("https://login.example.com", Some(&emil), Some(&sid))
     };
+
     let sign_in = async |server, sid| {
-        let browser = Browser::signed_in(server, &emil, |it| it.provider(names(sid)));
-        browser.await.unwrap()
+        Browser::signed_in(server, &emil, |sign_in| sign_in.provider(names(sid)))
+            .await
+            .unwrap()
     };
-    let [mut ended, mut other] = [sign_in(&here, "a").await, sign_in(&there, "b").await];
+    let mut ended = sign_in(&here, "a").await;
+    let mut other = sign_in(&there, "b").await;
+
     expect_eq!(there.sign_out_by_provider(&names("a")).await.unwrap(), 1);
     expect_eq!(ended.identities(&here).await.unwrap(), None);
     assert!(other.identities(&here).await.unwrap().is_some());
+
     let all = ProviderSession::new("https://login.example.com", Some(&emil), None);
     expect_eq!(here.sign_out_by_provider(&all).await.unwrap(), 1);
     expect_eq!(other.identities(&there).await.unwrap(), None);

@@ -40,17 +40,22 @@ pub(super) fn cases() -> Vec<Case> {
     ]
 }
 
-/// An id that expired, unlike one that ended, may be had again at once.
+/// The id of an expired session, unlike that of an ended one, can be reused at once.
 async fn clause_10_a_session_under_the_id_of_one_that_expired_is_listed(given: Context) {
     for limit in [None, end_oldest(2)] {
         let subject = fresh_subject();
         let mut session = given.user_for(&subject, Timeouts::new(mins(1))).await;
+
         for _ in 0..2 {
             given.advance(mins(1));
             let ticket = given.ticket(&subject).await;
             let new = NewRecord::new(fresh_secret(), Timeouts::new(mins(1)));
-            let sent = given.store().sign_in(&ticket, session.id, &new, limit);
-            session.record = sent.await.admitted_alone();
+            session.record = given
+                .store()
+                .sign_in(&ticket, session.id, &new, limit)
+                .await
+                .admitted_alone();
+
             expect_eq!(given.load(session.id).await.live(), session.record);
             expect_eq!(given.listed(&subject).await, [session.id]);
         }
@@ -60,6 +65,7 @@ async fn clause_10_a_session_under_the_id_of_one_that_expired_is_listed(given: C
 async fn clause_10_every_live_session_of_the_subject_is_listed_and_no_other(given: Context) {
     let (subject, other) = given.subjects_in_one_shard();
     expect_eq!(given.listed(&subject).await, []);
+
     let mut ids = Vec::new();
     for _ in 0..5 {
         ids.push(given.user(&subject).await.id);
@@ -72,12 +78,14 @@ async fn clause_10_every_live_session_of_the_subject_is_listed_and_no_other(give
 async fn clause_10_what_is_listed_is_the_summary_of_what_load_reads(given: Context) {
     let (subject, first) = given.some_user().await;
     let second = given.user(&subject).await;
+
     let next = fresh_secret();
     let change = set("a", "1.0").set(name("session:labels"), json("{ }"));
     given.change(first.id, change.touch()).await;
     given.change(first.id, renew(first.secret, next)).await;
     given.change(first.id, promote(next)).await;
     given.change(second.id, promote(second.secret)).await;
+
     let sessions = given.store().sessions_of(&subject).await.unwrap();
     expect_eq!(sessions.len(), 2);
     for (id, summary) in sessions {
@@ -94,6 +102,7 @@ async fn clause_10_a_list_has_no_entries_of_the_application_however_large(given:
     });
     let large = |entry| Change::new().set(name(entry), json_of(1 << 20));
     let labels = |len| (name("session:labels"), json_of(len));
+
     let mut expected = Vec::new();
     for (change, (entry, value)) in [
         (many, labels(40)),
@@ -107,6 +116,7 @@ async fn clause_10_a_list_has_no_entries_of_the_application_however_large(given:
         expected.push((session.id, vec![value.as_str().to_owned()]));
     }
     expected.sort();
+
     let mut listed = given.store().sessions_of(&subject).await.unwrap();
     listed.sort_by_key(|(id, _)| *id);
     let values = |record: &Record| {
@@ -115,7 +125,11 @@ async fn clause_10_a_list_has_no_entries_of_the_application_however_large(given:
             .map(|(_, value)| value.to_owned())
             .collect()
     };
-    let listed: Vec<(_, Vec<_>)> = listed.iter().map(|(id, one)| (*id, values(one))).collect();
+
+    let listed: Vec<(_, Vec<_>)> = listed
+        .iter()
+        .map(|(id, record)| (*id, values(record)))
+        .collect();
     assert!(
         listed == expected,
         "a list has other entries than the reserved ones"
@@ -125,14 +139,17 @@ async fn clause_10_a_list_has_no_entries_of_the_application_however_large(given:
 async fn clause_10_what_ended_is_listed_no_more(given: Context) {
     let subject = fresh_subject();
     let mut ids = given.users(&subject, 4).await;
+
     while let Some(id) = ids.pop() {
         expect_eq!(given.delete(id).await, true);
         expect_eq!(given.listed(&subject).await, sorted(ids.clone()));
     }
+
     let kept = given.user(&subject).await.id;
     given.user(&subject).await;
     given.store().revoke(&subject, Some(kept)).await.unwrap();
     expect_eq!(given.listed(&subject).await, [kept]);
+
     given.store().revoke(&subject, None).await.unwrap();
     expect_eq!(given.listed(&subject).await, []);
 }
@@ -142,6 +159,7 @@ async fn clause_10_an_anonymous_session_is_never_listed(given: Context) {
     let id = given.id_of(&subject);
     let new = new_record().with_predecessor(Some(given.id_of(&subject)));
     given.create(id, &new).await.created();
+
     expect_eq!(given.listed(&subject).await, []);
     expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
     given.load(id).await.live();
@@ -149,13 +167,16 @@ async fn clause_10_an_anonymous_session_is_never_listed(given: Context) {
 
 async fn clause_10_three_hundred_sessions_are_all_listed(given: Context) {
     let subject = fresh_subject();
+
     let ids = together(30, |task| {
-        let (store, subject) = (given.handle(task), subject.clone());
+        let store = given.handle(task);
+        let subject = subject.clone();
         let ids: Vec<_> = (0..10).map(|_| given.id_of(&subject)).collect();
         async move {
             let ticket = store.ticket(&subject).await.unwrap();
             for id in &ids {
-                // One ticket each: a later try under one ends what the earlier one made.
+                // Each session needs its own ticket: a retry with the same one ends the earlier
+                // session.
                 let ticket = session_core::Ticket::new(
                     subject.clone(),
                     ticket.fence().clone(),
@@ -168,9 +189,12 @@ async fn clause_10_three_hundred_sessions_are_all_listed(given: Context) {
             }
             ids
         }
-    });
-    let ids = sorted(ids.await.concat());
+    })
+    .await;
+
+    let ids = sorted(ids.concat());
     expect_eq!(given.listed(&subject).await, ids);
+
     let ended = given.store().revoke(&subject, Some(ids[0])).await.unwrap();
     expect_eq!(sorted(ended), ids[1..]);
 }
@@ -179,14 +203,18 @@ async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Conte
     let subject = fresh_subject();
     let steady = given.users(&subject, 3).await;
     let is_over = Arc::new(AtomicBool::new(false));
+
     let lists = together(8, |task| {
-        let (given, subject) = (given.clone(), subject.clone());
-        let (store, is_over) = (given.handle(task), Arc::clone(&is_over));
+        let given = given.clone();
+        let subject = subject.clone();
+        let store = given.handle(task);
+        let is_over = Arc::clone(&is_over);
         async move {
             if task < 6 {
                 churn(&given, &subject, task).await;
                 is_over.store(true, Ordering::SeqCst);
             }
+
             let mut lists = Vec::new();
             while !is_over.load(Ordering::SeqCst) {
                 lists.push(listed(&*store, &subject).await);
@@ -194,8 +222,10 @@ async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Conte
             }
             lists
         }
-    });
-    for list in lists.await.concat() {
+    })
+    .await;
+
+    for list in lists.concat() {
         let unique = list.windows(2).all(|two| two[0] != two[1]);
         assert!(unique, "a session is listed twice");
         for id in &steady {
@@ -218,10 +248,13 @@ async fn churn(given: &Context, subject: &Subject, task: usize) {
 
 async fn clause_10_a_session_is_listed_once_its_sign_in_has_returned(given: Context) {
     let subject = fresh_subject();
-    let answers = together(12, |task| {
-        let (given, subject) = (given.clone(), subject.clone());
+
+    together(12, |task| {
+        let given = given.clone();
+        let subject = subject.clone();
         async move {
-            let (store, other) = (given.handle(task), given.handle(task + 1));
+            let store = given.handle(task);
+            let other = given.handle(task + 1);
             for _ in 0..8 {
                 let id = user_of(&store, &subject).await;
                 assert!(
@@ -230,17 +263,21 @@ async fn clause_10_a_session_is_listed_once_its_sign_in_has_returned(given: Cont
                 );
             }
         }
-    });
-    answers.await;
+    })
+    .await;
+
     expect_eq!(given.listed(&subject).await.len(), 12 * 8);
 }
 
 async fn clause_10_a_session_is_not_listed_once_its_end_has_returned(given: Context) {
     let subject = fresh_subject();
     let ids = given.users(&subject, 24).await;
-    let answers = together(12, |task| {
-        let (store, other) = (given.handle(task), given.handle(task + 1));
-        let (subject, own) = (subject.clone(), [ids[task * 2], ids[task * 2 + 1]]);
+
+    together(12, |task| {
+        let store = given.handle(task);
+        let other = given.handle(task + 1);
+        let subject = subject.clone();
+        let own = [ids[task * 2], ids[task * 2 + 1]];
         async move {
             for id in own {
                 expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
@@ -250,7 +287,8 @@ async fn clause_10_a_session_is_not_listed_once_its_end_has_returned(given: Cont
                 );
             }
         }
-    });
-    answers.await;
+    })
+    .await;
+
     expect_eq!(given.listed(&subject).await, []);
 }

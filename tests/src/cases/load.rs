@@ -45,7 +45,7 @@ pub(super) fn cases() -> Vec<Case> {
     ]
 }
 
-/// A session of a user or of a visitor, and changes of every kind to it.
+/// A source of random changes to one session, which remembers the secrets that it has issued.
 struct Walk {
     rng: Rng,
     secrets: Vec<SecretHash>,
@@ -57,6 +57,7 @@ impl Walk {
         if self.rng.usize(..12) == 0 {
             change = change.clear();
         }
+
         for _ in 0..self.rng.usize(..4) {
             let entry = name(["a", "b", "ü", "session:csrf", "z z"][self.rng.usize(..5)]);
             let values = [
@@ -72,12 +73,14 @@ impl Walk {
                 _ => change.remove(entry),
             };
         }
+
         if self.rng.usize(..3) == 0 {
             change = change.touch();
         }
         if self.rng.usize(..4) == 0 {
             change = change.promote(self.secret());
         }
+
         if self.rng.usize(..4) == 0 {
             let issue = fresh_secret();
             let current = now.slots().last().map(|slot| slot.hash);
@@ -88,6 +91,7 @@ impl Walk {
             });
             self.secrets.push(issue);
         }
+
         if self.rng.usize(..20) == 0 {
             change = change.shorten(mins(600));
         }
@@ -116,6 +120,7 @@ async fn walk(given: &Context, between: impl Fn(&mut Rng)) {
         };
         let mut last = record;
         let mut older = last.clone();
+
         for _ in 0..200 {
             between(&mut walk.rng);
             let change = walk.change(&last);
@@ -126,6 +131,7 @@ async fn walk(given: &Context, between: impl Fn(&mut Rng)) {
                 expect_eq!(previous, last, "the record before the change");
                 older = std::mem::replace(&mut last, record);
             }
+
             expect_eq!(given.load(id).await.live(), last);
         }
     }
@@ -141,11 +147,13 @@ async fn clause_02_load_returns_exactly_what_was_last_applied_as_time_passes(giv
 
 async fn clause_02_apply_returns_the_records_before_and_after(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
+
     let change = set("a", "1");
     let (previous, first) = given.apply(id, &change, None).await.step();
     expect_eq!(previous, record);
     expect_eq!(first.get("a"), Some("1"));
     expect_eq!(first.revision(), change.revision());
+
     let change = set("b", "2");
     let stale = Some(&record);
     let (previous, second) = given.apply(id, &change, stale).await.step();
@@ -212,6 +220,7 @@ async fn clause_02_a_thousand_entries_come_back(given: Context) {
         change.set(name(number), json(format!("\"{number}\"")))
     });
     given.change(id, change).await;
+
     let record = given.load(id).await.live();
     expect_eq!(record.entries().count(), 1000);
     for ((entry, value), number) in record.entries().zip(&numbers) {
@@ -225,6 +234,7 @@ async fn clause_02_both_freshnesses_read_what_this_handle_wrote(given: Context) 
         let record = given
             .change(session.id, set("round", round.to_string()))
             .await;
+
         for freshness in [Freshness::Any, Freshness::Source] {
             let loaded = given.store().load(session.id, freshness).await.live();
             expect_eq!(loaded, record, "{freshness:?}");
@@ -233,7 +243,9 @@ async fn clause_02_both_freshnesses_read_what_this_handle_wrote(given: Context) 
 }
 
 async fn clause_02_a_shortcut_agrees_with_its_method_or_does_nothing(given: Context) {
-    let (store, Session { id, mut record, .. }) = (given.store(), given.visitor().await);
+    let store = given.store();
+    let Session { id, mut record, .. } = given.visitor().await;
+
     for value in ["1", "2", "3"] {
         // With a guard, the change can be applied only once.
         let change = set("round", value).guarded_by(record.revision());
@@ -241,6 +253,7 @@ async fn clause_02_a_shortcut_agrees_with_its_method_or_does_nothing(given: Cont
             Some(record) => record,
             None => given.change(id, change.clone()).await,
         };
+
         expect_eq!(record.get("round"), Some(value));
         expect_eq!(store.apply_now(id, &change), None, "a conflict");
         if let Some(loaded) = store.load_now(id) {
@@ -257,11 +270,13 @@ async fn is_dead_to_every_operation(given: &Context, id: SessionId, once: Option
     for freshness in [Freshness::Any, Freshness::Source] {
         store.load(id, freshness).await.dead();
     }
+
     let seen = once.map(|session| &session.record);
     for change in [set("late", "1"), touch(), Change::new().clear()] {
         expect_eq!(store.apply_now(id, &change), None);
         store.apply(id, &change, seen).await.absent();
     }
+
     if let Some(Session { secret, record, .. }) = once {
         store.apply(id, &promote(*secret), seen).await.absent();
         let renewal = renew(*secret, fresh_secret());
@@ -269,6 +284,7 @@ async fn is_dead_to_every_operation(given: &Context, id: SessionId, once: Option
         let guarded = set("late", "1").guarded_by(record.revision());
         store.apply(id, &guarded, seen).await.absent();
     }
+
     expect_eq!(store.delete(id, Remember::Id).await.unwrap(), false);
     store.load(id, Freshness::Source).await.dead();
 }
@@ -280,6 +296,7 @@ async fn clause_03_an_id_never_used_is_absent_to_every_verb(given: Context) {
         let mut bytes = *user.id.as_bytes();
         bytes[at] ^= 1;
         let id = SessionId::from_bytes(bytes);
+
         is_dead_to_every_operation(&given, id, None).await;
         given.load(id).await.absent();
     }
@@ -297,6 +314,7 @@ async fn clause_03_a_destroyed_session_is_not_there_to_any_verb(given: Context) 
         expect_eq!(given.delete(session.id).await, true);
         is_dead_to_every_operation(&given, session.id, Some(&session)).await;
     }
+
     expect_eq!(given.listed(&subject).await, []);
     expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
 }
@@ -306,13 +324,16 @@ async fn clause_03_an_expired_session_reads_absent(given: Context) {
     let subject = fresh_subject();
     let user = given.user_for(&subject, timeouts).await;
     let visitor = given.visitor_for(timeouts).await;
+
     given.advance(mins(10));
     for session in [user, visitor] {
         given.load(session.id).await.absent();
         is_dead_to_every_operation(&given, session.id, Some(&session)).await;
+
         given.advance(mins(60));
         is_dead_to_every_operation(&given, session.id, Some(&session)).await;
     }
+
     expect_eq!(given.listed(&subject).await, []);
     expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
 }
@@ -324,6 +345,7 @@ async fn clause_03_what_ended_is_told_from_what_never_was(given: Context) {
         let ended = given.load(session.id).await.ended();
         assert!(ended.at >= session.record.created_at());
     }
+
     let revoked = given.user(&subject).await;
     given.store().revoke(&subject, None).await.unwrap();
     given.load(revoked.id).await.ended();
@@ -336,17 +358,20 @@ async fn clause_03_what_ended_is_told_for_60_s(given: Context) {
     ] {
         let session = given.visitor_for(timeouts).await;
         given.advance(secs(3));
+
         let delete = given.store().delete(session.id, Remember::Secrets);
         expect_eq!(delete.await.unwrap(), true);
         let at = given.now();
+
         for wait in [0, 1000, 58_999] {
             given.advance(millis(wait));
             let ended = given.load(session.id).await.ended();
             expect_eq!(ended.at, at);
             expect_eq!(ended.secrets, [session.secret]);
-            // Asking again, or trying to end it again, starts no new 60 s.
+            // Neither a load nor another delete extends the life of the tombstone.
             expect_eq!(given.delete(session.id).await, false);
         }
+
         given.advance((at + REMEMBERED).since(given.now()));
         given.load(session.id).await.absent();
     }
@@ -357,6 +382,7 @@ async fn clause_03_no_end_is_told_of_another_session(given: Context) {
     let second = given.user(&subject).await;
     expect_eq!(given.delete(first.id).await, true);
     expect_eq!(given.load(second.id).await.live(), second.record);
+
     let other = given.id_of(&subject);
     given.load(other).await.absent();
     let ticket = given.ticket(&subject).await;

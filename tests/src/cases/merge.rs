@@ -44,8 +44,10 @@ async fn clause_05_changes_from_one_seen_copy_are_both_kept(given: Context) {
     for (entry, value) in [("a", "1"), ("b", "2"), ("c", "3")] {
         given.apply(id, &set(entry, value), seen).await.applied();
     }
+
     let removal = Change::new().remove(name("b"));
     given.apply(id, &removal, seen).await.applied();
+
     let record = given.load(id).await.live();
     expect_eq!(
         record.entries().collect::<Vec<_>>(),
@@ -56,8 +58,10 @@ async fn clause_05_changes_from_one_seen_copy_are_both_kept(given: Context) {
 async fn clause_05_concurrent_changes_to_different_entries_are_all_kept(given: Context) {
     for _ in 0..4 {
         let Session { id, record, .. } = given.visitor().await;
-        let answers = together(24, |task| {
-            let (store, seen) = (given.handle(task), record.clone());
+
+        together(24, |task| {
+            let store = given.handle(task);
+            let seen = record.clone();
             async move {
                 for round in 0..8 {
                     let change = set(format!("{task}-{round}"), round.to_string());
@@ -65,8 +69,9 @@ async fn clause_05_concurrent_changes_to_different_entries_are_all_kept(given: C
                     store.apply(id, &change, seen).await.applied();
                 }
             }
-        });
-        answers.await;
+        })
+        .await;
+
         let record = given.load(id).await.live();
         for (task, round) in (0..24).flat_map(|task| (0..8).map(move |round| (task, round))) {
             let value = round.to_string();
@@ -83,7 +88,8 @@ async fn clause_05_concurrent_removals_and_insertions_are_all_kept(given: Contex
             change.set(name(format!("old-{task}")), json("true"))
         });
         given.change(id, all).await;
-        let answers = together(16, |task| {
+
+        together(16, |task| {
             let store = given.handle(task);
             async move {
                 let removal = Change::new().remove(name(format!("old-{task}")));
@@ -91,8 +97,9 @@ async fn clause_05_concurrent_removals_and_insertions_are_all_kept(given: Contex
                 let insertion = set(format!("new-{task}"), "true");
                 store.apply(id, &insertion, None).await.applied();
             }
-        });
-        answers.await;
+        })
+        .await;
+
         let record = given.load(id).await.live();
         expect_eq!(
             record.entries().count(),
@@ -118,12 +125,14 @@ fn follow(first: &Record, steps: Vec<Step>) -> Record {
         let twice = by_previous.insert(step.1.revision(), step);
         assert!(twice.is_none(), "two changes were applied to one record");
     }
+
     let mut last = first.clone();
     for _ in 0..count {
         let (change, previous, record) = by_previous
             .remove(&last.revision())
             .expect("every change was applied to the record that another one left");
         expect_eq!(previous, last, "the record that a change was applied to");
+
         let entries: BTreeMap<_, _> = record.entries().collect();
         expect_eq!(entries, edited(&previous, &change));
         last = record;
@@ -131,7 +140,7 @@ fn follow(first: &Record, steps: Vec<Step>) -> Record {
     last
 }
 
-/// The entries after a change that clears nothing, in the plainest way.
+/// A simple model of the entries after a change that clears nothing.
 fn edited<'a>(record: &'a Record, change: &'a Change) -> BTreeMap<&'a str, &'a str> {
     let mut entries: BTreeMap<_, _> = record.entries().collect();
     for (name, value) in change.edits() {
@@ -146,8 +155,10 @@ fn edited<'a>(record: &'a Record, change: &'a Change) -> BTreeMap<&'a str, &'a s
 async fn clause_05_concurrent_changes_follow_one_another_in_one_order(given: Context) {
     for _ in 0..8 {
         let Session { id, record, secret } = given.visitor().await;
+
         let steps = together(12, |task| {
-            let (store, seen) = (given.handle(task), record.clone());
+            let store = given.handle(task);
+            let seen = record.clone();
             async move {
                 let mut steps = Vec::new();
                 for round in 0..8 {
@@ -158,8 +169,10 @@ async fn clause_05_concurrent_changes_follow_one_another_in_one_order(given: Con
                 }
                 steps
             }
-        });
-        let steps = steps.await.into_iter().flatten().collect();
+        })
+        .await;
+
+        let steps = steps.into_iter().flatten().collect();
         let last = follow(&record, steps);
         expect_eq!(given.load(id).await.live(), last);
     }
@@ -182,6 +195,7 @@ async fn clause_05_of_one_entry_the_last_change_wins(given: Context) {
         let seen = (value % 2 == 0).then_some(&record);
         let change = set("a", value.to_string());
         given.apply(id, &change, seen).await.applied();
+
         expect_eq!(
             given.load(id).await.live().get("a"),
             Some(&*value.to_string())
@@ -209,6 +223,7 @@ async fn clause_05_a_change_clears_then_removes_then_sets(given: Context) {
         .remove(name("c"))
         .set(name("c"), json("6"));
     given.change(id, change).await;
+
     let change = set("forgotten", "7")
         .clear()
         .set(name("session:csrf"), json("8"));
@@ -228,6 +243,7 @@ async fn clause_05_a_guarded_change_applies_to_its_revision_only(given: Context)
     let change = set("a", "1").guarded_by(record.revision());
     let second = given.change(id, change).await;
     assert_ne!(second.revision(), record.revision());
+
     for wrong in [record.revision(), Revision::random(), Revision::from_u64(0)] {
         for change in [set("b", "2"), touch(), Change::new().clear()] {
             let change = change.touch().guarded_by(wrong);
@@ -235,6 +251,7 @@ async fn clause_05_a_guarded_change_applies_to_its_revision_only(given: Context)
             expect_eq!(given.load(id).await.live(), second);
         }
     }
+
     let change = set("b", "2").guarded_by(second.revision());
     let third = given.change(id, change).await;
     expect_eq!(
@@ -246,9 +263,11 @@ async fn clause_05_a_guarded_change_applies_to_its_revision_only(given: Context)
 async fn clause_05_a_guard_is_judged_on_a_fresh_copy(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let second = given.change(id, set("a", "1")).await;
+
     let late = set("a", "2").guarded_by(record.revision());
     given.apply(id, &late, Some(&record)).await.conflict();
     expect_eq!(given.load(id).await.live(), second);
+
     let in_time = set("a", "3").guarded_by(second.revision());
     given.apply(id, &in_time, Some(&record)).await.applied();
     expect_eq!(given.load(id).await.live().get("a"), Some("3"));
@@ -257,14 +276,18 @@ async fn clause_05_a_guard_is_judged_on_a_fresh_copy(given: Context) {
 async fn clause_05_of_concurrent_guarded_changes_exactly_one_is_applied(given: Context) {
     for _ in 0..16 {
         let Session { id, record, .. } = given.visitor().await;
+
         let applied = together(24, |task| {
-            let (store, seen) = (given.handle(task), record.clone());
+            let store = given.handle(task);
+            let seen = record.clone();
             async move {
                 let change = set("winner", task.to_string()).guarded_by(seen.revision());
                 store.apply(id, &change, Some(&seen)).await.if_applied()
             }
-        });
-        let applied: Vec<_> = applied.await.into_iter().flatten().collect();
+        })
+        .await;
+
+        let applied: Vec<_> = applied.into_iter().flatten().collect();
         expect_eq!(applied.len(), 1, "exactly one guarded change is applied");
         expect_eq!(given.load(id).await.live(), applied[0]);
     }
@@ -273,20 +296,25 @@ async fn clause_05_of_concurrent_guarded_changes_exactly_one_is_applied(given: C
 async fn clause_05_of_guarded_changes_among_others_at_most_one_is_applied(given: Context) {
     for _ in 0..16 {
         let Session { id, record, .. } = given.visitor().await;
+
         let applied = together(16, |task| {
-            let (store, revision) = (given.handle(task), record.revision());
+            let store = given.handle(task);
+            let revision = record.revision();
             async move {
                 if task % 4 == 3 {
                     let change = set(format!("other-{task}"), "1");
                     store.apply(id, &change, None).await.applied();
                     return false;
                 }
+
                 let change = set("winner", task.to_string()).guarded_by(revision);
                 let answer = store.apply(id, &change, None).await.unwrap();
                 matches!(answer, ApplyOutcome::Applied { .. })
             }
-        });
-        let applied = applied.await.into_iter().filter(|applied| *applied).count();
+        })
+        .await;
+
+        let applied = applied.into_iter().filter(|applied| *applied).count();
         let record = given.load(id).await.live();
         assert!(
             applied <= 1,
@@ -299,7 +327,8 @@ async fn clause_05_of_guarded_changes_among_others_at_most_one_is_applied(given:
 
 async fn clause_05_a_hundred_guarded_increments_make_a_hundred(given: Context) {
     let id = given.visitor().await.id;
-    let tries = together(10, |task| {
+
+    together(10, |task| {
         let store = given.handle(task);
         async move {
             for _ in 0..10 {
@@ -308,8 +337,9 @@ async fn clause_05_a_hundred_guarded_increments_make_a_hundred(given: Context) {
                 }
             }
         }
-    });
-    tries.await;
+    })
+    .await;
+
     expect_eq!(given.load(id).await.live().get("count"), Some("100"));
 }
 
@@ -319,6 +349,7 @@ async fn increment(store: &SharedStore, id: SessionId) -> bool {
         .get("count")
         .map_or(0, |count| count.parse::<u32>().unwrap());
     let change = set("count", (count + 1).to_string()).guarded_by(seen.revision());
+
     yield_now().await;
     let outcome = store.apply(id, &change, Some(&seen)).await;
     outcome.if_applied().is_some()

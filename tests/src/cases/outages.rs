@@ -16,7 +16,8 @@ pub(crate) fn cases() -> Vec<Case> {
 fn case(scenario: &'static Situation) -> Case {
     let run = move |given: Context| async move {
         let run_scenario = given.run_scenario.expect("the case needs an environment");
-        // It has a runtime of its own.
+
+        // A scenario starts its own runtime, which it cannot do inside this one.
         let running = tokio::task::spawn_blocking(move || run_scenario(scenario));
         match running.await.expect("it does not panic") {
             Ok(seen) => {

@@ -38,6 +38,7 @@ async fn purge_removes_what_expired_and_nothing_else(given: Context) {
     for _ in 0..40 {
         live.push(given.visitor().await);
     }
+
     let mut expired = Vec::new();
     for _ in 0..10 {
         expired.push(given.user_for(&subject, brief()).await.id);
@@ -68,7 +69,8 @@ async fn purge_removes_at_most_a_batch(given: Context) {
 async fn clause_18_an_expired_session_is_handed_over_once_with_what_it_held(given: Context) {
     let mut held = Vec::new();
     for at in 0..6 {
-        let (subject, timeouts) = (fresh_subject(), Timeouts::new(mins(1)));
+        let subject = fresh_subject();
+        let timeouts = Timeouts::new(mins(1));
         let session = match at % 2 {
             0 => given.visitor_for(timeouts).await,
             _ => given.user_for(&subject, timeouts).await,
@@ -81,11 +83,12 @@ async fn clause_18_an_expired_session_is_handed_over_once_with_what_it_held(give
     let purge = async |handle| purge_all(&given.handle(handle), 4).await;
     let (some, others) = tokio::join!(purge(0), purge(1));
     let mut ours = [some, others, purge(0).await].concat();
+
     ours.retain(|(id, _)| held.iter().any(|(held, _)| held == id));
     ours.sort_by_key(|(id, _)| *id);
     held.sort_by_key(|(id, _)| *id);
     if given.consistency == Consistency::PerSession {
-        // Of two stores one may remove its own by itself.
+        // In a store that is made of two, one may remove expired sessions without returning them.
         held.retain(|(id, _)| ours.iter().any(|(ours, _)| ours == id));
     }
     expect_eq!(ours, held, "the sessions that `purge_expired` returned");
@@ -106,7 +109,7 @@ async fn expire_and_purge(given: &Context, ids: &[SessionId], batch: usize) {
     }
 
     let purged = purge_all(given.store(), batch).await;
-    // Of two stores one may remove its own by itself.
+    // In a store that is made of two, one may remove expired sessions without returning them.
     if given.consistency != Consistency::PerSession {
         let returned = purged.iter().filter(|(id, _)| ids.contains(id)).count();
         expect_eq!(

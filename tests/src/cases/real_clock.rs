@@ -93,9 +93,11 @@ async fn clause_08_real_clock_sessions_expire_neither_early_nor_late(given: Cont
                 );
             }
         }
+
         has_millis |= !before.as_millis().is_multiple_of(1_000);
         sleep(millis(110)).await;
     }
+
     assert!(
         has_millis,
         "The store's clock must count milliseconds, but gives whole seconds."

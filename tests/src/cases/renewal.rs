@@ -86,7 +86,7 @@ async fn verdict(given: &Context, session: &Session, secret: SecretHash) -> Secr
     record.judge(&secret, given.now())
 }
 
-/// As [`verdict`], by the record's own instants, where no clock is given.
+/// As [`verdict`], for cases without a test clock: at the time when the newest secret was issued.
 async fn verdict_at_once(given: &Context, session: &Session, secret: SecretHash) -> SecretVerdict {
     let record = given.load(session.id).await.live();
     let latest = record.slots().map(|slot| slot.issued_at).max().unwrap();
@@ -96,11 +96,13 @@ async fn verdict_at_once(given: &Context, session: &Session, secret: SecretHash)
 async fn clause_09_a_soft_renewal_adds_a_secret_and_takes_none_away(given: Context) {
     let (_, user) = given.some_user().await;
     given.change(user.id, promote(user.secret)).await;
+
     for session in [given.visitor().await, user] {
         let next = fresh_secret();
         let change = renew_softly(session.secret, next);
         let record = given.change(session.id, change.clone()).await;
         expect_eq!(record.revision(), change.revision());
+
         let old = verdict_at_once(&given, &session, session.secret).await;
         expect_eq!(old, ACCEPTED_CURRENT);
         let new = verdict_at_once(&given, &session, next).await;
@@ -113,6 +115,7 @@ async fn clause_09_a_soft_renewal_adds_a_secret_and_takes_none_away(given: Conte
 async fn clause_09_a_renewal_whose_answer_was_lost_costs_nothing(given: Context) {
     let session = given.visitor_for(long()).await;
     let lost = issue(&given, &session).await;
+
     for _ in 0..10 {
         given.advance(mins(90));
         given
@@ -131,9 +134,11 @@ async fn clause_09_the_first_presentation_starts_an_overlap_of_30_s(given: Conte
     let session = given.visitor_for(long()).await;
     let next = issue(&given, &session).await;
     given.advance(mins(5));
+
     let change = promote(next);
     let record = given.change(session.id, change.clone()).await;
     expect_eq!(record.revision(), change.revision());
+
     for wait in [0, 1, 29_998] {
         given.advance(millis(wait));
         expect_eq!(
@@ -142,6 +147,7 @@ async fn clause_09_the_first_presentation_starts_an_overlap_of_30_s(given: Conte
         );
         expect_eq!(verdict(&given, &session, next).await, ACCEPTED_CURRENT);
     }
+
     given.advance(millis(1));
     let old = verdict(&given, &session, session.secret).await;
     expect_eq!(old, SecretVerdict::Superseded, "the overlap is 30 s");
@@ -152,9 +158,11 @@ async fn clause_09_an_old_secret_is_remembered_for_60_s_after_its_overlap(given:
     let session = given.visitor_for(long()).await;
     let next = issue(&given, &session).await;
     given.change(session.id, promote(next)).await;
+
     given.advance(OVERLAP + REMEMBERED - millis(1));
     let old = verdict(&given, &session, session.secret).await;
     expect_eq!(old, SecretVerdict::Superseded);
+
     given.advance(millis(1));
     let old = verdict(&given, &session, session.secret).await;
     expect_eq!(old, SecretVerdict::Outdated);
@@ -164,6 +172,7 @@ async fn clause_09_presenting_again_changes_nothing(given: Context) {
     let session = given.visitor_for(long()).await;
     let next = issue(&given, &session).await;
     let slots = given.change(session.id, promote(next)).await.header().slots;
+
     for secret in [next, session.secret, next] {
         given.advance(secs(7));
         let record = given.change(session.id, promote(secret)).await;
@@ -178,6 +187,7 @@ async fn clause_09_an_unknown_secret_is_not_promoted(given: Context) {
     let before = given
         .change(session.id, renew_softly(session.secret, next))
         .await;
+
     let record = given.change(session.id, promote(fresh_secret())).await;
     expect_eq!(record.header().slots, before.header().slots);
 }
@@ -186,6 +196,7 @@ async fn clause_09_a_secret_after_its_overlap_is_not_promoted(given: Context) {
     let session = given.visitor_for(long()).await;
     let [unused, used] = issue_two(&given, &session).await;
     let slots = given.change(session.id, promote(used)).await.header().slots;
+
     given.advance(OVERLAP);
     for late in [unused, session.secret] {
         let record = given.change(session.id, promote(late)).await;
@@ -204,9 +215,11 @@ async fn clause_09_a_secret_after_its_overlap_is_not_promoted(given: Context) {
 async fn clause_09_a_sign_in_counts_as_presented_once_its_secret_is(given: Context) {
     let (_, user) = given.some_user().await;
     expect_eq!(user.record.was_presented(), false);
+
     given.advance(secs(5));
     given.change(user.id, set("a", "1").touch()).await;
     expect_eq!(given.load(user.id).await.live().was_presented(), false);
+
     given.change(user.id, promote(user.secret)).await;
     expect_eq!(given.load(user.id).await.live().was_presented(), true);
     expect_eq!(verdict(&given, &user, user.secret).await, ACCEPTED_CURRENT);
@@ -217,6 +230,7 @@ async fn clause_09_a_renewal_of_a_secret_that_may_not_be_replaced_conflicts(give
     let session = given.visitor_for(long()).await;
     let [unused, next] = issue_two(&given, &session).await;
     given.change(session.id, promote(next)).await;
+
     let refused = async |replaces| {
         let before = given.load(session.id).await.live();
         let change = renew(replaces, fresh_secret())
@@ -225,12 +239,15 @@ async fn clause_09_a_renewal_of_a_secret_that_may_not_be_replaced_conflicts(give
         given.apply(session.id, &change, None).await.conflict();
         expect_eq!(given.load(session.id).await.live(), before);
     };
+
     refused(session.secret).await;
     refused(fresh_secret()).await;
+
     given.advance(OVERLAP);
     refused(session.secret).await;
     refused(unused).await;
-    // An explicit renewal is followed at once, even if nobody presents its secret.
+
+    // An explicit renewal takes effect at once, even if nobody presents its secret.
     let last = fresh_secret();
     given.change(session.id, renew(next, last)).await;
     refused(next).await;
@@ -240,25 +257,30 @@ async fn clause_09_a_renewal_of_a_secret_that_may_not_be_replaced_conflicts(give
 async fn clause_09_an_explicit_renewal_waits_for_no_other(given: Context) {
     let session = given.visitor().await;
     issue(&given, &session).await;
+
     let second = fresh_secret();
     given
         .change(session.id, renew(session.secret, second))
         .await;
+
     let new = verdict_at_once(&given, &session, second).await;
     expect_eq!(new, ACCEPTED_UNPRESENTED);
 }
 
-/// Whoever holds an earlier cookie, a thief too, is out when rights change.
+/// When a user's rights change, all earlier cookies must stop working, stolen copies included.
 async fn clause_09_an_explicit_renewal_refuses_the_secrets_before_it_at_once(given: Context) {
     let (_, user) = given.some_user().await;
     for session in [given.visitor().await, user] {
-        let (waiting, next) = (fresh_secret(), fresh_secret());
+        let waiting = fresh_secret();
+        let next = fresh_secret();
         let change = renew_softly(session.secret, waiting).promote(session.secret);
         given.change(session.id, change).await;
         given.change(session.id, renew(session.secret, next)).await;
+
         for before in [session.secret, waiting] {
             let old = verdict_at_once(&given, &session, before).await;
             expect_eq!(old, SecretVerdict::Superseded);
+
             let record = given.change(session.id, promote(before)).await;
             assert!(
                 !record
@@ -266,6 +288,7 @@ async fn clause_09_an_explicit_renewal_refuses_the_secrets_before_it_at_once(giv
                     .any(|slot| slot.state == SecretState::Current)
             );
         }
+
         let new = verdict_at_once(&given, &session, next).await;
         expect_eq!(new, ACCEPTED_UNPRESENTED);
     }
@@ -273,11 +296,14 @@ async fn clause_09_an_explicit_renewal_refuses_the_secrets_before_it_at_once(giv
 
 async fn clause_09_an_explicit_renewal_cuts_an_overlap_short(given: Context) {
     let session = given.visitor_for(long()).await;
-    let (next, last) = (issue(&given, &session).await, fresh_secret());
+    let next = issue(&given, &session).await;
+    let last = fresh_secret();
     given.change(session.id, promote(next)).await;
+
     given.advance(secs(10));
     let old = verdict(&given, &session, session.secret).await;
     expect_eq!(old, ACCEPTED_FORMER);
+
     given.change(session.id, renew(next, last)).await;
     for (wait, expected) in [
         (millis(0), SecretVerdict::Superseded),
@@ -289,12 +315,14 @@ async fn clause_09_an_explicit_renewal_cuts_an_overlap_short(given: Context) {
             expect_eq!(verdict(&given, &session, before).await, expected);
         }
     }
+
     expect_eq!(verdict(&given, &session, last).await, ACCEPTED_UNPRESENTED);
 }
 
 async fn clause_09_a_soft_renewal_mints_none_while_a_younger_one_waits(given: Context) {
     let session = given.visitor_for(long()).await;
-    let (first, second) = (issue(&given, &session).await, fresh_secret());
+    let first = issue(&given, &session).await;
+    let second = fresh_secret();
     expect_eq!(verdict(&given, &session, first).await, ACCEPTED_UNPRESENTED);
 
     given.advance(UNPRESENTED_GRACE - millis(1));
@@ -326,15 +354,18 @@ async fn clause_09_a_soft_renewal_mints_none_while_a_younger_one_waits(given: Co
 
 async fn clause_09_a_soft_renewal_of_a_replaced_secret_is_no_conflict(given: Context) {
     let session = given.visitor().await;
-    let (next, none) = (fresh_secret(), fresh_secret());
+    let next = fresh_secret();
+    let none = fresh_secret();
     given.change(session.id, renew(session.secret, next)).await;
     given.change(session.id, promote(next)).await;
+
     for replaces in [session.secret, fresh_secret()] {
         let change = renew_softly(replaces, none).set(name("a"), json("1"));
         let record = given.change(session.id, change).await;
         expect_eq!(record.get("a"), Some("1"));
         expect_eq!(record.slots().count(), 2);
     }
+
     let replaced = verdict_at_once(&given, &session, none).await;
     expect_eq!(replaced, SecretVerdict::Unknown);
 }
@@ -346,6 +377,7 @@ async fn clause_09_every_unpresented_secret_stays_accepted(given: Context) {
         given.advance(mins(30));
         issued.push(issue(&given, &session).await);
     }
+
     given.advance(mins(600));
     for secret in &issued {
         expect_eq!(
@@ -362,6 +394,7 @@ async fn clause_09_every_unpresented_secret_stays_accepted(given: Context) {
 async fn clause_09_beyond_four_hashes_the_oldest_that_is_not_current_goes(given: Context) {
     let session = given.visitor_for(long()).await;
     let issued: Vec<_> = (0..6).map(|_| fresh_secret()).collect();
+
     let renewed = async |replaces, issue| {
         given.advance(UNPRESENTED_GRACE);
         given
@@ -370,14 +403,16 @@ async fn clause_09_beyond_four_hashes_the_oldest_that_is_not_current_goes(given:
         let record = given.load(session.id).await.live();
         record.slots().map(|slot| slot.hash).collect::<Vec<_>>()
     };
+
     for secret in &issued {
         assert!(renewed(session.secret, *secret).await.len() <= 4);
     }
+
     let last = fresh_secret();
     let hashes = renewed(session.secret, last).await;
     expect_eq!(hashes, [session.secret, issued[4], issued[5], last]);
 
-    // The former one of a promotion is then older than those unpresented.
+    // After a promotion, the first secret is no longer current, and is the oldest to be dropped.
     given.change(session.id, promote(issued[5])).await;
     let next = fresh_secret();
     let hashes = renewed(issued[5], next).await;
@@ -386,8 +421,12 @@ async fn clause_09_beyond_four_hashes_the_oldest_that_is_not_current_goes(given:
 
 async fn clause_09_one_change_promotes_and_then_renews(given: Context) {
     let (_, user) = given.some_user().await;
-    let (second, third, last) = (fresh_secret(), fresh_secret(), fresh_secret());
-    let (former, current) = (SecretState::Former, SecretState::Current);
+    let second = fresh_secret();
+    let third = fresh_secret();
+    let last = fresh_secret();
+    let former = SecretState::Former;
+    let current = SecretState::Current;
+
     let steps = [
         (
             renew_softly(user.secret, second),
@@ -397,6 +436,7 @@ async fn clause_09_one_change_promotes_and_then_renews(given: Context) {
         (renew_softly(second, third), second, vec![former, current]),
         (renew(third, last), third, vec![former; 3]),
     ];
+
     for (change, presented, mut expected) in steps {
         let record = given.change(user.id, change.promote(presented)).await;
         let standings: Vec<_> = record.slots().map(|slot| slot.state).collect();
@@ -410,12 +450,15 @@ async fn clause_09_one_change_promotes_and_then_renews(given: Context) {
 async fn clause_09_a_renewal_keeps_id_entries_creation_and_deadline(given: Context) {
     let (subject, user) = given.some_user().await;
     let before = given.change(user.id, set("cart", "[1.0]")).await;
+
     given.advance(mins(10));
     let next = fresh_secret();
     given.change(user.id, renew(user.secret, next)).await;
     given.change(user.id, promote(next)).await;
+
     let after = given.load(user.id).await.live();
-    let (before, after) = ((before.header(), before), (after.header(), after));
+    let before = (before.header(), before);
+    let after = (after.header(), after);
     expect_eq!(after.0.created_at, before.0.created_at);
     expect_eq!(after.0.deadline, before.0.deadline);
     expect_eq!(after.0.last_seen_at, before.0.last_seen_at);
@@ -427,10 +470,12 @@ async fn clause_09_a_renewal_keeps_id_entries_creation_and_deadline(given: Conte
 async fn clause_09_presenting_an_earlier_of_two_leaves_the_later_accepted(given: Context) {
     let session = given.visitor_for(long()).await;
     let [earlier, later] = issue_two(&given, &session).await;
+
     given.change(session.id, promote(earlier)).await;
     given.advance(mins(60));
     expect_eq!(verdict(&given, &session, earlier).await, ACCEPTED_CURRENT);
     expect_eq!(verdict(&given, &session, later).await, ACCEPTED_UNPRESENTED);
+
     given.change(session.id, promote(later)).await;
     expect_eq!(verdict(&given, &session, earlier).await, ACCEPTED_FORMER);
     expect_eq!(verdict(&given, &session, later).await, ACCEPTED_CURRENT);

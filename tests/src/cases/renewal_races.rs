@@ -25,8 +25,10 @@ pub(super) fn cases() -> Vec<Case> {
 async fn clause_09_of_concurrent_soft_renewals_exactly_one_mints(given: Context) {
     for _ in 0..12 {
         let session = given.visitor().await;
+
         let minted = together(16, |task| {
-            let (store, session) = (given.handle(task), session.clone());
+            let store = given.handle(task);
+            let session = session.clone();
             async move {
                 let issue = fresh_secret();
                 let change = renew_softly(session.secret, issue);
@@ -37,9 +39,12 @@ async fn clause_09_of_concurrent_soft_renewals_exactly_one_mints(given: Context)
                     .any(|slot| slot.hash == issue)
                     .then_some(issue)
             }
-        });
-        let minted: Vec<_> = minted.await.into_iter().flatten().collect();
+        })
+        .await;
+
+        let minted: Vec<_> = minted.into_iter().flatten().collect();
         expect_eq!(minted.len(), 1, "one renewal mints, the rest find it");
+
         let record = given.load(session.id).await.live();
         let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();
         expect_eq!(hashes, [session.secret, minted[0]]);
@@ -50,8 +55,10 @@ async fn clause_09_of_concurrent_soft_renewals_exactly_one_mints(given: Context)
 async fn clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds(given: Context) {
     for _ in 0..12 {
         let session = given.visitor().await;
+
         let issued = together(16, |task| {
-            let (store, session) = (given.handle(task), session.clone());
+            let store = given.handle(task);
+            let session = session.clone();
             async move {
                 let issue = fresh_secret();
                 let seen = &session.record;
@@ -59,8 +66,10 @@ async fn clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds(given: Co
                 let outcome = store.apply(session.id, &change, Some(seen)).await;
                 outcome.if_applied().map(|_| issue)
             }
-        });
-        let issued: Vec<_> = issued.await.into_iter().flatten().collect();
+        })
+        .await;
+
+        let issued: Vec<_> = issued.into_iter().flatten().collect();
         let record = given.load(session.id).await.live();
         let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();
         expect_eq!(hashes, [&[session.secret], &*issued].concat());
@@ -72,17 +81,22 @@ async fn clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds(given: Co
 async fn clause_09_of_concurrent_explicit_renewals_exactly_one_succeeds(given: Context) {
     for _ in 0..12 {
         let session = given.visitor().await;
+
         let issued = together(16, |task| {
-            let (store, session) = (given.handle(task), session.clone());
+            let store = given.handle(task);
+            let session = session.clone();
             async move {
                 let issue = fresh_secret();
                 let change = renew(session.secret, issue);
                 let outcome = store.apply(session.id, &change, None).await;
                 outcome.if_applied().map(|_| issue)
             }
-        });
-        let issued: Vec<_> = issued.await.into_iter().flatten().collect();
+        })
+        .await;
+
+        let issued: Vec<_> = issued.into_iter().flatten().collect();
         expect_eq!(issued.len(), 1, "the others found their secret refused");
+
         let record = given.load(session.id).await.live();
         let secrets = record.slots().map(|slot| (slot.hash, slot.state));
         let expected = [
@@ -98,16 +112,20 @@ async fn clause_09_a_concurrent_presentation_promotes_once(given: Context) {
         let session = given.visitor().await;
         let next = fresh_secret();
         given.change(session.id, renew(session.secret, next)).await;
+
         let steps = together(16, |task| {
-            let (store, id) = (given.handle(task), session.id);
+            let store = given.handle(task);
+            let id = session.id;
             async move { store.apply(id, &promote(next), None).await.step() }
-        });
-        let steps = steps.await;
+        })
+        .await;
+
         let promoted = steps
             .iter()
             .filter(|(before, after)| !before.slots().eq(after.slots()))
             .count();
         expect_eq!(promoted, 1, "the first presentation promotes, no other");
+
         let latest = given.load(session.id).await.live();
         let slot = latest.slots().next().unwrap();
         expect_eq!(slot.state, SecretState::Former);
@@ -118,8 +136,10 @@ async fn clause_09_concurrent_renewals_and_edits_are_all_kept(given: Context) {
     for soft in [true, false, true, false, true, false] {
         let session = given.visitor().await;
         let issue = fresh_secret();
-        let changes = together(12, |task| {
-            let (store, session) = (given.handle(task), session.clone());
+
+        together(12, |task| {
+            let store = given.handle(task);
+            let session = session.clone();
             let change = match (task, soft) {
                 (0, true) => renew_softly(session.secret, issue),
                 (0, false) => renew(session.secret, issue),
@@ -129,8 +149,9 @@ async fn clause_09_concurrent_renewals_and_edits_are_all_kept(given: Context) {
                 let seen = Some(&session.record);
                 store.apply(session.id, &change, seen).await.applied();
             }
-        });
-        changes.await;
+        })
+        .await;
+
         let record = given.load(session.id).await.live();
         expect_eq!(record.entries().count(), 11);
         let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();

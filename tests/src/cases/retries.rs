@@ -33,6 +33,7 @@ async fn sign_in(
     let id = given.id_of(ticket.subject());
     let admission = given.sign_in(ticket, id, limit).await;
     let (record, ended) = admission.admitted();
+
     let owner = record.header().owner.unwrap();
     expect_eq!(
         (owner.nonce, owner.attempt),
@@ -43,8 +44,7 @@ async fn sign_in(
 
 async fn is_refused(given: &Context, ticket: &Ticket) {
     let id = given.id_of(ticket.subject());
-    let late = given.sign_in(ticket, id, refuse(1)).await;
-    late.revoked();
+    given.sign_in(ticket, id, refuse(1)).await.revoked();
     given.load(id).await.absent();
 }
 
@@ -53,11 +53,13 @@ async fn clause_11_a_later_try_ends_what_an_earlier_one_made(given: Context) {
     let ticket = given.ticket(&subject).await;
     let (first, ended) = sign_in(&given, &ticket, None).await;
     expect_eq!(ended, []);
+
     let ticket = ticket.next_attempt();
     let (second, ended) = sign_in(&given, &ticket, None).await;
     expect_eq!(ended, [first]);
     given.load(first).await.ended();
-    // The third may come after the second never arrived.
+
+    // Attempt 3 never reaches the store.
     let (fourth, ended) = sign_in(&given, &ticket.next_attempt().next_attempt(), None).await;
     expect_eq!(ended, [second]);
     expect_eq!(given.listed(&subject).await, [fourth]);
@@ -67,6 +69,7 @@ async fn clause_11_a_later_try_takes_the_place_of_an_earlier_one_under_refuse(gi
     let subject = fresh_subject();
     let ticket = given.ticket(&subject).await;
     let (first, _) = sign_in(&given, &ticket, refuse(1)).await;
+
     let (second, ended) = sign_in(&given, &ticket.next_attempt(), refuse(1)).await;
     expect_eq!(ended, [first]);
     expect_eq!(given.listed(&subject).await, [second]);
@@ -77,6 +80,7 @@ async fn clause_11_an_earlier_try_that_arrives_after_a_later_one_is_refused(give
     let first = given.ticket(&subject).await;
     let third = first.next_attempt().next_attempt();
     let (id, _) = sign_in(&given, &third, None).await;
+
     is_refused(&given, &first).await;
     is_refused(&given, &first.next_attempt()).await;
     expect_eq!(given.listed(&subject).await, [id]);
@@ -84,10 +88,13 @@ async fn clause_11_an_earlier_try_that_arrives_after_a_later_one_is_refused(give
 
 async fn clause_11_a_try_ends_nothing_of_another_ticket(given: Context) {
     let subject = fresh_subject();
-    let (ours, theirs) = (given.ticket(&subject).await, given.ticket(&subject).await);
+    let ours = given.ticket(&subject).await;
+    let theirs = given.ticket(&subject).await;
     assert_ne!(ours.nonce(), theirs.nonce());
+
     let (kept, _) = sign_in(&given, &theirs, None).await;
     let (first, _) = sign_in(&given, &ours, None).await;
+
     let (second, ended) = sign_in(&given, &ours.next_attempt(), None).await;
     expect_eq!(ended, [first]);
     expect_eq!(
@@ -101,10 +108,12 @@ async fn clause_11_a_later_try_that_is_refused_ends_nothing(given: Context) {
     given.user(&subject).await;
     let ticket = given.ticket(&subject).await;
     let (first, _) = sign_in(&given, &ticket, None).await;
+
     let id = given.id_of(&subject);
     let again = ticket.next_attempt();
     let refused = given.sign_in(&again, id, refuse(1)).await;
     refused.limit_reached();
+
     given.load(first).await.live();
     expect_eq!(given.listed(&subject).await.len(), 2);
 }
@@ -117,8 +126,10 @@ async fn clause_11_of_concurrent_tries_the_last_one_is_left(given: Context) {
             tickets.push(tickets[tickets.len() - 1].next_attempt());
         }
         given.rng().shuffle(&mut tickets);
+
         let admitted = together(12, |task| {
-            let (store, ticket) = (given.handle(task), tickets[task].clone());
+            let store = given.handle(task);
+            let ticket = tickets[task].clone();
             let id = given.id_of(&subject);
             async move {
                 match store
@@ -131,8 +142,10 @@ async fn clause_11_of_concurrent_tries_the_last_one_is_left(given: Context) {
                     other => panic!("a try among others: {other:?}"),
                 }
             }
-        });
-        let last = admitted.await.into_iter().flatten().max().unwrap();
+        })
+        .await;
+
+        let last = admitted.into_iter().flatten().max().unwrap();
         expect_eq!(last.0, 12, "the last try is always admitted");
         expect_eq!(given.listed(&subject).await, [last.1]);
     }

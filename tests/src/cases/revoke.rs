@@ -49,16 +49,15 @@ pub(super) fn cases() -> Vec<Case> {
 
 async fn sign_in(given: &Context, ticket: &Ticket) -> SessionId {
     let id = given.id_of(ticket.subject());
-    let admission = given.sign_in(ticket, id, None).await;
-    admission.admitted_alone();
+    given.sign_in(ticket, id, None).await.admitted_alone();
     id
 }
 
 async fn is_refused(given: &Context, ticket: &Ticket) {
     let id = given.id_of(ticket.subject());
     let before = given.listed(ticket.subject()).await;
-    let late = given.sign_in(ticket, id, None).await;
-    late.revoked();
+
+    given.sign_in(ticket, id, None).await.revoked();
     given.load(id).await.absent();
     expect_eq!(given.listed(ticket.subject()).await, before);
 }
@@ -69,15 +68,18 @@ async fn clause_12_revoking_ends_every_session_of_the_subject_and_no_other(given
     let visitor = given.id_of(&subject);
     given.create(visitor, &new_record()).await.created();
     let ids = given.users(&subject, 5).await;
+
     let ended = given.store().revoke(&subject, None).await.unwrap();
     expect_eq!(sorted(ended), sorted(ids.clone()));
     for id in ids {
         given.load(id).await.ended();
     }
     expect_eq!(given.listed(&subject).await, []);
+
     expect_eq!(given.load(others.id).await.live(), others.record);
     expect_eq!(given.listed(&other).await, [others.id]);
     given.load(visitor).await.live();
+
     expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
 }
 
@@ -86,22 +88,26 @@ async fn clause_12_revoking_spares_the_session_named(given: Context) {
     let first = given.user(&subject).await;
     let kept = given.user(&subject).await;
     let ticket = given.ticket(&subject).await;
+
     let ended = given.store().revoke(&subject, Some(kept.id)).await.unwrap();
     expect_eq!(ended, [first.id]);
     expect_eq!(given.load(kept.id).await.live(), kept.record);
     expect_eq!(given.listed(&subject).await, [kept.id]);
+
     is_refused(&given, &ticket).await;
 }
 
 async fn clause_12_an_exception_that_is_not_the_subjects_spares_nothing(given: Context) {
     let (_, other) = given.some_user().await;
     let visitor = given.visitor().await;
+
     for except in [other.id, visitor.id, fresh_id()] {
         let (subject, user) = given.some_user().await;
         let ended = given.store().revoke(&subject, Some(except)).await.unwrap();
         expect_eq!(ended, [user.id]);
         given.load(user.id).await.ended();
     }
+
     given.load(other.id).await.live();
     given.load(visitor.id).await.live();
 }
@@ -110,6 +116,7 @@ async fn clause_12_an_older_ticket_is_refused(given: Context) {
     let (subject, _) = given.some_user().await;
     let ticket = given.ticket(&subject).await;
     given.store().revoke(&subject, None).await.unwrap();
+
     for _ in 0..2 {
         is_refused(&given, &ticket).await;
         is_refused(&given, &ticket.next_attempt()).await;
@@ -131,8 +138,10 @@ async fn clause_12_a_younger_ticket_signs_in(given: Context) {
 async fn clause_12_a_subject_that_never_signed_in_is_revoked_too(given: Context) {
     let subject = fresh_subject();
     let ticket = given.ticket(&subject).await;
+
     expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
     is_refused(&given, &ticket).await;
+
     let ticket = given.ticket(&subject).await;
     sign_in(&given, &ticket).await;
 }
@@ -140,6 +149,7 @@ async fn clause_12_a_subject_that_never_signed_in_is_revoked_too(given: Context)
 async fn clause_12_the_fence_of_one_subject_is_no_others(given: Context) {
     let (subject, other) = given.subjects_in_one_shard();
     let ticket = given.ticket(&other).await;
+
     given.store().revoke(&subject, None).await.unwrap();
     let id = sign_in(&given, &ticket).await;
     expect_eq!(given.listed(&other).await, [id]);
@@ -149,8 +159,10 @@ async fn clause_12_old_password_checked_then_changed_and_revoked_then_sign_in_is
     given: Context,
 ) {
     let (subject, owners) = given.some_user().await;
+
     // The thief's sign-in begins, and the old password is found right.
     let thief = given.ticket(&subject).await;
+
     // Meanwhile the owner changes the password and signs the others out.
     let ended = given
         .store()
@@ -158,6 +170,7 @@ async fn clause_12_old_password_checked_then_changed_and_revoked_then_sign_in_is
         .await
         .unwrap();
     expect_eq!(ended, []);
+
     is_refused(&given, &thief).await;
     expect_eq!(given.listed(&subject).await, [owners.id]);
 }
@@ -168,11 +181,14 @@ async fn clause_12_a_ticket_is_good_for_its_life_and_no_longer(given: Context) {
     let ticket = given.ticket(&subject).await;
     expect_eq!(ticket.issued_at(), given.now());
     let other = given.ticket(&subject).await;
+
     given.advance(life - millis(1));
     sign_in(&given, &ticket).await;
+
     given.advance(millis(1));
     is_refused(&given, &other).await;
     is_refused(&given, &other.next_attempt()).await;
+
     given.advance(mins(600));
     is_refused(&given, &other).await;
 }
@@ -182,6 +198,7 @@ async fn clause_12_a_fence_outlives_every_ticket_older_than_it(given: Context) {
     let subject = fresh_subject();
     let ticket = given.ticket(&subject).await;
     given.store().revoke(&subject, None).await.unwrap();
+
     for _ in 0..30 {
         given.advance(life / 20);
         purge_all(given.store(), 1000).await;
@@ -194,8 +211,10 @@ async fn clause_12_a_forgotten_fence_refuses_no_younger_ticket(given: Context) {
     for before_it_ends in [millis(1), secs(1), life / 2] {
         let subject = fresh_subject();
         given.store().revoke(&subject, None).await.unwrap();
+
         given.advance(life - before_it_ends);
         let ticket = given.ticket(&subject).await;
+
         given.advance(before_it_ends + millis(1));
         purge_all(given.store(), 1000).await;
         given.user(&fresh_subject()).await;
@@ -208,8 +227,10 @@ async fn clause_12_a_fence_never_takes_an_older_value_again(given: Context) {
     for before_it_ends in [millis(1), secs(1), life / 2] {
         let subject = fresh_subject();
         given.store().revoke(&subject, None).await.unwrap();
+
         given.advance(life - before_it_ends);
         let ticket = given.ticket(&subject).await;
+
         given.advance(before_it_ends);
         purge_all(given.store(), 1000).await;
         given.store().revoke(&subject, None).await.unwrap();
@@ -225,14 +246,18 @@ async fn clause_12_sign_ins_with_older_tickets_never_survive_a_concurrent_revoke
         let tickets: Vec<_> = (0..24)
             .map(|_| Ticket::new(subject.clone(), ticket.fence().clone(), ticket.issued_at()))
             .collect();
-        let answers = together(25, |task| {
-            let (store, subject) = (given.handle(task), subject.clone());
-            let (ticket, id) = (tickets.get(task).cloned(), given.id_of(&subject));
+
+        let mut answers = together(25, |task| {
+            let store = given.handle(task);
+            let subject = subject.clone();
+            let ticket = tickets.get(task).cloned();
+            let id = given.id_of(&subject);
             async move {
                 let Some(ticket) = ticket else {
                     yield_now().await;
                     return store.revoke(&subject, None).await.unwrap();
                 };
+
                 if task % 4 == 0 {
                     yield_now().await;
                 }
@@ -246,14 +271,16 @@ async fn clause_12_sign_ins_with_older_tickets_never_survive_a_concurrent_revoke
                     other => panic!("a sign-in among others: {other:?}"),
                 }
             }
-        });
-        let mut answers = answers.await;
+        })
+        .await;
+
         let ended = sorted(answers.pop().unwrap());
         expect_eq!(
             given.listed(&subject).await,
             [],
             "an older ticket's session survived"
         );
+
         let admitted = sorted(answers.concat());
         expect_eq!(
             ended,
@@ -273,20 +300,25 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
     for _ in 0..8 {
         let subject = fresh_subject();
         let before = given.ticket(&subject).await;
+
         let answers = together(17, |task| {
-            let (given, subject) = (given.clone(), subject.clone());
+            let given = given.clone();
+            let subject = subject.clone();
             async move {
                 let store = given.handle(task);
                 if task == 16 {
                     store.revoke(&subject, None).await.unwrap();
                     return None;
                 }
-                let (ticket, id) = (store.ticket(&subject).await.unwrap(), given.id_of(&subject));
+
+                let ticket = store.ticket(&subject).await.unwrap();
+                let id = given.id_of(&subject);
                 yield_now().await;
                 let answer = store
                     .sign_in(&ticket, id, &new_record(), None)
                     .await
                     .unwrap();
+
                 let admitted = match answer {
                     SignInOutcome::Admitted { .. } => true,
                     SignInOutcome::Revoked => false,
@@ -294,9 +326,11 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
                 };
                 Some((ticket, id, admitted))
             }
-        });
+        })
+        .await;
+
         let mut expected = Vec::new();
-        for (ticket, id, admitted) in answers.await.into_iter().flatten() {
+        for (ticket, id, admitted) in answers.into_iter().flatten() {
             let is_younger = ticket.fence() != before.fence();
             assert!(
                 admitted || !is_younger,
@@ -309,7 +343,8 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
             }
         }
         expect_eq!(given.listed(&subject).await, sorted(expected));
-        // Whatever was under way: a ticket of now is good.
+
+        // However the race went, a new ticket must work.
         let ticket = given.ticket(&subject).await;
         sign_in(&given, &ticket).await;
     }
@@ -319,14 +354,17 @@ async fn clause_12_concurrent_revokes_end_each_session_once(given: Context) {
     for _ in 0..8 {
         let subject = fresh_subject();
         let ids = given.users(&subject, 10).await;
+
         let ended = together(6, |task| {
-            let (store, subject) = (given.handle(task), subject.clone());
+            let store = given.handle(task);
+            let subject = subject.clone();
             async move {
                 let ended = store.revoke(&subject, None).await.unwrap();
                 expect_eq!(listed(&*store, &subject).await, []);
                 ended
             }
         });
+
         expect_eq!(sorted(ended.await.concat()), sorted(ids));
     }
 }
@@ -335,9 +373,11 @@ async fn clause_12_a_stale_ticket_is_refused_before_anything_else_is_judged(give
     let (subject, user) = given.some_user().await;
     let ticket = given.ticket(&subject).await;
     given.store().revoke(&subject, Some(user.id)).await.unwrap();
+
     let over = json_of(given.store().facts().bounds.value_bytes + 1);
     let large = new_record().with_entries([(name("over"), over)]);
     let id = given.id_of(&subject);
+
     given
         .store()
         .sign_in(&ticket, id, &large, None)

@@ -43,6 +43,7 @@ async fn clause_07_a_touch_moves_the_last_use_and_nothing_else(given: Context) {
     for session in [user, given.visitor().await] {
         let entries = set("a", "1.0").set(name("b"), json("\"\\u0000\""));
         let before = given.change(session.id, entries).await;
+
         for wait in [1, 999, 60_000] {
             given.advance(millis(wait));
             given.change(session.id, touch()).await;
@@ -58,8 +59,10 @@ async fn clause_07_a_touch_keeps_the_revision(given: Context) {
     let touched = given.change(id, touch()).await;
     expect_eq!(touched.revision(), record.revision());
     expect_eq!(given.load(id).await.live().revision(), record.revision());
+
     let guarded = set("a", "1").guarded_by(record.revision());
     given.apply(id, &guarded, Some(&record)).await.applied();
+
     let guarded_touch = touch().guarded_by(record.revision());
     given.apply(id, &guarded_touch, None).await.conflict();
 }
@@ -70,6 +73,7 @@ async fn clause_07_a_touch_never_moves_back(given: Context) {
     given.advance(mins(2));
     let seen = given.now();
     given.change(id, touch()).await;
+
     given.clock().set(seen - mins(1));
     for change in [touch(), set("a", "1").touch()] {
         let record = given.change(id, change).await;
@@ -80,6 +84,7 @@ async fn clause_07_a_touch_never_moves_back(given: Context) {
         );
         expect_eq!(given.load(id).await.live(), record);
     }
+
     given.clock().set(seen);
 }
 
@@ -87,15 +92,18 @@ async fn clause_07_a_touch_never_passes_the_absolute_deadline(given: Context) {
     let timeouts = Timeouts::new(mins(60)).with_idle(mins(30));
     let session = given.visitor_for(timeouts).await;
     let deadline = session.record.deadline();
+
     for _ in 0..5 {
         given.advance(mins(11));
         given.change(session.id, touch()).await;
     }
+
     given.advance(mins(5) - millis(1));
     let record = given.change(session.id, touch()).await;
     expect_eq!(record.deadline(), deadline);
     expect_eq!(record.expires_at(), deadline);
     given.load(session.id).await.live();
+
     given.advance(millis(1));
     given.load(session.id).await.absent();
     given.apply(session.id, &touch(), None).await.absent();
@@ -104,12 +112,15 @@ async fn clause_07_a_touch_never_passes_the_absolute_deadline(given: Context) {
 async fn clause_07_a_touch_keeps_a_session_alive(given: Context) {
     let timeouts = Timeouts::new(mins(600)).with_idle(secs(60));
     let id = given.visitor_for(timeouts).await.id;
+
     for _ in 0..20 {
         given.advance(secs(60) - millis(1));
         given.change(id, touch()).await;
     }
+
     given.advance(secs(60) - millis(1));
     given.load(id).await.live();
+
     given.advance(millis(1));
     given.load(id).await.absent();
 }
@@ -117,6 +128,7 @@ async fn clause_07_a_touch_keeps_a_session_alive(given: Context) {
 async fn clause_07_a_touch_from_a_stale_copy_rewrites_nothing(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
     let edited = given.change(id, set("a", "1")).await;
+
     let touched = given.apply(id, &touch(), Some(&record)).await.applied();
     expect_eq!(touched, last_seen(&edited, touched.last_seen_at()));
     expect_eq!(given.load(id).await.live(), touched);
@@ -125,8 +137,10 @@ async fn clause_07_a_touch_from_a_stale_copy_rewrites_nothing(given: Context) {
 async fn clause_07_concurrent_touches_lose_no_change(given: Context) {
     for _ in 0..6 {
         let Session { id, record, .. } = given.visitor().await;
-        let answers = together(12, |task| {
-            let (store, seen) = (given.handle(task), record.clone());
+
+        together(12, |task| {
+            let store = given.handle(task);
+            let seen = record.clone();
             async move {
                 for round in 0..8 {
                     if task % 2 == 0 {
@@ -137,8 +151,9 @@ async fn clause_07_concurrent_touches_lose_no_change(given: Context) {
                     }
                 }
             }
-        });
-        answers.await;
+        })
+        .await;
+
         let record = given.store().load(id, Freshness::Source).await.live();
         expect_eq!(record.entries().count(), 6 * 8, "a touch undid a change");
     }
@@ -146,21 +161,24 @@ async fn clause_07_concurrent_touches_lose_no_change(given: Context) {
 
 async fn clause_07_an_edit_moves_the_last_use_only_if_it_touches(given: Context) {
     let Session { id, record, .. } = given.visitor().await;
+
     given.advance(secs(5));
     let edited = given.change(id, set("a", "1")).await;
     expect_eq!(edited.last_seen_at(), record.last_seen_at());
+
     let touched = given.change(id, set("a", "2").touch()).await;
     expect_eq!(touched.last_seen_at(), given.now());
     expect_eq!(given.load(id).await.live(), touched);
 }
 
-/// A touch leaves the revision, so a store that compares nothing else would write the old last use
-/// again.
+/// A touch does not change the revision. So a store that compares only revisions would take the
+/// stale copy for current, and write its time of last use back.
 async fn clause_07_an_edit_from_a_copy_before_a_touch_keeps_the_last_use(given: Context) {
     for wait in [1, 256, 65_536] {
         let Session { id, record, .. } = given.visitor().await;
         given.advance(millis(wait));
         let touched = given.change(id, touch()).await;
+
         let answer = given.apply(id, &set("a", "1"), Some(&record)).await;
         expect_eq!(answer.applied().last_seen_at(), touched.last_seen_at());
         let stored = given.load(id).await.live();

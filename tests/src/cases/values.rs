@@ -80,6 +80,7 @@ async fn clause_14_every_json_text_comes_back_byte_for_byte(given: Context) {
         .enumerate()
         .map(|(at, text)| (name(format!("text-{at:03}")), json(text)))
         .collect();
+
     let is_exact = async |id| {
         let record = given.load(id).await.live();
         for ((_, value), text) in record.entries().zip(&texts) {
@@ -87,6 +88,7 @@ async fn clause_14_every_json_text_comes_back_byte_for_byte(given: Context) {
         }
         expect_eq!(record.entries().count(), texts.len());
     };
+
     let created = fresh_id();
     let new = new_record().with_entries(entries.clone());
     given.create(created, &new).await.created();
@@ -111,6 +113,7 @@ fn names() -> Vec<String> {
         .chain(lead_bytes.filter_map(char::from_u32).step_by(16))
         .map(String::from)
         .collect();
+
     names.extend((2..=MAX_NAME_BYTES).step_by(11).map(|len| "n".repeat(len)));
     names.push("\u{1F600}".repeat(63));
     names.push(" leading and trailing ".to_owned());
@@ -124,6 +127,7 @@ fn names() -> Vec<String> {
 async fn clause_14_every_name_comes_back_byte_for_byte(given: Context) {
     let names = names();
     let id = given.visitor().await.id;
+
     for half in names.chunks(names.len().div_ceil(2)) {
         let change = half
             .iter()
@@ -132,10 +136,12 @@ async fn clause_14_every_name_comes_back_byte_for_byte(given: Context) {
                 change.set(name(text), json(at.to_string()))
             });
         given.change(id, change).await;
+
         let record = given.load(id).await.live();
         for (at, text) in half.iter().enumerate() {
             expect_eq!(record.get(text), Some(&*at.to_string()), "{text:?}");
         }
+
         let clear = half
             .iter()
             .fold(Change::new(), |change, text| change.remove(name(text)));
@@ -170,10 +176,12 @@ async fn clause_14_names_that_look_alike_are_different(given: Context) {
         "ﬁ",
         "fi",
     ];
+
     let id = given.visitor().await.id;
     for (at, text) in alike.iter().enumerate() {
         given.change(id, set(text, at.to_string())).await;
     }
+
     let record = given.load(id).await.live();
     expect_eq!(record.entries().count(), alike.len());
     for (at, text) in alike.iter().enumerate() {
@@ -213,6 +221,7 @@ async fn clause_14_every_subject_is_kept_apart(given: Context) {
         "$1",
         "..",
     ];
+
     let mut subjects: Vec<_> = odd.iter().map(|odd| format!("{odd}{tail}{odd}")).collect();
     subjects.push(tail.repeat(7));
     subjects.push(format!("{tail}{}", "\u{1F600}".repeat(55)));
@@ -221,11 +230,13 @@ async fn clause_14_every_subject_is_kept_apart(given: Context) {
         "{tail}{}",
         "x".repeat(MAX_NAME_BYTES - tail.len() - 1)
     ));
+
     let mut users = Vec::new();
     for text in &subjects {
         let subject = Subject::new(text).unwrap();
         users.push((given.user(&subject).await.id, subject));
     }
+
     for (id, subject) in &users {
         expect_eq!(given.listed(subject).await, [*id], "{subject:?}");
         expect_eq!(
@@ -233,6 +244,7 @@ async fn clause_14_every_subject_is_kept_apart(given: Context) {
             Some(subject.as_str())
         );
     }
+
     for (id, subject) in &users {
         let ended = given.store().revoke(subject, None).await.unwrap();
         expect_eq!(ended, [*id], "{subject:?}");

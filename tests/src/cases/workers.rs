@@ -28,10 +28,12 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 async fn clause_16_a_blocked_worker_holds_up_no_other(mut given: Context) {
-    let (first, second) = (Worker::start(), Worker::start());
+    let first = Worker::start();
+    let second = Worker::start();
     let _opened = first.open(&mut given).await;
     first.run(requests(given.clone())).await;
     second.run(requests(given.clone())).await;
+
     for (blocked, other) in [(&first, &second), (&second, &first)] {
         blocked.run(requests(given.clone())).await;
         let _blocked = blocked.block().await;
@@ -42,6 +44,7 @@ async fn clause_16_a_blocked_worker_holds_up_no_other(mut given: Context) {
 async fn clause_16_a_store_outlives_the_workers_that_opened_and_used_it(mut given: Context) {
     let mut worker = Worker::start();
     let _opened = worker.open(&mut given).await;
+
     for _ in 0..3 {
         worker.run(requests(given.clone())).await;
         worker.end().await;
@@ -58,14 +61,18 @@ async fn requests(given: Context) {
         expect_eq!(given.delete(session.id).await, true);
     };
     join_all((0..4).map(request)).await;
+
     if let Some(watch) = given.store().abilities().watch {
         assert!(echoes(watch).await, "the feed has stopped");
     }
 }
 
-/// Returns whether a nonce comes back within 20 s. A feed loses some while it connects again.
+/// Returns whether the feed echoes a nonce within 20 s. The nonce is sent repeatedly, because a
+/// feed loses items while it reconnects.
 async fn echoes(watch: &dyn Watch) -> bool {
-    let (mut feed, nonce) = (watch.watch(), fastrand::u64(..));
+    let mut feed = watch.watch();
+    let nonce = fastrand::u64(..);
+
     for _ in 0..200 {
         let _ = watch.echo(nonce).await;
         let echo = async { while feed.next().await.unwrap() != FeedItem::Echo(nonce) {} };
@@ -103,17 +110,21 @@ impl Worker {
     }
 
     async fn run<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
-        let done = self.runtime.spawn(work).await;
-        done.unwrap_or_else(|error| resume_unwind(error.into_panic()))
+        self.runtime
+            .spawn(work)
+            .await
+            .unwrap_or_else(|error| resume_unwind(error.into_panic()))
     }
 
     /// Blocks the thread until the result is dropped.
     async fn block(&self) -> mpsc::Sender<()> {
-        let ((guard, released), (begin, begun)) = (mpsc::channel(), oneshot::channel());
+        let (guard, released) = mpsc::channel();
+        let (begin, begun) = oneshot::channel();
         self.runtime.spawn(async move {
             let _ = begin.send(());
             released.recv()
         });
+
         begun.await.unwrap();
         guard
     }

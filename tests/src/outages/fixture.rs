@@ -34,10 +34,10 @@ pub(super) struct Fixture {
     store: SharedStore,
     sessions: Sessions,
     users: Vec<User>,
-    /// Those who sign out before the outage, during it and afterwards.
+    /// The users who sign out before the outage, during it and afterwards.
     leavers: Vec<LeavingUser>,
-    /// The time that signing all of them in took, with new connections. A busy machine adds as much
-    /// to every response.
+    /// The time that signing all `users` in took, with new connections. It is subtracted from every
+    /// wait, to allow for a busy machine.
     usual: Duration,
 }
 
@@ -51,10 +51,12 @@ impl Fixture {
         let port = proxy.as_ref().map_or(0, Proxy::port);
         let store = environment.open(port).await.expect("the store opens");
         let sessions = application(&store);
+
         let begun = SystemClock.now();
         let users = join_all((0..USERS).map(|_| User::sign_in(&sessions))).await;
-        let users = users.into_iter().map(|it| it.expect("a sign-in"));
+        let users = users.into_iter().map(|user| user.expect("a sign-in"));
         let usual = SystemClock.now().since(begun);
+
         let leavers =
             (0..3 * LEAVERS).map(|number| LeavingUser::sign_in(&sessions, number % 2 == 1));
         let mut leavers = join_all(leavers).await;
@@ -65,6 +67,7 @@ impl Fixture {
                 "a sign-out on a healthy server: {answer}"
             );
         }
+
         Self {
             users: users.collect(),
             leavers,
@@ -88,18 +91,25 @@ impl Fixture {
 
     /// Opens another store on the same data, past the proxy.
     pub(super) async fn other(&self) -> SharedStore {
-        let opening = self.environment.open(self.environment.port()).await;
-        opening.expect("another store opens")
+        self.environment
+            .open(self.environment.port())
+            .await
+            .expect("another store opens")
     }
 
     /// Injects a fault.
     pub(super) async fn inject(&mut self, event: Event) -> Result<(), Unsupported> {
-        let is_made = self.environment.begin(event).await;
+        let is_injected = self.environment.begin(event).await;
         if let Some(proxy) = &self.proxy {
             proxy.lead_to(self.environment.port());
         }
+
+        if is_injected {
+            return Ok(());
+        }
+
         match event {
-            _ if is_made => Ok(()),
+            // The proxy can imitate this one.
             Event::Freeze => {
                 self.proxy()?.set(Traffic::Held);
                 Ok(())
@@ -136,6 +146,7 @@ impl Fixture {
         self.inject(event).await?;
         let meanwhile = self.send_requests(LEAVERS).await;
         self.end(event).await;
+
         let seen = self.afterwards().await;
         Ok(Seen {
             meanwhile: Some(meanwhile),
@@ -157,8 +168,10 @@ impl Fixture {
     /// Sends concurrent requests: half of the users open a page, the others change something, new
     /// users sign in, and up to `leavers` users sign out.
     pub(super) async fn send_requests(&mut self, leavers: usize) -> Answers {
-        let (sessions, limit) = (&self.sessions, self.environment.time_limit());
+        let sessions = &self.sessions;
+        let limit = self.environment.time_limit();
         let mut requests: Vec<BoxFuture<'_, Answers>> = Vec::new();
+
         for (number, user) in self.users.iter_mut().enumerate() {
             let mut answers = Answers::all(Answer::GOOD);
             requests.push(
@@ -171,6 +184,7 @@ impl Fixture {
                 }
                 .boxed(),
             );
+
             if number % 3 == 0 {
                 let sign_ins = async move {
                     answers.sign_ins = sign_in_new_user(sessions, limit).await;
@@ -179,6 +193,7 @@ impl Fixture {
                 requests.push(sign_ins.boxed());
             }
         }
+
         let signed_in = self.leavers.iter_mut().filter(|leaver| !leaver.has_left());
         for leaver in signed_in.take(leavers) {
             let sign_out = async move {
@@ -189,15 +204,18 @@ impl Fixture {
             };
             requests.push(sign_out.boxed());
         }
-        let answers = join_all(requests).await.into_iter();
-        let worst = answers.fold(Answers::all(Answer::GOOD), Answers::worse);
-        worst.sooner_by(self.usual)
+
+        join_all(requests)
+            .await
+            .into_iter()
+            .fold(Answers::all(Answer::GOOD), Answers::worse)
+            .sooner_by(self.usual)
     }
 
     /// Lets all users open a page on this application server, and checks that they are signed in.
     pub(super) async fn read_pages(&self, sessions: &Sessions) {
         let limit = self.environment.time_limit();
-        let pages = self.users.iter().map(|it| it.read(sessions, limit));
+        let pages = self.users.iter().map(|user| user.read(sessions, limit));
         for page in join_all(pages).await {
             assert_ne!(page.status, 401, "a live session is gone");
         }
@@ -208,6 +226,7 @@ impl Fixture {
         let Some(watch) = self.store.abilities().watch else {
             return;
         };
+
         let mut feed = watch.watch();
         let echoing = async {
             loop {
@@ -217,6 +236,7 @@ impl Fixture {
         };
         let receiving =
             async { while feed.next().await.expect("the feed") != FeedItem::Echo(1) {} };
+
         tokio::select! {
             () = receiving => {}
             _ = tokio::time::timeout(RECOVERY, echoing) => {
@@ -238,6 +258,7 @@ impl Fixture {
         traffic: Traffic,
     ) -> Result<(), Unsupported> {
         let mut leaver = LeavingUser::sign_in(&self.sessions, everywhere).await;
+
         self.proxy()?.set(traffic);
         let limit = self.environment.time_limit();
         leaver.sign_out(&self.sessions, limit).await;
@@ -265,8 +286,10 @@ impl Fixture {
                 }
             }
         };
-        let compared = tokio::time::timeout(RECOVERY, comparing).await;
-        compared.expect("the server is healthy again, and the store is not");
+
+        tokio::time::timeout(RECOVERY, comparing)
+            .await
+            .expect("the server is healthy again, and the store is not");
     }
 
     /// Lets the same users use the application through another store.
@@ -278,7 +301,9 @@ impl Fixture {
     /// Makes a backup while users change their sessions, and checks that it has them all.
     pub(super) async fn back_up(&mut self) -> Result<(), Unsupported> {
         let oldest: Vec<_> = self.users.iter().map(User::oldest).collect();
-        let (sessions_now, limit) = (self.sessions.clone(), self.environment.time_limit());
+
+        let sessions_now = self.sessions.clone();
+        let limit = self.environment.time_limit();
         let changing = async {
             loop {
                 for user in self.users.iter_mut().step_by(2) {
@@ -286,10 +311,12 @@ impl Fixture {
                 }
             }
         };
+
         let copy = tokio::select! {
             copy = self.environment.open_backup() => copy,
             () = changing => None,
         };
+
         let unsupported = Unsupported("there is no way to back it up: Surroundings::open_backup");
         let copy = application(&copy.ok_or(unsupported)?);
         for (user, oldest) in self.users.iter().zip(oldest) {
@@ -299,6 +326,7 @@ impl Fixture {
                 "the backup lacks what was stored before it was made"
             );
         }
+
         for leaver in &self.leavers {
             leaver.compare(&copy).await.expect("the backup can be read");
         }

@@ -18,11 +18,15 @@ fn fresh_name() -> String {
 /// Whoever sees a user's pages is the user, or is marked as an impersonator. Until the reply
 /// arrives, the member of staff is signed in as before.
 pub(super) async fn impersonate(broken: &Sessions, healthy: &Sessions) -> Outcome {
-    let [bob, carol] = [fresh_name(), fresh_name()];
-    let mut browser = Browser::signed_in(healthy, &bob, |it| it).await?;
+    let bob = fresh_name();
+    let carol = fresh_name();
+    let mut browser = Browser::signed_in(healthy, &bob, |sign_in| sign_in).await?;
+
     let user = carol.clone();
     let act = |session: SessionHandle| async move { session.act_as(user).await };
-    let [own, impersonating] = [[bob.clone(), String::new()], [carol, bob]];
+    let own = [bob.clone(), String::new()];
+    let impersonating = [carol, bob];
+
     let expected = match browser.request(broken, act).await {
         Ok(()) => impersonating.clone(),
         Err(_) => own.clone(),
@@ -31,6 +35,7 @@ pub(super) async fn impersonate(broken: &Sessions, healthy: &Sessions) -> Outcom
     if expected != impersonating {
         return Ok(());
     }
+
     let back = |session: SessionHandle| async move { session.stop_acting().await };
     let is_back = browser.request(broken, back).await;
     let identities = browser.identities(healthy).await?;
@@ -46,13 +51,15 @@ pub(super) async fn impersonate(broken: &Sessions, healthy: &Sessions) -> Outcom
 /// A code opens one web view at most, however often it is tried.
 pub(super) async fn a_phone_opens_a_web_view(broken: &Sessions, healthy: &Sessions) -> Outcome {
     let dora = fresh_name();
-    let mut phone = Browser::signed_in(healthy, &dora, |it| it).await?;
+    let mut phone = Browser::signed_in(healthy, &dora, |sign_in| sign_in).await?;
     let code = |session: SessionHandle| async move { session.web_view_code().await };
     let code = phone.request(healthy, code).await?;
+
     let open = |session: SessionHandle| {
         let code = code.clone();
         async move { session.open_web_view(&code).await }
     };
+
     let mut opened = 0;
     for server in [broken, healthy, healthy] {
         let mut view = Browser::default();
@@ -60,6 +67,7 @@ pub(super) async fn a_phone_opens_a_web_view(broken: &Sessions, healthy: &Sessio
         assert_eq!(view.identities(healthy).await?.is_some(), is_open);
         opened += usize::from(is_open);
     }
+
     assert!(opened <= 1, "{opened} web views were opened by one code");
     assert!(phone.identities(healthy).await?.is_some());
     Ok(())
@@ -69,8 +77,9 @@ pub(super) async fn a_phone_opens_a_web_view(broken: &Sessions, healthy: &Sessio
 pub(super) async fn a_provider_signs_out(broken: &Sessions, healthy: &Sessions) -> Outcome {
     let emil = fresh_name();
     let names = ProviderSession::new("https://login.example.com", Some(&emil), Some(&emil));
-    let sign_in = |it: session_core::SignIn| it.provider(names.clone());
-    let mut browser = Browser::signed_in(healthy, &emil, sign_in).await?;
+    let mut browser =
+        Browser::signed_in(healthy, &emil, |sign_in| sign_in.provider(names.clone())).await?;
+
     if broken.sign_out_by_provider(&names).await.is_err() {
         healthy.sign_out_by_provider(&names).await?;
     }

@@ -37,6 +37,7 @@ pub(super) async fn a_switchover_in_steps(fixture: &mut Fixture) -> ScenarioResu
         fixture.read_pages(&reader).await;
         sleep(FOLLOWING / 20).await;
     }
+
     let seen = fixture.afterwards().await;
     fixture.compare_on(&reader).await;
     fixture.wait_for_feed().await;
@@ -46,17 +47,19 @@ pub(super) async fn a_switchover_in_steps(fixture: &mut Fixture) -> ScenarioResu
     })
 }
 
-/// A store may give a connection up, and take it back when the reply comes after all. That needs a
-/// quiet moment: another call would replace the connection.
+/// A store may abandon a slow connection, and take it back when the reply comes after all. No other
+/// call is made meanwhile, because it would replace the connection.
 pub(super) async fn one_late_reply(fixture: &mut Fixture) -> ScenarioResult {
     let event = match fixture.inject(Event::HungChanges).await {
         Ok(()) => Event::HungChanges,
-        Err(_) => fixture
-            .inject(Event::Freeze)
-            .await
-            .map(|()| Event::Freeze)?,
+        Err(_) => {
+            fixture.inject(Event::Freeze).await?;
+            Event::Freeze
+        }
     };
-    let (store, record) = (fixture.store().clone(), new_record());
+
+    let store = fixture.store().clone();
+    let record = new_record();
     let recovering = async {
         sleep(fixture.environment.time_limit() * 7 / 8).await;
         fixture.end(event).await;
@@ -66,7 +69,7 @@ pub(super) async fn one_late_reply(fixture: &mut Fixture) -> ScenarioResult {
     Ok(fixture.afterwards().await)
 }
 
-/// A store that opens a connection for each call that it gave up locks everybody out of the server.
+/// A store that opens a new connection after each timeout uses up all that the server allows.
 pub(super) async fn commits_that_hang_for_long(fixture: &mut Fixture) -> ScenarioResult {
     let count = async |fixture: &Fixture| {
         let unsupported =
@@ -74,16 +77,19 @@ pub(super) async fn commits_that_hang_for_long(fixture: &mut Fixture) -> Scenari
         fixture.environment.connections().await.ok_or(unsupported)
     };
     count(fixture).await?;
+
     fixture.inject(Event::HungCommits).await?;
     let mut meanwhile = fixture.send_requests(LEAVERS).await;
     for _ in 0..4 {
         meanwhile = meanwhile.worse(fixture.send_requests(LEAVERS).await);
     }
+
     let connections = count(fixture).await?;
     assert!(
         connections < TOO_MANY,
         "the server has {connections} connections of the store"
     );
+
     fixture.environment.end(Event::HungCommits).await;
     Ok(Seen {
         meanwhile: Some(meanwhile),
@@ -97,15 +103,18 @@ pub(super) async fn a_client_that_vanishes(fixture: &mut Fixture) -> ScenarioRes
     if fixture.store().facts().consistency == Consistency::Eventual {
         return Err(Unsupported("an eventually consistent store has no locks"));
     }
+
     let mut vanished = Vec::new();
     for replies in 0..STEPS {
-        let (user, proxy) = (
-            fresh_subject(),
-            Proxy::start(fixture.environment.port()).await,
-        );
-        let store = fixture.environment.open(proxy.port()).await;
-        let store = store.expect("another store opens");
+        let user = fresh_subject();
+        let proxy = Proxy::start(fixture.environment.port()).await;
+        let store = fixture
+            .environment
+            .open(proxy.port())
+            .await
+            .expect("another store opens");
         sign_in(&*store, &user).await;
+
         proxy.set(Traffic::HeldAfter(replies));
         let losing_power = async {
             while proxy.traffic() != Traffic::Held {
@@ -120,6 +129,7 @@ pub(super) async fn a_client_that_vanishes(fixture: &mut Fixture) -> ScenarioRes
         }
         vanished.push((user, proxy));
     }
+
     sleep(fixture.environment.time_limit()).await;
     for (user, _proxy) in &vanished {
         let signed_out = fixture.store().revoke(user, None).await;
@@ -128,7 +138,7 @@ pub(super) async fn a_client_that_vanishes(fixture: &mut Fixture) -> ScenarioRes
     Ok(fixture.afterwards().await)
 }
 
-/// Its outcome does not matter.
+/// Tries to sign in, and ignores the outcome.
 async fn sign_in(store: &dyn SessionStore, user: &Subject) {
     if let Ok(ticket) = store.ticket(user).await {
         let id = SessionId::generate(store.facts().sharding.shard_of(user));

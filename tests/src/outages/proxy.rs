@@ -43,6 +43,21 @@ pub enum Traffic {
     Refused,
 }
 
+impl Traffic {
+    /// Returns the treatment of the next chunk, after one in `direction`. A fault for one chunk
+    /// hits only the first, on whichever connection that comes.
+    const fn after_chunk(self, direction: Direction) -> Self {
+        match (self, direction) {
+            (Self::RequestCut(_), Direction::Request)
+            | (Self::AnswerCut(_) | Self::AnswerLost(0), Direction::Reply) => Self::Passes,
+            (Self::AnswerLost(after), Direction::Reply) => Self::AnswerLost(after - 1),
+            (Self::HeldAfter(0), _) => Self::Held,
+            (Self::HeldAfter(after), Direction::Reply) => Self::HeldAfter(after - 1),
+            _ => self,
+        }
+    }
+}
+
 /// A proxy between two ports of this machine. Dropped, it cuts its connections and ends.
 ///
 /// ```
@@ -121,6 +136,7 @@ impl Proxy {
             word,
             interception: Mutex::new(None),
         });
+
         let listening = tokio::spawn(listen(listener, Arc::clone(&shared)));
         Self {
             port,
@@ -184,15 +200,19 @@ impl Proxy {
     }
 
     fn disconnect_all(&self, disconnect: Disconnect) {
-        let again = |now: &mut (u64, Disconnect)| *now = (now.0 + 1, disconnect);
-        self.shared.disconnect.send_modify(again);
+        self.shared.disconnect.send_modify(|(count, kind)| {
+            *count += 1;
+            *kind = disconnect;
+        });
     }
 
     /// The bytes that have passed to the server, and from it.
     #[must_use]
     pub fn passed(&self) -> [usize; 2] {
-        let passed = self.shared.passed.each_ref();
-        passed.map(|bytes| bytes.load(Ordering::Relaxed))
+        self.shared
+            .passed
+            .each_ref()
+            .map(|bytes| bytes.load(Ordering::Relaxed))
     }
 }
 
@@ -247,6 +267,8 @@ async fn listen(listener: TcpListener, shared: Arc<Shared>) {
         if shared.word.is_some() || !is_refused {
             connections.spawn(forward(client, Arc::clone(&shared)));
         }
+
+        // Free the tasks of connections that have ended.
         while connections.try_join_next().is_some() {}
     }
 }
@@ -259,24 +281,28 @@ async fn forward(mut client: TcpStream, shared: Arc<Shared>) {
     let Ok(mut server) = TcpStream::connect((shared.host.as_str(), port)).await else {
         return;
     };
-    let _ = (client.set_nodelay(true), server.set_nodelay(true));
+
+    let _ = client.set_nodelay(true);
+    let _ = server.set_nodelay(true);
     let connection = Connection {
         is_affected: AtomicBool::new(shared.word.is_none()),
         shared,
     };
+
     let disconnected = {
         let (from_client, to_client) = client.split();
         let (from_server, to_server) = server.split();
         let both = async {
             let requests = pump(from_client, to_server, &connection, Direction::Request);
             let replies = pump(from_server, to_client, &connection, Direction::Reply);
-            // What a client sent before it went may still be on its way; with the server's end
-            // there is nobody left to bring it to.
+            // Only the end of the replies ends the connection. If the client goes first, the server
+            // must still get what it has sent.
             tokio::select! {
                 () = replies => {}
                 () = async { requests.await; std::future::pending().await } => {}
             }
         };
+
         let disconnected = async {
             while disconnect.changed().await.is_ok() {
                 if connection.is_affected.load(Ordering::SeqCst) {
@@ -285,6 +311,7 @@ async fn forward(mut client: TcpStream, shared: Arc<Shared>) {
             }
             disconnect.borrow().1
         };
+
         tokio::select! {
             // Chunks that were held must not pass after a disconnect.
             biased;
@@ -292,15 +319,15 @@ async fn forward(mut client: TcpStream, shared: Arc<Shared>) {
             () = both => Disconnect::Closed,
         }
     };
+
     match disconnected {
         Disconnect::Closed => {}
         Disconnect::Reset => {
             // Closing a socket with a linger of zero sends a reset instead of an orderly shutdown.
-            #[allow(deprecated, reason = "a linger of zero does not block")]
-            let _ = (
-                client.set_linger(Some(Duration::ZERO)),
-                server.set_linger(Some(Duration::ZERO)),
-            );
+            for socket in [&client, &server] {
+                #[allow(deprecated, reason = "a linger of zero does not block")]
+                let _ = socket.set_linger(Some(Duration::ZERO));
+            }
         }
         // Both sockets stay open until the proxy ends.
         Disconnect::Dropped => std::future::pending().await,
@@ -341,26 +368,20 @@ impl Connection {
         if !self.is_affected.load(Ordering::SeqCst) {
             return Action::Passes;
         }
+
         if self.is_cut_by_interception(chunk.len(), direction).await {
             return Action::IsCut(0);
         }
+
         loop {
             let now = *self.shared.traffic.borrow();
-            // A fault for one chunk hits only one, on whichever connection it comes first.
-            let next = match (now, direction) {
-                (Traffic::RequestCut(_), Direction::Request)
-                | (Traffic::AnswerCut(_) | Traffic::AnswerLost(0), Direction::Reply) => {
-                    Traffic::Passes
-                }
-                (Traffic::AnswerLost(after), Direction::Reply) => Traffic::AnswerLost(after - 1),
-                (Traffic::HeldAfter(0), _) => Traffic::Held,
-                (Traffic::HeldAfter(after), Direction::Reply) => Traffic::HeldAfter(after - 1),
-                _ => now,
-            };
+            let next = now.after_chunk(direction);
+
             // Another connection may have claimed the fault in the meantime.
             if next != now && !self.replace(now, next) {
                 continue;
             }
+
             match (now, direction) {
                 (Traffic::Delayed(time), _) => tokio::time::sleep(time).await,
                 (Traffic::Held | Traffic::HeldAfter(0), _) => {
@@ -402,7 +423,7 @@ impl Connection {
         is_cut.await.is_ok()
     }
 
-    /// Treats the traffic otherwise, unless that was changed meanwhile.
+    /// Changes the treatment from `now` to `next`. Returns `false` if it is no longer `now`.
     fn replace(&self, now: Traffic, next: Traffic) -> bool {
         self.shared.traffic.send_if_modified(|current| {
             let is_mine = *current == now;
@@ -429,6 +450,7 @@ async fn pump(
             Action::IsLost => continue,
             Action::IsCut(after) => (&chunk[..after.min(length)], true),
         };
+
         // Counted first, so that whoever has received the bytes finds them counted.
         connection.shared.passed[direction as usize].fetch_add(chunk.len(), Ordering::Relaxed);
         if to.write_all(chunk).await.is_err() || is_last {

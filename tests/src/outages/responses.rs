@@ -63,7 +63,7 @@ impl Answer {
 
     pub(super) fn worse(self, other: Self) -> Self {
         // Nothing is worse than to be signed out.
-        let badness = |it: &Self| (it.status == 401, it.status, it.waited);
+        let badness = |answer: &Self| (answer.status == 401, answer.status, answer.waited);
         std::cmp::max_by_key(self, other, badness)
     }
 
@@ -166,7 +166,7 @@ mod tests {
 
     use super::*;
 
-    /// `session-http` decides it.
+    /// `status_of` must agree with `session-http`.
     #[test]
     fn errors_have_the_status_that_applications_answer_with() {
         for kind in [

@@ -119,13 +119,14 @@ async fn a_planned_failover(fixture: &mut Fixture) -> ScenarioResult {
     Ok(fixture.afterwards().await)
 }
 
-/// Connections that are open go on at first. Sooner or later, all are made anew, the feed's too.
+/// Open connections keep working at first. Sooner or later all must reconnect, the feed's too.
 async fn a_changed_password(fixture: &mut Fixture) -> ScenarioResult {
     fixture.inject(Event::NewPassword).await?;
     if let Ok(proxy) = fixture.proxy() {
         proxy.cut();
     }
     pause().await;
+
     let seen = fixture.afterwards().await;
     fixture.wait_for_feed().await;
     Ok(seen)
@@ -172,7 +173,8 @@ async fn answers_lost_at_any_point(fixture: &mut Fixture) -> ScenarioResult {
     for replies in 0..STEPS {
         fixture.proxy()?.set(Traffic::AnswerLost(replies));
         fixture.change_one_session().await;
-        // There were fewer replies.
+
+        // If the fault is still pending, the call had fewer replies, and every step is covered.
         let is_over = fixture.proxy()?.traffic() != Traffic::Passes;
         fixture.proxy()?.set(Traffic::Passes);
         fixture.compare().await;
@@ -180,10 +182,12 @@ async fn answers_lost_at_any_point(fixture: &mut Fixture) -> ScenarioResult {
             break;
         }
     }
+
     for everywhere in [false, true] {
         for replies in 0..STEPS {
             let traffic = Traffic::AnswerLost(replies);
             fixture.sign_out_one_user(everywhere, traffic).await?;
+
             let is_over = fixture.proxy()?.traffic() != Traffic::Passes;
             fixture.proxy()?.set(Traffic::Passes);
             if is_over {
@@ -191,18 +195,20 @@ async fn answers_lost_at_any_point(fixture: &mut Fixture) -> ScenarioResult {
             }
         }
     }
+
     Ok(fixture.afterwards().await)
 }
 
 async fn answers_lost_to_dependent_sessions(fixture: &mut Fixture) -> ScenarioResult {
     let healthy = application(&fixture.other().await);
     let broken = application(fixture.store());
+
     for replies in 0..STEPS {
         let mut is_over = true;
-        // The next reply is lost to each of them in turn.
-        for who in 0..3 {
+        // Lose the reply with this number once in each of the three flows.
+        for flow in 0..3 {
             fixture.proxy()?.set(Traffic::AnswerLost(replies));
-            let outcome = match who {
+            let outcome = match flow {
                 0 => linked::impersonate(&broken, &healthy).await,
                 1 => linked::a_phone_opens_a_web_view(&broken, &healthy).await,
                 _ => linked::a_provider_signs_out(&broken, &healthy).await,
@@ -214,6 +220,7 @@ async fn answers_lost_to_dependent_sessions(fixture: &mut Fixture) -> ScenarioRe
             break;
         }
     }
+
     fixture.proxy()?.set(Traffic::Passes);
     Ok(fixture.afterwards().await)
 }
@@ -228,14 +235,17 @@ async fn changes_held_past_the_expiry(fixture: &mut Fixture) -> ScenarioResult {
         let (id, created) = visitor_for(&*other, SHORT_LIFE).await;
         // So that the change has another time than the creation.
         tokio::time::sleep(Duration::from_millis(5)).await;
+
         fixture.proxy()?.set(Traffic::HeldAfter(replies));
-        let (store, change) = (fixture.store().clone(), touch());
+        let store = fixture.store().clone();
+        let change = touch();
         let mut changing = store.apply(id, &change, None);
         let was_dead = tokio::select! {
-            // There are fewer steps: it has changed the live session.
+            // The call has finished before the hold began, so every step is covered.
             _ = &mut changing => break,
             was_dead = expires_unchanged(&*other, id, &created, begun) => was_dead,
         };
+
         fixture.proxy()?.set(Traffic::Passes);
         let outcome = changing.await;
         let is_applied = matches!(outcome, Ok(ApplyOutcome::Applied { .. }));
@@ -244,6 +254,7 @@ async fn changes_held_past_the_expiry(fixture: &mut Fixture) -> ScenarioResult {
             "a session was changed after others had seen that it has expired"
         );
     }
+
     fixture.proxy()?.set(Traffic::Passes);
     Ok(fixture.afterwards().await)
 }
@@ -258,6 +269,7 @@ pub(crate) async fn expires_unchanged(
     mut seen_at: Timestamp,
 ) -> bool {
     let life = created.expires_at().since(created.created_at());
+
     loop {
         let begun = SystemClock.now();
         let loading = store.load(id, Freshness::Source);
@@ -278,11 +290,16 @@ async fn an_unreadable_session(fixture: &mut Fixture) -> ScenarioResult {
     for _ in 0..3 {
         ids.push(user_of(&store, &alice).await);
     }
+
     let purge = store.abilities().purge;
     let mut expiring = Vec::new();
-    for _ in 0..if purge.is_some() { 3 } else { 0 } {
-        expiring.push(visitor_for(&*store, Duration::from_secs(1)).await.0);
+    if purge.is_some() {
+        for _ in 0..3 {
+            let (id, _) = visitor_for(&*store, Duration::from_secs(1)).await;
+            expiring.push(id);
+        }
     }
+
     // Two of Alice's sessions are damaged, so that `delete` and `revoke` each meet one. The third
     // must stay visible.
     for id in ids[..2].iter().chain(expiring.first()) {
@@ -293,21 +310,24 @@ async fn an_unreadable_session(fixture: &mut Fixture) -> ScenarioResult {
         }
     }
 
-    // It is an error, hides no other, and can be ended.
+    // A damaged session loads as an error, hides no other from the list, and can be ended.
     let unreadable = store.load(ids[0], Freshness::Source).await;
     let kind = unreadable.expect_err("it cannot be read").kind();
     assert_eq!(kind, ErrorKind::Corrupt);
+
     let listed = store.sessions_of(&alice).await.unwrap();
     assert_eq!(listed.len(), 1, "one session can be read: {listed:?}");
+
     assert!(store.delete(ids[0], Remember::Secrets).await.unwrap());
     let revoked = store.revoke(&alice, None).await.unwrap();
     assert!(revoked.contains(&ids[2]));
+
     for id in &ids {
         let loaded = store.load(*id, Freshness::Source).await.unwrap();
         assert!(!matches!(loaded, LoadOutcome::Live(_)));
     }
 
-    // It stops no purge.
+    // A damaged session does not stop a purge.
     if let Some(purge) = purge {
         tokio::time::sleep(Duration::from_millis(1_100)).await;
         let mut purged = Vec::new();
@@ -315,6 +335,7 @@ async fn an_unreadable_session(fixture: &mut Fixture) -> ScenarioResult {
             let some = purge.purge_expired(100).await;
             purged.extend(some.expect("a session that cannot be read stops no purge"));
         }
+
         let is_purged = |id| purged.iter().any(|(purged, _)| purged == id);
         assert!(expiring[1..].iter().all(is_purged), "purged: {purged:?}");
     }
@@ -327,8 +348,8 @@ pub(super) const STEPS: usize = 64;
 /// The idle timeout of a session that is to expire while a change is held.
 const SHORT_LIFE: Duration = Duration::from_millis(400);
 
-/// Lets an application notice that a connection was closed. That takes turns of the runtime, and
-/// on a busy machine one long sleep may give it a single one.
+/// Lets an application notice that a connection was closed. That takes several turns of the
+/// runtime, and on a busy machine, one long sleep may give it only one.
 pub(super) async fn pause() {
     for _ in 0..10 {
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -353,13 +374,15 @@ impl Situation {
     /// The scenarios again, each followed by a planned fail-over: a store that has recovered from
     /// one fault must still follow its server. [`Suite`](crate::Suite) does not run these.
     pub fn all_before_a_failover() -> impl Iterator<Item = Self> {
-        let scenarios = LATENT.iter().chain(ALL);
         // Behind a pooler, it is the pooler that has to follow.
-        let direct = scenarios.filter(|scenario| scenario.name != "surroundings_a_pooler");
-        direct.map(|scenario| Self {
-            ends_with_failover: true,
-            ..*scenario
-        })
+        LATENT
+            .iter()
+            .chain(ALL)
+            .filter(|scenario| scenario.name != "surroundings_a_pooler")
+            .map(|scenario| Self {
+                ends_with_failover: true,
+                ..*scenario
+            })
     }
 
     /// The name, which begins with `surroundings_`.
@@ -393,6 +416,7 @@ impl Situation {
             .enable_all()
             .build()
             .expect("a scenario needs a runtime");
+
         let running = async {
             let mut fixture = Fixture::open(Box::new(start().await)).await;
             let mut seen = (self.run)(&mut fixture).await?;
@@ -403,24 +427,16 @@ impl Situation {
             }
             Ok(seen)
         };
+
         let result = runtime.block_on(AssertUnwindSafe(running).catch_unwind());
         // What still runs on other threads is not waited for.
         runtime.shutdown_background();
+
         let seen = result
             .map_err(|panic| Outcome::Failed(message(&*panic)))?
             .map_err(|Unsupported(reason)| Outcome::Ignored(reason.to_owned()))?;
-        if seen.meanwhile.is_some_and(|answers| answers.sign_out()) {
-            let why = format!("meanwhile, users are signed out: {seen}");
-            return Err(Outcome::Failed(why));
-        }
-        if !seen.afterwards.are_good() {
-            let why = format!(
-                "the server is healthy, and users see: {:?}",
-                seen.afterwards
-            );
-            return Err(Outcome::Failed(why));
-        }
-        Ok(seen)
+
+        judge(seen)
     }
 
     /// As [`run`](Self::run), and also fails if anybody waits for a second once the server is
@@ -444,6 +460,23 @@ impl Situation {
         }
         Ok(seen)
     }
+}
+
+/// Fails if anybody was signed out during the outage, or got an error after it.
+fn judge(seen: Seen) -> Result<Seen, Outcome> {
+    if seen.meanwhile.is_some_and(|answers| answers.sign_out()) {
+        let why = format!("meanwhile, users are signed out: {seen}");
+        return Err(Outcome::Failed(why));
+    }
+
+    if !seen.afterwards.are_good() {
+        let why = format!(
+            "the server is healthy, and users see: {:?}",
+            seen.afterwards
+        );
+        return Err(Outcome::Failed(why));
+    }
+    Ok(seen)
 }
 
 impl std::fmt::Debug for Situation {

@@ -34,6 +34,7 @@ impl User {
         session.insert(ENTRY, &0).await?;
         let commit = session.commit(HandlerOutcome::Answered).await;
         succeeded(commit.outcome)?;
+
         let CookieAction::Set { token, .. } = commit.cookie else {
             panic!("a sign-in sets a cookie");
         };
@@ -42,6 +43,7 @@ impl User {
             possible: vec![0],
             last: 0,
         };
+
         signed_in.page(sessions).await?;
         Ok(signed_in)
     }
@@ -56,6 +58,7 @@ impl User {
         if session.subject().await?.is_none() {
             return Err(SessionError::NotSignedIn);
         }
+
         let value = session.get(ENTRY).await?;
         succeeded(session.commit(HandlerOutcome::Answered).await.outcome)?;
         Ok(value)
@@ -70,8 +73,9 @@ impl User {
     pub(super) async fn change(&mut self, sessions: &Sessions, limit: Duration) -> Answer {
         self.last += 1;
         let next = self.last;
-        // Until the outcome is known, also if nobody waits for it.
+        // Record the value first: it may be stored even if this future is dropped.
         self.possible.push(next);
+
         let changing = async {
             let session = self.session(sessions);
             if session.subject().await?.is_none() {
@@ -80,6 +84,7 @@ impl User {
             session.insert(ENTRY, &next).await?;
             succeeded(session.commit(HandlerOutcome::Answered).await.outcome)
         };
+
         let (seen, failure) = answer(limit, changing).await;
         match failure {
             None => self.possible = vec![next],
@@ -104,13 +109,15 @@ impl User {
             }
             stored => stored?,
         };
+
         let is_possible = stored.is_some_and(|value| self.possible.contains(&value));
         assert!(
             is_possible,
-            "the session has {stored:?}, and by the outcomes of its changes it has one of {:?}: a change was lost, or one \
-             was reported as not applied and is there",
+            "the session has {stored:?}, and by the outcomes of its changes it has one of {:?}: a \
+             change was lost, or one was reported as not applied and is there",
             self.possible
         );
+
         self.possible.retain(|value| Some(*value) == stored);
         Ok(())
     }
@@ -147,6 +154,7 @@ impl LeavingUser {
         if everywhere {
             other = Some(User::sign_in_as(sessions, &user).await);
         }
+
         Self {
             device: device.expect("a sign-in"),
             other: other.transpose().expect("a second sign-in"),
@@ -171,6 +179,7 @@ impl LeavingUser {
             sessions.sign_out_everywhere(&self.user, None).await?;
             Ok(())
         };
+
         let changing = self.device.change(sessions, limit);
         let (_, (seen, failure)) =
             futures_util::future::join(changing, answer(limit, signing_out)).await;
@@ -187,6 +196,7 @@ impl LeavingUser {
         if !self.has_left {
             return Ok(());
         }
+
         for device in std::iter::once(&self.device).chain(&self.other) {
             let user = device.session(sessions).subject().await?;
             assert!(
@@ -216,10 +226,13 @@ async fn answer<T>(
     // A sign-in makes three calls, and may need more to resolve an unknown outcome.
     let longest = limit * 5 + Duration::from_secs(5);
     let begun = SystemClock.now();
-    let outcome = tokio::time::timeout(longest, request).await;
-    let outcome = outcome.unwrap_or_else(|_| {
-        panic!("a request did not end within {longest:?}, though each call has {limit:?}: the store has no timeout")
-    });
+    let Ok(outcome) = tokio::time::timeout(longest, request).await else {
+        panic!(
+            "a request did not end within {longest:?}, though each call has {limit:?}: the store \
+             has no timeout"
+        );
+    };
+
     let failure = outcome.err();
     let status = match &failure {
         None => 200,

@@ -46,7 +46,7 @@ pub struct Suite {
     /// As `run_scenario`, and judges the waits too.
     run_scenario_timed: Option<RunScenario>,
     consistency: Consistency,
-    is_spread: bool,
+    is_across_nodes: bool,
     has_workers: bool,
     clock: Option<ManualClock>,
     timeout: Duration,
@@ -112,7 +112,7 @@ impl Suite {
             run_scenario: None,
             run_scenario_timed: None,
             consistency: Consistency::Linearizable,
-            is_spread: false,
+            is_across_nodes: false,
             has_workers: false,
             clock: None,
             timeout: Duration::from_secs(120),
@@ -134,7 +134,7 @@ impl Suite {
     /// about calls that exclude each other though they are made at the same time, or that are
     /// dropped before they return, are then ignored: they are in one order through one node alone.
     pub const fn across_nodes(mut self) -> Self {
-        self.is_spread = true;
+        self.is_across_nodes = true;
         self
     }
 
@@ -270,34 +270,14 @@ impl Suite {
         if let Some(reason) = case.needs.iter().find_map(|need| self.lacks(*need)) {
             return Ok(Outcome::Ignored(reason.to_owned()));
         }
+
         let opened = self.open.get().await?;
         if let Some(reason) = case.needs.iter().find_map(|need| lacks(opened, *need)) {
             return Ok(Outcome::Ignored(reason.to_owned()));
         }
-        let neighbour = match &self.neighbour {
-            Some(neighbour) if case.needs.contains(&Need::Neighbour) => {
-                Some(Arc::clone(&neighbour.get().await?.handles()[0]))
-            }
-            _ => None,
-        };
-        let handles = match self.consistency {
-            Consistency::Linearizable | Consistency::PerSession => opened.handles(),
-            // What is promised across nodes needs the earlier call to have arrived: other cases.
-            _ => &opened.handles()[..1],
-        };
-        let context = Context {
-            handles: handles.to_vec(),
-            open: Arc::clone(&self.open.open),
-            backend: self.backend.clone(),
-            suite_id: self.id.clone(),
-            neighbour,
-            bounded: self.bounded.clone(),
-            run_scenario: self.run_scenario.clone(),
-            clock: self.clock.clone(),
-            consistency: self.consistency,
-            is_across_nodes: self.is_spread,
-            seed: self.seed,
-        };
+
+        let context = self.context(case, opened).await?;
+
         // Cases share the store and its clock, so one that moves the clock would expire the
         // sessions of the others.
         let alone = [
@@ -315,6 +295,7 @@ impl Suite {
         } else {
             (None, Some(self.gate.read().await))
         };
+
         let run = AssertUnwindSafe((case.run)(context)).catch_unwind();
         let seeded = |why: &str| format!("{why} (SESSION_CONFORMANCE_SEED={})", self.seed);
         match tokio::time::timeout(self.timeout, run).await {
@@ -323,6 +304,37 @@ impl Suite {
             Ok(Err(panic)) => Err(seeded(&message(&*panic))),
             Err(_) => Err(format!("it took longer than {:?}", self.timeout)),
         }
+    }
+
+    /// Returns the context of a case, and opens the neighbour if the case needs it.
+    async fn context(&self, case: &Case, opened: &Opened) -> Result<Context, String> {
+        let neighbour = match &self.neighbour {
+            Some(neighbour) if case.needs.contains(&Need::Neighbour) => {
+                Some(Arc::clone(&neighbour.get().await?.handles()[0]))
+            }
+            _ => None,
+        };
+
+        let handles = match self.consistency {
+            Consistency::Linearizable | Consistency::PerSession => opened.handles(),
+            // Cases expect each handle to see the others' writes at once, which eventually
+            // consistent nodes do not promise.
+            _ => &opened.handles()[..1],
+        };
+
+        Ok(Context {
+            handles: handles.to_vec(),
+            open: Arc::clone(&self.open.open),
+            backend: self.backend.clone(),
+            suite_id: self.id.clone(),
+            neighbour,
+            bounded: self.bounded.clone(),
+            run_scenario: self.run_scenario.clone(),
+            clock: self.clock.clone(),
+            consistency: self.consistency,
+            is_across_nodes: self.is_across_nodes,
+            seed: self.seed,
+        })
     }
 
     /// The reason why a case with this need does not apply, as far as is known without opening the
@@ -334,7 +346,7 @@ impl Suite {
                 Some(gaps::TEST_CLOCK.reason)
             }
             Need::RunningClock if self.clock.is_some() => Some(gaps::RUNNING_CLOCK.reason),
-            Need::OneNode if self.is_spread => Some(
+            Need::OneNode if self.is_across_nodes => Some(
                 "it is about calls at the same time, which are in one order through one node alone",
             ),
             Need::Neighbour if self.neighbour.is_none() => Some(gaps::NEIGHBOUR.reason),
@@ -439,8 +451,8 @@ impl fmt::Debug for Suite {
 }
 
 fn seed() -> u64 {
-    let given = std::env::var("SESSION_CONFORMANCE_SEED").ok();
-    given
+    std::env::var("SESSION_CONFORMANCE_SEED")
+        .ok()
         .and_then(|seed| seed.parse().ok())
         .unwrap_or_else(|| Revision::random().to_u64())
 }

@@ -24,10 +24,11 @@ impl Suite {
     /// names of its cases. They run at the same time, so give each store data of its own.
     #[must_use]
     pub fn main_of(suites: impl IntoIterator<Item = (String, Self)>) -> ExitCode {
-        let suites = suites.into_iter();
-        run(suites
+        let prefixed = suites
+            .into_iter()
             .map(|(name, suite)| (format!("{name}::"), suite))
-            .collect())
+            .collect();
+        run(prefixed)
     }
 
     fn trials(self, prefix: &str, report: &Arc<Mutex<Report>>) -> Vec<Trial> {

@@ -94,8 +94,10 @@ impl Suite {
         S: SessionStore,
         E: Debug,
     {
-        let backend = self.backend.clone();
-        let backend = backend.expect("Suite::new has no address: use Suite::neighbour");
+        let backend = self
+            .backend
+            .clone()
+            .expect("Suite::new has no address: use Suite::neighbour");
         let open = Arc::new(open);
 
         self.neighbour(move || {

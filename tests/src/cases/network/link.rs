@@ -35,12 +35,12 @@ impl Link {
         let address = Address::parse(backend.address().await).ok_or(gaps::NO_PORT)?;
         let proxy = Proxy::start_at(address.host, address.port).await;
 
-        let opened = backend
+        let store = backend
             .open_at(&address.with_local_port(proxy.port()))
-            .await;
-        let store = opened.unwrap_or_else(|error| {
-            panic!("The store did not open through the suite's proxy on 127.0.0.1: {error}")
-        });
+            .await
+            .unwrap_or_else(|error| {
+                panic!("The store did not open through the suite's proxy on 127.0.0.1: {error}")
+            });
 
         let link = Self {
             store,
@@ -55,7 +55,7 @@ impl Link {
     /// address may still send its heartbeats there, so it takes large values to tell.
     pub(super) async fn check_route(&self) -> Result<(), Gap> {
         const BYTES: usize = 8_000;
-        // No compression halves this.
+        // The text is random, so no compression can halve it.
         let large = || {
             let text: String = (0..BYTES).map(|_| fastrand::alphanumeric()).collect();
             set("large", format!("\"{text}\""))
@@ -108,6 +108,7 @@ impl Link {
     async fn hold_once_applied(&self, probe: &Probe, patience: Duration) -> Option<Held> {
         let mut interception = self.proxy.intercept();
         let mut call = probe.start(&self.store);
+
         loop {
             let chunk = tokio::select! {
                 chunk = interception.next() => chunk,
@@ -164,6 +165,7 @@ impl Sweep {
         let mut interception = link.proxy.intercept();
         let mut call = start();
         let mut passed = Vec::new();
+
         loop {
             let chunk = tokio::select! {
                 chunk = interception.next() => chunk,

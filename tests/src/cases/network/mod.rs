@@ -49,6 +49,7 @@ const LONGEST_TIMEOUT: Duration = secs(30);
 async fn break_at_each_step(given: &Context, call: Call) -> Result<(), Gap> {
     let link = Link::open(given).await?;
     let mut sweep = Sweep::default();
+
     loop {
         let probe = link.prepare(call).await;
         let (call, chunk) = match sweep.interrupt(&link, || probe.start(&link.store)).await {
@@ -105,6 +106,7 @@ async fn clause_03_network_refuses_all_connections(given: Context) -> Result<(),
     link.proxy.set(Traffic::Refused);
     let calls = join_all(probes.iter().map(|probe| probe.start(&link.store)));
     let repair = || link.proxy.set(Traffic::Passes);
+
     let limit = link.store.facts().time_limit;
     let patience = if limit > LONGEST_TIMEOUT {
         BLOCKED
@@ -123,6 +125,7 @@ async fn clause_04_network_delays_a_change_past_a_sign_out(given: Context) -> Re
     let link = Link::open(&given).await?;
     let mut other = SecondProcess::start(&given).await;
     let mut sweep = Sweep::of_requests();
+
     loop {
         let (probe, usual) = timed(link.prepare(Call::Edit)).await;
         let start = || probe.start(&link.store);
@@ -144,6 +147,7 @@ async fn clause_04_network_delays_a_change_past_a_sign_out(given: Context) -> Re
 async fn clause_04_network_delays_a_change_past_the_expiry(given: Context) -> Result<(), Gap> {
     let link = Link::open(&given).await?;
     let mut sweep = Sweep::of_requests();
+
     loop {
         // The session has to outlive the steps before the delay, on a busy machine too.
         let (_, usual) = timed(link.prepare(Call::Edit)).await;

@@ -156,8 +156,10 @@ impl Probe {
                 (!has_ended).then(|| "false".to_owned())
             }
             Call::SignIn => {
-                let signing_in = store.sign_in(&self.ticket, self.new_id, &new, end_oldest(1));
-                match signing_in.await? {
+                match store
+                    .sign_in(&self.ticket, self.new_id, &new, end_oldest(1))
+                    .await?
+                {
                     SignInOutcome::Admitted { .. } => None,
                     other => Some(format!("{other:?}")),
                 }
