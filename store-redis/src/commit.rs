@@ -15,7 +15,7 @@ use session_core::store::{
 };
 
 use crate::redis::error::{NAME, unexpected};
-use crate::redis::protocol::command::{COMMIT, Command, READ, SIGN_IN};
+use crate::redis::protocol::command::{COMMIT, Command, READ, SIGN_IN, TOUCH};
 use crate::redis::protocol::keys::slot_of_shard;
 use crate::redis::protocol::reply::{ScriptReply, loaded};
 use crate::shared::Shared;
@@ -106,7 +106,9 @@ impl Server for Shared {
                 self.shard_of(ticket.subject(), deadline).await?;
                 self.insertion(&it, ticket)
             }
-            None => self.replacement(&it, slot),
+            None => self
+                .touch(&it, slot)
+                .unwrap_or_else(|| self.replacement(&it, slot)),
         };
         let mut reply = match self.client.run(command, deadline).await? {
             Value::Okay => return Ok(Committed::Done),
@@ -196,6 +198,27 @@ impl Shared {
         }
         let (how, at) = self.expiry(it);
         Some(set.arg(how).arg(at))
+    }
+
+    /// The command for a change that only records a use, unless the server must check the time.
+    fn touch(&self, decision: &Decision, slot: u16) -> Option<Command> {
+        let before = decision.before.as_ref()?;
+        if before.revision() != decision.after.revision() || decision.is_news {
+            return None;
+        }
+        if self.clock.test().is_some() || !self.knows_time(decision) {
+            return None;
+        }
+
+        let (present, rest) = before.as_bytes().split_at_checked(BEGINNING)?;
+        let (next, next_rest) = decision.after.as_bytes().split_at_checked(BEGINNING)?;
+        if rest.is_empty() || rest != next_rest {
+            return None;
+        }
+
+        let (_, expiry) = self.expiry(decision);
+        let command = self.script_at(&TOUCH, slot, &[self.keys.session(decision.id)], false);
+        Some(command.arg(present).arg(next).arg(expiry))
     }
 
     /// The command that writes the next record of a session, or the first one of a visitor's.

@@ -25,4 +25,5 @@ mod slot_migration;
 mod support;
 #[cfg(feature = "tls")]
 mod tls;
+mod touch;
 mod under_load;

@@ -133,6 +133,7 @@ script!(DELETE, "clock", "record", "subject", "delete");
 script!(READ, "clock", "record", "subject", "read");
 script!(REVOKE, "clock", "record", "subject", "revoke");
 script!(SIGN_IN, "clock", "record", "subject", "sign_in");
+script!(TOUCH, "clock", "touch");
 
 /// A Lua script, which the server executes atomically.
 pub(crate) struct Script {

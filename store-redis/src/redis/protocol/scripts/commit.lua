@@ -1,6 +1,6 @@
 -- Writes the next record of a session, if the session still is as it was when that was decided.
 --
--- It is the most frequent script, so it builds no long strings: Lua hashes each of them.
+-- It runs for every edit, so it builds no long strings: Lua hashes each of them.
 --
 -- KEYS: the session. ARGV:
 -- 4. the first 64 bytes of the present record, or nothing if the id must not be taken;
