@@ -15,40 +15,66 @@ use crate::store::RedisStore;
 
 /// The number of steps whose keys are the sample for an estimate.
 const SAMPLED_STEPS: usize = 10;
+/// The number of sessions' keys after which an estimate reads no more, because each read is a
+/// command. Further keys are only listed, and the same share of them is taken to be live.
+const SAMPLED_READS: u64 = 500;
+
+/// The keys of sessions that a count has found. Tombstones and metadata have such keys, too.
+#[derive(Default)]
+struct Tally {
+    listed: u64,
+    /// Those among them that were read.
+    read: u64,
+    /// The live sessions among those that were read.
+    live: u64,
+    /// Whether all keys of the server were listed.
+    is_complete: bool,
+}
 
 impl Shared {
     /// Counts the live sessions on a master, without those that are reserved; `None` if it
     /// refuses the script.
     pub(crate) async fn count_on(&self, master: &Node) -> Result<Option<u64>, StoreError> {
         let connection = master.connection(&self.client.connector).await?;
-        let counted = self.count_in(usize::MAX, &connection).await?;
-        Ok(counted.map(|(count, _)| count))
+        let tally = self.tally(usize::MAX, u64::MAX, &connection).await?;
+        Ok(tally.map(|tally| tally.live))
     }
 
     /// Estimates that number; `None` if the server does not say how many keys it has.
     pub(crate) async fn estimate_on(&self, master: &Node) -> Result<Option<u64>, StoreError> {
         let connection = master.connection(&self.client.connector).await?;
+
         // Keys come in the order of their hashes, so the first ones are a fair sample.
-        let Some((count, is_complete)) = self.count_in(SAMPLED_STEPS, &connection).await? else {
+        let Some(tally) = self
+            .tally(SAMPLED_STEPS, SAMPLED_READS, &connection)
+            .await?
+        else {
             return Ok(None);
         };
-        if is_complete {
+        let count = tally.listed * tally.live / tally.read.max(1);
+        if tally.is_complete {
             return Ok(Some(count));
         }
+
         let info = self.client.await_reply(connection.info(Some("keyspace")));
         let keys = ServerInfo::new(&info.await?).keys(self.client.connector.login.db());
         Ok(keys.map(|keys| keys.saturating_mul(count) / (SAMPLED_STEPS * SCAN_COUNT) as u64))
     }
 
-    /// Counts for at most so many steps, and returns whether that was enough for all keys.
-    async fn count_in(
+    /// Lists keys for at most `steps`, and reads those of each step until it has read `reads`.
+    async fn tally(
         &self,
         steps: usize,
+        reads: u64,
         connection: &Connection,
-    ) -> Result<Option<(u64, bool)>, StoreError> {
+    ) -> Result<Option<Tally>, StoreError> {
         let now = self.clock.test().map(|now| now.as_millis().to_string());
-        let (mut count, mut cursor) = (0, "0".to_owned());
+        let mut tally = Tally::default();
+        let mut cursor = "0".to_owned();
+
         for _ in 0..steps {
+            let is_reading = tally.read < reads;
+
             // It has no keys by which a cluster could find the master.
             let mut eval = redis::cmd("EVAL");
             eval.arg(COUNT.text).arg(0);
@@ -56,21 +82,31 @@ impl Shared {
             eval.arg(&self.channel).arg(self.client.servers.kind());
             eval.arg(&cursor)
                 .arg(self.keys.all_sessions())
-                .arg(SCAN_COUNT);
+                .arg(SCAN_COUNT)
+                .arg(if is_reading { "read" } else { "list" });
+
             let reply = self.client.deadline().within(connection.query(&eval)).await;
             let reply = match reply.ok_or_else(timed_out)? {
                 // ElastiCache Serverless demands a key. With one, only its shard would be counted.
                 Err(error) if error.code() == Some("ERR") => return Ok(None),
                 reply => reply.map_err(unavailable)?,
             };
+
             let mut reply = ScriptReply::read(reply, false)?;
             cursor = reply.text()?;
-            count += reply.number()?;
+            let listed = reply.number()?;
+            tally.listed += listed;
+            if is_reading {
+                tally.read += listed;
+                tally.live += reply.number()?;
+            }
+
             if cursor == "0" {
-                return Ok(Some((count, true)));
+                tally.is_complete = true;
+                break;
             }
         }
-        Ok(Some((count, false)))
+        Ok(Some(tally))
     }
 }
 

@@ -31,6 +31,8 @@ async fn an_estimate_and_a_screenful_of_users_need_few_of_the_keys() {
 
     let estimate = store.estimate(0..=u16::MAX).await.unwrap().unwrap();
     assert!(estimate.abs_diff(40_000) < 4_000, "{estimate}");
+    let reads = count(&server, "commandstats", "cmdstat_getrange:calls=");
+    assert!(reads < 1_000, "{reads}");
     let users = store.some(100, |it| it.subject().is_some()).await.unwrap();
     assert_eq!(users.len(), 100);
     assert!(users.iter().all(|(_, record)| record.subject().is_some()));
