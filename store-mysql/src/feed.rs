@@ -4,7 +4,7 @@
 //! it wrote, so each poll goes back a little further than the last one, and what has already been
 //! published is left out. A commit can also be much later, as when it waits for a replica. So the
 //! server counts the older notifications as well, and all are read again if it has more than were
-//! published.
+//! published. That count is expensive, so it is only made every few seconds, and before each echo.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,60 +13,45 @@ use std::time::Duration;
 use async_trait::async_trait;
 use session_core::store::database::within;
 use session_core::store::feed::{Feed, FeedItem, FeedPublisher};
+use session_core::store::listener::{Channel, Listener};
 use session_core::store::pool::Purpose;
-use session_core::store::runtime::Daemon;
+use session_core::store::wait::Deadline;
 use session_core::store::{ErrorKind, SessionId, StoreError, Watch};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 use crate::error::NAME;
 use crate::sql::database::{TIME, Tables, get};
 use crate::sql::driver::MySqlDriver;
 
-/// The number of items by which a reader may lag behind before it receives a gap.
-const CAPACITY: usize = 4096;
+/// The largest number of nonces that wait for the next poll.
+const MAX_NONCES: usize = 4096;
 /// The pause between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time for which the server keeps notifications, in milliseconds.
 const RETENTION: i64 = 60_000;
-/// The part of it in which no server has removed any yet.
+/// The part of it that a count covers, back from the previous count. No server has removed any of
+/// these notifications yet.
 const COMPLETE: i64 = 45_000;
+/// The time between two counts if nobody waits for an echo.
+const COUNT_INTERVAL: i64 = 5_000;
 /// The time by which a poll goes back beyond the last one.
 const OVERLAP: i64 = 1_000;
 
 /// Polls the server, in a task that ends after the last clone of this value.
 #[derive(Clone, Debug)]
-pub(crate) struct Poller {
-    publisher: FeedPublisher,
-    /// The running task's queue of nonces, which it publishes after the next poll.
-    echoes: watch::Receiver<mpsc::Sender<u64>>,
-    task: Arc<Daemon>,
-}
+pub(crate) struct Poller(Arc<Listener<News>>);
 
 impl Poller {
     /// Starts to poll, on a connection of its own: a busy store must not delay notifications. What
     /// happened before is not reported.
     pub(crate) async fn start(driver: MySqlDriver, timeout: Duration) -> Result<Self, StoreError> {
-        let new_state = move || PollState {
-            tables: Tables::new(driver.clone(), 1, timeout),
-            last: 0,
-            published: BTreeSet::new(),
+        let news = News {
+            driver,
+            timeout,
+            nonces: watch::Sender::new(Vec::new()),
         };
-        let mut first = None;
-        first.insert(new_state()).poll().await?;
-        let publisher = FeedPublisher::new(CAPACITY);
-        let (sender, (queue, echoes)) = (publisher.clone(), watch::channel(mpsc::channel(1).0));
-        let task = Arc::new(Daemon::start(move || {
-            let (echoes, nonces) = mpsc::channel(CAPACITY);
-            queue.send_replace(echoes);
-            // The first poll of a new state reports a gap.
-            let state = first.take().unwrap_or_else(&new_state);
-            state.run(sender.clone(), nonces)
-        }));
-        Ok(Self {
-            publisher,
-            echoes,
-            task,
-        })
+        Ok(Self(Arc::new(Listener::start(news).await?)))
     }
 }
 
@@ -83,27 +68,95 @@ impl Tables {
     }
 }
 
-/// Ends and renewals on any server are reported within a quarter of a second. If the server is
-/// unreachable for longer than it keeps them, readers receive a gap.
+/// Ends and renewals on any server are reported within a quarter of a second; within about five
+/// seconds if their commit took more than one. If the server is unreachable for longer than it
+/// keeps them, readers receive a gap.
 #[async_trait]
 impl Watch for Poller {
     fn watch(&self) -> Feed {
-        self.task.ensure_running();
-        self.publisher.subscribe()
+        self.0.subscribe()
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        let full = |why| StoreError::new(NAME, ErrorKind::Unavailable).because(why);
-        self.task.ensure_running();
-        self.echoes.borrow().try_send(nonce).map_err(full)
+        let news = self.0.channel();
+        self.0.resume(Deadline::after(news.timeout)).await?;
+
+        let is_queued = news.nonces.send_if_modified(|nonces| {
+            let has_room = nonces.len() < MAX_NONCES;
+            if has_room {
+                nonces.push(nonce);
+            }
+            has_room
+        });
+        if !is_queued {
+            let error = StoreError::new(NAME, ErrorKind::Unavailable);
+            return Err(error.because("too many echoes are waiting"));
+        }
+        Ok(())
+    }
+}
+
+/// The table of notifications, and the way to connect to it.
+#[derive(Debug)]
+struct News {
+    driver: MySqlDriver,
+    timeout: Duration,
+    /// The nonces to publish after the next poll.
+    nonces: watch::Sender<Vec<u64>>,
+}
+
+impl Channel for News {
+    const STORE: &str = NAME;
+    const CAPACITY: usize = 4096;
+    const RETRY_PAUSE: Duration = POLL_INTERVAL;
+
+    type Subscription = PollState;
+
+    async fn connect(&self) -> Result<PollState, StoreError> {
+        let mut state = PollState {
+            tables: Tables::new(self.driver.clone(), 1, self.timeout),
+            polled_at: 0,
+            counted_at: 0,
+            published: BTreeSet::new(),
+        };
+        state.poll(true).await?;
+        Ok(state)
+    }
+
+    /// Never returns: the table keeps what a failed poll has missed.
+    async fn receive(&self, mut state: PollState, publisher: &FeedPublisher) {
+        let mut queue = self.nonces.subscribe();
+        loop {
+            // An echo does not wait for the next interval. Whatever was acknowledged before it was
+            // sent is in the next reply.
+            let _ = timeout(POLL_INTERVAL, queue.wait_for(|nonces| !nonces.is_empty())).await;
+            let mut nonces = self.nonces.send_replace(Vec::new());
+
+            match state.poll(!nonces.is_empty()).await {
+                Ok((items, is_read_only)) => {
+                    if is_read_only {
+                        // Another server may have taken over, and acknowledged more.
+                        nonces.clear();
+                    }
+                    let echoes = nonces.into_iter().map(FeedItem::Echo);
+                    for item in items.into_iter().chain(echoes) {
+                        publisher.send(item);
+                    }
+                }
+                // The nonces are dropped, so their senders notice the interruption.
+                Err(error) => tracing::debug!(%error, "cannot poll for ended sessions"),
+            }
+        }
     }
 }
 
 struct PollState {
     tables: Tables,
     /// The server's time at the last poll, in milliseconds.
-    last: i64,
-    /// The notifications that were published, within [`COMPLETE`] before that.
+    polled_at: i64,
+    /// Its time at the last poll that counted the older notifications.
+    counted_at: i64,
+    /// The notifications that were published, since [`COMPLETE`] before that.
     published: BTreeSet<Notification>,
 }
 
@@ -119,52 +172,55 @@ struct Reply {
 }
 
 impl PollState {
-    async fn run(mut self, publisher: FeedPublisher, mut echoes: mpsc::Receiver<u64>) {
-        while !echoes.is_closed() {
-            // An echo does not wait for the next interval. Whatever was acknowledged before it was
-            // sent is in the next reply.
-            let mut nonces = Vec::new();
-            let _ =
-                tokio::time::timeout(POLL_INTERVAL, echoes.recv_many(&mut nonces, CAPACITY)).await;
-            match self.poll().await {
-                Ok((items, is_read_only)) => {
-                    // Another server may have taken over, and acknowledged more.
-                    nonces.retain(|_| !is_read_only);
-                    let echoes = nonces.into_iter().map(FeedItem::Echo);
-                    let items = items.into_iter().chain(echoes);
-                    items.for_each(|item| publisher.send(item));
-                }
-                // The nonces are dropped, so their senders notice the interruption.
-                Err(error) => tracing::debug!(%error, "cannot poll for ended sessions"),
-            }
+    /// Returns what has happened since the last poll, and whether the server is read-only. Unless
+    /// it `must_count`, late commits may be left for another poll.
+    async fn poll(&mut self, must_count: bool) -> Result<(Vec<FeedItem>, bool), StoreError> {
+        let since = self.polled_at - OVERLAP;
+        let is_count_recent = (0..COUNT_INTERVAL).contains(&(self.polled_at - self.counted_at));
+        let reply = if must_count || !is_count_recent {
+            self.read_with_late_commits(since).await?
+        } else {
+            self.read(since, since).await?
+        };
+
+        // The server may have purged some notifications, or its clock was set back.
+        let mut items = Vec::new();
+        if !(since..self.polled_at + COMPLETE).contains(&reply.now) {
+            items.push(FeedItem::Gap);
         }
+        self.polled_at = reply.now;
+
+        for notification @ (_, id, has_ended) in reply.notifications {
+            if !self.published.insert(notification) {
+                continue;
+            }
+            items.push(if has_ended {
+                FeedItem::Ended(id)
+            } else {
+                FeedItem::Renewed(id)
+            });
+        }
+        Ok((items, reply.is_read_only))
     }
 
-    /// Returns what has happened since the last poll, and whether the server is read-only.
-    async fn poll(&mut self) -> Result<(Vec<FeedItem>, bool), StoreError> {
-        let (oldest, since) = (self.last - COMPLETE, self.last - OVERLAP);
+    /// Reads the notifications after `since`; also the older ones, if their number differs from
+    /// what was published.
+    async fn read_with_late_commits(&mut self, since: i64) -> Result<Reply, StoreError> {
+        let oldest = self.counted_at.min(self.polled_at) - COMPLETE;
         self.published.retain(|(at, ..)| *at > oldest);
+
         let mut reply = self.read(oldest, since).await?;
         let older = self.published.iter().take_while(|(at, ..)| *at <= since);
         if reply.older != older.count() {
             reply = self.read(oldest, oldest).await?;
             // After a fail-over, some may be gone.
-            let all = BTreeSet::from_iter(&reply.notifications);
-            self.published.retain(|it| all.contains(it));
+            let stored = BTreeSet::from_iter(&reply.notifications);
+            self.published
+                .retain(|published| stored.contains(published));
         }
-        let mut items = Vec::new();
-        // The server may have purged some notifications, or its clock was set back.
-        if !(since..self.last + COMPLETE).contains(&reply.now) {
-            items.push(FeedItem::Gap);
-        }
-        let received = reply.notifications.into_iter();
-        let new = received.filter(|it| self.published.insert(*it));
-        items.extend(new.map(|(_, id, has_ended)| match has_ended {
-            true => FeedItem::Ended(id),
-            false => FeedItem::Renewed(id),
-        }));
-        self.last = reply.now;
-        Ok((items, reply.is_read_only))
+
+        self.counted_at = reply.now;
+        Ok(reply)
     }
 
     /// Reads the notifications after `since`, and counts those between `oldest` and then.

@@ -140,18 +140,22 @@ impl Scan for PostgresStore {
 #[async_trait]
 impl Watch for PostgresStore {
     fn watch(&self) -> Feed {
-        self.0.feed.subscribe()
+        match &self.0.feed {
+            Some(feed) => feed.subscribe(),
+            None => self.0.no_feed.subscribe(),
+        }
     }
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        let Some(channel) = &self.0.channel else {
+        let Some(feed) = &self.0.feed else {
             return Err(refused("the store has no feed"));
         };
-        self.0.feed.ensure_running();
-        let query = sqlx::query("SELECT pg_notify($1, $2)")
-            .bind(channel)
-            .bind(nonce_payload(nonce));
         let deadline = self.0.pool.deadline();
+        feed.resume(deadline).await?;
+
+        let query = sqlx::query("SELECT pg_notify($1, $2)")
+            .bind(&feed.channel().name)
+            .bind(nonce_payload(nonce));
         let notifying = self.0.pool.rows(query, Purpose::Maintenance, deadline);
         notifying.await.map(drop)
     }

@@ -2,84 +2,36 @@
 
 use std::time::Duration;
 
-use session_core::store::feed::{Feed, FeedItem, FeedPublisher};
+use session_core::store::feed::{FeedItem, FeedPublisher};
+use session_core::store::listener::Channel;
 use session_core::store::pool::Role;
-use session_core::store::runtime::Daemon;
 use session_core::store::{Applied, StoreError};
 use sqlx::Executor as _;
 use sqlx::postgres::{PgListener, PgPoolOptions};
 
-use crate::error::{Failure, unapplied};
+use crate::error::{Failure, NAME, unapplied};
 use crate::sql::driver::{ROLE, role};
 use crate::sql::server::PostgresServer;
 
-/// The number of items by which a reader may lag behind before it receives a gap.
-const CAPACITY: usize = 4096;
 /// The time after which an idle connection is checked.
 const SILENCE: Duration = Duration::from_secs(2);
-/// The pause after a failed attempt to connect.
-const PAUSE: Duration = Duration::from_millis(500);
-
-/// Publishes the notifications of all servers, received by a task that ends with this value.
-#[derive(Debug)]
-pub(crate) struct FeedListener {
-    publisher: FeedPublisher,
-    task: Option<Daemon>,
-}
-
-impl FeedListener {
-    /// A feed that receives no notifications.
-    pub(crate) fn off() -> Self {
-        Self {
-            publisher: FeedPublisher::new(CAPACITY),
-            task: None,
-        }
-    }
-
-    /// Starts to listen to `channel`.
-    pub(crate) async fn start(
-        server: PostgresServer,
-        channel: String,
-        may_change_settings: bool,
-        timeout: Duration,
-    ) -> Result<Self, StoreError> {
-        let channel = Channel {
-            server,
-            name: channel,
-            may_change_settings,
-            timeout,
-        };
-        let mut first = Some(channel.listen().await?);
-        let publisher = FeedPublisher::new(CAPACITY);
-        let sender = publisher.clone();
-        let task = Daemon::start(move || channel.clone().follow(first.take(), sender.clone()));
-        Ok(Self {
-            publisher,
-            task: Some(task),
-        })
-    }
-
-    pub(crate) fn subscribe(&self) -> Feed {
-        self.ensure_running();
-        self.publisher.subscribe()
-    }
-
-    pub(crate) fn ensure_running(&self) {
-        self.task.iter().for_each(Daemon::ensure_running);
-    }
-}
 
 /// The channel of a store's tables, and the way to connect to it.
-#[derive(Clone)]
-struct Channel {
-    server: PostgresServer,
-    name: String,
-    may_change_settings: bool,
-    timeout: Duration,
+pub(crate) struct Notifications {
+    pub(crate) server: PostgresServer,
+    pub(crate) name: String,
+    pub(crate) may_change_settings: bool,
+    pub(crate) timeout: Duration,
 }
 
-impl Channel {
-    async fn listen(&self) -> Result<PgListener, StoreError> {
+impl Channel for Notifications {
+    const STORE: &str = NAME;
+    const CAPACITY: usize = 4096;
+    const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+    type Subscription = PgListener;
+
+    async fn connect(&self) -> Result<PgListener, StoreError> {
         let opening = async {
             // sqlx only listens on connections of a pool. Each attempt makes a new pool, because a
             // connection that hangs returns to its pool late or never.
@@ -105,32 +57,8 @@ impl Channel {
         }
     }
 
-    async fn follow(self, mut listener: Option<PgListener>, publisher: FeedPublisher) {
-        loop {
-            if let Some(mut listener) = listener {
-                self.receive(&mut listener, &publisher).await;
-            }
-            // The first gap makes caches drop their copies while nothing is received. The second
-            // one stands for the notifications that were missed.
-            publisher.send(FeedItem::Gap);
-            let mut is_logged = false;
-            listener = loop {
-                match self.listen().await {
-                    Ok(listener) => break Some(listener),
-                    Err(error) => {
-                        if !std::mem::replace(&mut is_logged, true) {
-                            tracing::warn!(%error, "the connection that reports ended sessions is lost; connecting again");
-                        }
-                        tokio::time::sleep(PAUSE).await;
-                    }
-                }
-            };
-            publisher.send(FeedItem::Gap);
-        }
-    }
-
     /// Publishes notifications until the connection is lost, or another server may have taken over.
-    async fn receive(&self, listener: &mut PgListener, publisher: &FeedPublisher) {
+    async fn receive(&self, mut listener: PgListener, publisher: &FeedPublisher) {
         loop {
             match tokio::time::timeout(SILENCE, listener.try_recv()).await {
                 Ok(Ok(Some(notification))) => {
@@ -146,6 +74,10 @@ impl Channel {
                 }
             }
         }
+    }
+
+    fn log_failure(&self, error: &StoreError) {
+        tracing::warn!(%error, "the connection that reports ended sessions is lost; connecting again");
     }
 }
 

@@ -37,7 +37,7 @@
 //! sessions first. A change takes more if the caller's copy is out of date, or if another call has
 //! locked the row.
 //!
-//! Concurrent loads, changes and new sessions are sent in
+//! Concurrent loads, changes, deletes and new sessions are sent in
 //! [batches](session_core::store::batch::Batcher): one statement over arrays, and so one commit. An
 //! idle store sends at once, and an operation that the server refuses fails alone.
 //!

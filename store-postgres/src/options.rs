@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use session_core::store::batch::Batching;
 use session_core::store::commit::ServerClock;
+use session_core::store::feed::FeedPublisher;
+use session_core::store::listener::Listener;
 use session_core::store::login::{LoginProvider, LookupError};
 use session_core::store::pool::Pool;
 use session_core::store::wait::Turns;
@@ -13,7 +15,7 @@ use sqlx::{Executor as _, PgConnection};
 use tokio::sync::Semaphore;
 
 use crate::error::{Failure, NAME, refused, unapplied};
-use crate::feed::FeedListener;
+use crate::feed::Notifications;
 use crate::sql::batched::batcher;
 use crate::sql::call::Connections;
 use crate::sql::driver::{PostgresDriver, STANDBY};
@@ -174,7 +176,7 @@ impl PostgresStoreBuilder {
         self
     }
 
-    /// Sets the limits of batches, which apply to loads, changes and new sessions separately. By
+    /// Sets the limits of batches, which apply to loads, inserts, changes and ends separately. By
     /// default up to four batches are [in flight](Batching::in_flight), because several concurrent
     /// commits are faster than one on a slow disk; more than two only while a dozen calls are
     /// waiting, or one has waited for 50 ms. Each takes one of the connections.
@@ -334,28 +336,33 @@ impl PostgresStoreBuilder {
         let pool = Connections(Pool::new(driver, self.connections, timeout));
         // The feed has a connection of its own: a pooler, or a busy server, must not delay
         // notifications.
-        let (feed, channel) = if self.has_feed {
+        let feed = if self.has_feed {
             let server = self.listen_server.as_ref().unwrap_or(&self.server);
-            let channel = names.channel();
-            let is_own = self.feed_keeps_its_connection().await;
-            let feed = FeedListener::start(server.clone(), channel.clone(), is_own, timeout)
-                .await
-                .map_err(|error| server.name_in(error))?;
-            (feed, Some(channel))
+            let notifications = Notifications {
+                server: server.clone(),
+                name: names.channel(),
+                may_change_settings: self.feed_keeps_its_connection().await,
+                timeout,
+            };
+            let started = Listener::start(notifications).await;
+            Some(started.map_err(|error| server.name_in(error))?)
         } else {
-            (FeedListener::off(), None)
+            None
         };
+        let channel = self.has_feed.then(|| names.channel());
         let statements = Statements::new(&names, channel.as_deref());
         let clock = Arc::new(ServerClock::new(self.facts.clock.clone()));
         Ok(PostgresStore(Arc::new(Shared {
             loading: batcher(&statements.load, &pool, &clock, self.batching),
             creating: batcher(&statements.create, &pool, &clock, self.batching),
             replacing: batcher(&statements.replace, &pool, &clock, self.batching),
+            deleting: batcher(&statements.delete, &pool, &clock, self.batching),
             clock,
             facts: self.facts,
             statements,
             pool,
             feed,
+            no_feed: FeedPublisher::new(1),
             turns: Turns::default(),
             // Lists get only half of the connections, so that they cannot starve sign-ins.
             lists: Semaphore::new((self.connections / 2).clamp(1, Semaphore::MAX_PERMITS)),

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use session_core::store::batch::Batcher;
 use session_core::store::commit::{self, ServerClock};
+use session_core::store::feed::FeedPublisher;
+use session_core::store::listener::Listener;
 use session_core::store::pool::Purpose;
 use session_core::store::rules::View as _;
 use session_core::store::wait::Turns;
@@ -19,8 +21,8 @@ use session_core::store::{
 use tokio::sync::Semaphore;
 
 use crate::error::{Failure, unexpected_reply};
-use crate::feed::FeedListener;
-use crate::sql::batched::{Batched, Insert, Load, Replace};
+use crate::feed::Notifications;
+use crate::sql::batched::{Batched, Delete, Insert, Load, Replace};
 use crate::sql::call::Connections;
 use crate::sql::row::{self, millis};
 use crate::sql::statements::Statements;
@@ -38,7 +40,10 @@ pub(crate) struct Shared {
     pub(crate) loading: Batcher<Batched<Load>>,
     pub(crate) creating: Batcher<Batched<Insert>>,
     pub(crate) replacing: Batcher<Batched<Replace>>,
-    pub(crate) feed: FeedListener,
+    pub(crate) deleting: Batcher<Batched<Delete>>,
+    pub(crate) feed: Option<Listener<Notifications>>,
+    /// What readers subscribe to if the feed is off. It stays silent until the store is gone.
+    pub(crate) no_feed: FeedPublisher,
     /// Makes callers that change the same sessions wait for each other.
     pub(crate) turns: Turns<SessionId>,
     /// Limits concurrent lists of sessions to half of the connections, which leaves the others for
@@ -103,6 +108,17 @@ impl SessionStore for PostgresStore {
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         let deadline = self.0.pool.deadline();
+        let delete = Delete { id, remember };
+        let Some(reply) = self.0.deleting.call(delete, deadline).await? else {
+            return Ok(false);
+        };
+
+        let has_ended: bool = row::get(&reply, 0).map_err(StoreError::unknown)?;
+        if has_ended {
+            return Ok(true);
+        }
+
+        // Another transaction has locked the row. Wait for it outside the batch.
         Ok(self.end(&[id], remember, deadline).await? > 0)
     }
 

@@ -59,6 +59,10 @@ pub trait PurgeExpired: fmt::Debug + Send + Sync {
 pub trait Watch: fmt::Debug + Send + Sync {
     /// Subscribes to everything that happens from now on, through any clone of the store and on any
     /// server. Expiry is not reported: it follows from the record.
+    ///
+    /// A store may stop listening to its server while it has no readers. The next reader then
+    /// receives a [`Gap`](FeedItem::Gap) once it listens again, and [`echo`](Self::echo) waits for
+    /// that.
     fn watch(&self) -> Feed;
 
     /// Publishes `nonce` through the feed, after the end of every session that was acknowledged so

@@ -87,6 +87,10 @@ impl FeedPublisher {
         self.0.exist.store(true, Ordering::SeqCst);
         Feed(Source::One(self.0.sender.subscribe()))
     }
+
+    pub(super) fn has_readers(&self) -> bool {
+        self.0.sender.receiver_count() > 0
+    }
 }
 
 /// Returns whether every server must learn that `change` turned `before` into `after`: the session
@@ -158,7 +162,8 @@ impl Merged {
             match item {
                 FeedItem::Echo(nonce) if !self.is_whole(nonce, of) => {}
                 FeedItem::Gap => {
-                    self.halves.clear();
+                    // What the other feed has returned still counts: it has lost nothing.
+                    self.halves.retain(|(_, feed)| *feed != of);
                     return Some(item);
                 }
                 item => return Some(item),
@@ -206,7 +211,19 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_in_either_feed_is_a_gap_and_no_echo_from_before_it_counts() {
+    fn an_echo_comes_out_of_two_feeds_that_resume_one_after_the_other() {
+        let sources = [FeedPublisher::new(8), FeedPublisher::new(8)];
+        let mut feed = Feed::merged(sources[0].subscribe(), sources[1].subscribe());
+        for (source, expected) in sources.iter().zip([None, Some(FeedItem::Echo(1))]) {
+            source.send(FeedItem::Gap);
+            source.send(FeedItem::Echo(1));
+            assert_eq!(received(&mut feed), Some(FeedItem::Gap));
+            assert_eq!(received(&mut feed), expected);
+        }
+    }
+
+    #[test]
+    fn a_gap_in_either_feed_is_a_gap_and_its_earlier_echoes_do_not_count() {
         for of in [0, 1] {
             let sources = [FeedPublisher::new(8), FeedPublisher::new(8)];
             let mut feed = Feed::merged(sources[0].subscribe(), sources[1].subscribe());

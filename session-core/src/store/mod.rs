@@ -43,6 +43,8 @@ mod error;
 pub(crate) mod estimate;
 mod facts;
 pub mod feed;
+#[doc(hidden)]
+pub mod listener;
 pub mod login;
 #[doc(hidden)]
 pub mod metadata;

@@ -12,7 +12,7 @@ use crate::error::{NAME, is_login_refused, of_connecting};
 use crate::server::MySqlServer;
 use crate::sql::names::{Names, READ_ONLY};
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct MySqlDriver {
     pub(crate) server: MySqlServer,
     pub(crate) names: Names,

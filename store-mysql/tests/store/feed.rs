@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use session_core::store::SessionStore as _;
 use session_core::store::feed::FeedItem;
-use test_servers::MySqlServer;
+use session_core::store::{Remember, SessionStore as _};
+use store_mysql::sqlx::{AssertSqlSafe, MySqlConnection, Row as _, raw_sql};
+use test_servers::{MySqlServer, eventually};
 
-use crate::support::sessions::fresh_id;
-use crate::support::time::in_time;
-use crate::support::{builder, run, try_open};
+use crate::support::sessions::{fresh_id, visitor};
+use crate::support::time::{in_time, skip};
+use crate::support::{builder, open, run, try_open};
 
 /// As when the commit has waited for a replica, long after its caller gave up.
 #[tokio::test(flavor = "multi_thread")]
@@ -27,4 +28,59 @@ async fn an_end_that_is_committed_late_is_reported_once() {
     assert_eq!(in_time(feed.next()).await, Some(FeedItem::Echo(1)));
     watch.echo(2).await.unwrap();
     assert_eq!(in_time(feed.next()).await, Some(FeedItem::Echo(2)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_echoes_late_commits_are_found_by_an_occasional_count() {
+    let server = MySqlServer::start(&[]);
+    let store = open(&server).await;
+    let mut feed = store.abilities().watch.unwrap().watch();
+    let late = "INSERT INTO session_news
+        SELECT (UNIX_TIMESTAMP() - 10) * 1000, UNHEX(LPAD(shard, 32, '0')), 1
+        FROM session_shards LIMIT 1000";
+    let mut admin = run(&server, late).await;
+    for _ in 0..1000 {
+        let item = in_time(feed.next()).await;
+        assert!(matches!(item, Some(FeedItem::Ended(_))), "{item:?}");
+    }
+
+    let began = status(&mut admin, "Uptime").await;
+    let before = status(&mut admin, "Handler_read_next").await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let counts = (status(&mut admin, "Handler_read_next").await - before) / 1000;
+    let seconds = status(&mut admin, "Uptime").await - began;
+    assert!(counts <= 1 + seconds / 4, "{counts} in {seconds} s");
+}
+
+#[tokio::test]
+async fn a_store_that_nobody_watches_stops_listening_until_somebody_does() {
+    let server = MySqlServer::start(&[]);
+    let store = open(&server).await;
+    let id = visitor(&store).await;
+    let mut admin = run(&server, "DO 0").await;
+    let mut is_listening = async || {
+        let before = status(&mut admin, "Com_select").await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        status(&mut admin, "Com_select").await > before
+    };
+    eventually("it polls", &mut is_listening).await;
+
+    skip(Duration::from_secs(61)).await;
+    eventually("it stops listening", async || !is_listening().await).await;
+
+    let watch = store.abilities().watch.unwrap();
+    let mut feed = watch.watch();
+    watch.echo(1).await.unwrap();
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Echo(1)));
+
+    assert!(store.delete(id, Remember::Id).await.unwrap());
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Ended(id)));
+}
+
+/// One of the server's counters.
+async fn status(admin: &mut MySqlConnection, name: &str) -> u64 {
+    let query = AssertSqlSafe(format!("SHOW GLOBAL STATUS LIKE '{name}'"));
+    let row = raw_sql(query).fetch_one(admin).await.unwrap();
+    row.get::<&str, _>(1).parse().unwrap()
 }

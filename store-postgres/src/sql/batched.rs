@@ -1,4 +1,4 @@
-//! Loads, new sessions and changes that arrive at the same time: one statement for all of a kind,
+//! Loads, inserts, changes and ends that arrive at the same time: one statement for all of a kind,
 //! over arrays.
 
 use std::collections::HashMap;
@@ -10,7 +10,7 @@ use session_core::store::commit::{Decision, ServerClock};
 use session_core::store::pool::Purpose;
 use session_core::store::record::{Revision, pack_secrets};
 use session_core::store::wait::Deadline;
-use session_core::store::{Applied, Record, SessionId, StoreError};
+use session_core::store::{Applied, Record, Remember, SessionId, StoreError};
 use sqlx::postgres::PgRow;
 use sqlx::{Row as _, SqlStr};
 
@@ -145,6 +145,30 @@ impl Operation for Replace {
             .bind(all(&headers, |it| it.predecessor.map(|id| *id.as_bytes())))
             .bind(all(&headers, |it| pack_secrets(&it.slots)))
             .bind(all(operations, Self::new_entries))
+    }
+}
+
+/// A session to end. A transaction that notifies holds a server-wide lock until its commit is on
+/// disk, so ends can only share a flush by sharing a statement.
+pub(crate) struct Delete {
+    pub(crate) id: SessionId,
+    pub(crate) remember: Remember,
+}
+
+impl Operation for Delete {
+    const PURPOSE: Purpose = Purpose::Change;
+
+    fn id(&self) -> SessionId {
+        self.id
+    }
+
+    fn bytes(&self) -> usize {
+        FIXED_BYTES
+    }
+
+    fn add(operations: &[Self], _: &ServerClock, statement: Statement) -> Statement {
+        let keeps_secrets = all(operations, |delete| delete.remember == Remember::Secrets);
+        statement.bind(keeps_secrets)
     }
 }
 

@@ -17,6 +17,8 @@ pub(crate) struct Statements {
     pub(crate) sign_in: SqlStr,
     /// Replaces the records of several sessions.
     pub(crate) replace: SqlStr,
+    /// Ends several sessions, except those that are locked.
+    pub(crate) delete: SqlStr,
     /// Removes the row of an expired session or tombstone.
     pub(crate) remove_expired: SqlStr,
     pub(crate) end: SqlStr,
@@ -65,6 +67,7 @@ impl Statements {
                 include_str!("make_room.sql"),
             ),
             replace: tagged(include_str!("replace.sql")),
+            delete: tagged(include_str!("delete.sql")),
             remove_expired: tagged("DELETE FROM {records} WHERE id = $1 AND {now}($2) >= {until}"),
             end: tagged(include_str!("end.sql")),
             fence: tagged("SELECT {now}($2), (SELECT fence FROM {fences} WHERE subject = $1)"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use session_core::store::batch::Batching;
 use session_core::store::{
-    Applied, ApplyOutcome, ErrorKind, Record, SessionId, SessionStore, StoreError,
+    Applied, ApplyOutcome, ErrorKind, Record, Remember, SessionId, SessionStore, StoreError,
 };
 use sqlx::{Connection as _, Executor as _, PgConnection};
 use store_postgres::{PostgresStore, sqlx};
@@ -269,4 +269,40 @@ async fn contending_changes_of_a_few_sessions_are_all_kept() {
         assert_eq!(record.entries().count(), 32);
         assert!(record.entries().all(|(_, value)| value == "9"));
     }
+}
+
+#[tokio::test]
+async fn concurrent_ends_share_a_commit_and_do_not_wait_for_a_locked_one() {
+    let schema = Schema::new();
+    let store = schema.narrow().await;
+    let sessions = many(&store, 40).await;
+    let (locked, _) = create(&store, &new_record()).await;
+    let mut holder = schema.holder(locked).await;
+
+    let others = async {
+        let kinds = [Remember::Id, Remember::Secrets].into_iter().cycle();
+        let twice = sessions.iter().chain(&sessions).zip(kinds);
+        let replies = join_all(twice.map(|((id, _), kind)| store.delete(*id, kind))).await;
+        schema.until_waiting(1).await;
+        holder.execute("ROLLBACK").await.unwrap();
+        replies
+            .into_iter()
+            .map(Result::unwrap)
+            .filter(|was_live| *was_live)
+            .count()
+    };
+    // The first call is sent alone, so the locked session is in a batch with the others.
+    let (absent, locked, ended) = tokio::join!(
+        store.delete(fresh_id(), Remember::Id),
+        store.delete(locked, Remember::Id),
+        others,
+    );
+    assert!(!absent.unwrap());
+    assert!(locked.unwrap());
+    assert_eq!(ended, 40);
+
+    let commits = "SELECT count(DISTINCT xmin::text) FROM {}.session_records";
+    assert!(schema.value::<i64>(commits).await <= 4);
+    let remembered = "SELECT count(*) FROM {}.session_records WHERE secrets <> ''";
+    assert_eq!(schema.value::<i64>(remembered).await, 20);
 }

@@ -1,14 +1,17 @@
 //! The notifications of the feed, also after its connection was lost.
 
+use std::time::Duration;
+
 use session_conformance::Proxy;
 use session_core::store::feed::{Feed, FeedItem};
 use session_core::store::{Remember, SessionStore, Watch};
 use sqlx::postgres::PgConnectOptions;
 use store_postgres::sqlx;
+use test_servers::eventually;
 
 use crate::support::postgres::Schema;
 use crate::support::sessions::visitor;
-use crate::support::time::{in_time, times_out};
+use crate::support::time::{in_time, skip, times_out};
 
 async fn next(feed: &mut Feed) -> FeedItem {
     in_time(feed.next()).await.expect("the store is open")
@@ -63,4 +66,31 @@ async fn a_store_without_a_feed_notifies_nobody() {
     let heard = visitor(&store).await;
     assert!(store.delete(heard, Remember::Id).await.unwrap());
     assert_eq!(next(&mut feed).await, FeedItem::Ended(heard));
+}
+
+#[tokio::test]
+async fn a_store_that_nobody_watches_stops_listening_until_somebody_does() {
+    let schema = Schema::new();
+    schema.builder().migrate().await.unwrap();
+    let server: PgConnectOptions = schema.url().parse().unwrap();
+    let builder = schema
+        .builder()
+        .listen_on(server.application_name(schema.name()));
+    let store = builder.connect().await.unwrap();
+    let id = visitor(&store).await;
+    let connected = "SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = '{}'";
+    let is_listening = async || schema.value::<bool>(connected).await;
+    assert!(is_listening().await);
+
+    skip(Duration::from_secs(61)).await;
+    eventually("it stops listening", async || !is_listening().await).await;
+
+    let watch = store.abilities().watch.unwrap();
+    let mut feed = watch.watch();
+    watch.echo(1).await.unwrap();
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Echo(1)));
+
+    assert!(store.delete(id, Remember::Id).await.unwrap());
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Ended(id)));
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod message;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,38 +11,30 @@ use futures_util::stream::{SelectAll, StreamExt, once};
 use parking_lot::Mutex;
 use redis::aio::{PubSub, PubSubSink};
 use session_core::store::StoreError;
-use session_core::store::feed::{Feed, FeedItem, FeedPublisher};
-use session_core::store::runtime::Daemon;
+use session_core::store::feed::{Feed, FeedPublisher};
+use session_core::store::listener::{Channel, Listener};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use crate::feed::message::{Echoes, Message};
-use crate::redis::error::{timed_out, unavailable};
+use crate::redis::error::{NAME, timed_out, unavailable};
 use crate::redis::routing::client::Client;
 use crate::redis::routing::slot_map::{Master, SlotMap};
 
-/// The number of items by which a reader may lag behind before it receives a gap.
-const CAPACITY: usize = 1024;
 /// The interval at which connections, and the assignment of slots to masters, are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The time to listen to some of the masters before the others are tried again.
 const PARTIAL_RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// The pause after a failed attempt to connect.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Receives messages from all masters and publishes them to readers. The task ends with this value.
-pub(crate) struct FeedListener {
-    channel: Arc<Channel>,
-    task: Daemon,
-}
+pub(crate) struct FeedListener(Listener<Messages>);
 
 /// The channel on all masters, for the task and for calls that send nonces. A nonce is the id of
 /// a heartbeat: once it comes back on the feed, everything published before it has arrived.
-struct Channel {
+struct Messages {
     client: Arc<Client>,
     name: String,
-    publisher: FeedPublisher,
-    /// Set while the feed is subscribed to every master.
+    /// Set by a subscription to every master, until that is lost or replaced.
     slot_map: Mutex<Option<Arc<SlotMap>>>,
     /// Notified when a master reports another slot map.
     is_outdated: Notify,
@@ -50,29 +43,26 @@ struct Channel {
 impl FeedListener {
     /// Subscribes to all masters that can be reached.
     pub(crate) async fn start(client: Arc<Client>, name: String) -> Result<Self, StoreError> {
-        let channel = Arc::new(Channel {
+        let channel = Messages {
             client,
             name,
-            publisher: FeedPublisher::new(CAPACITY),
             slot_map: Mutex::default(),
             is_outdated: Notify::new(),
-        });
-        let mut first = Some(Listener::open(&channel).await?);
-        let followed = Arc::clone(&channel);
-        let task = Daemon::start(move || follow(Arc::clone(&followed), first.take()));
-        Ok(Self { channel, task })
+        };
+        Listener::start(channel).await.map(Self)
     }
 
     pub(crate) fn subscribe(&self) -> Feed {
-        self.task.ensure_running();
-        self.channel.publisher.subscribe()
+        self.0.subscribe()
     }
 
     /// Sends a nonce to each master. Fails if the feed is not subscribed to every master, or a
     /// master reports another slot map.
     pub(crate) async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
-        self.task.ensure_running();
-        let (channel, client) = (&self.channel, &self.channel.client);
+        let channel = self.0.channel();
+        let client = &channel.client;
+        self.0.resume(client.deadline()).await?;
+
         let slot_map = channel.slot_map.lock().clone();
         let slot_map =
             slot_map.ok_or_else(|| unavailable("the feed is not connected to every master"))?;
@@ -98,35 +88,43 @@ impl FeedListener {
     }
 }
 
-/// Publishes messages, and connects again whenever that ends.
-async fn follow(channel: Arc<Channel>, mut listener: Option<Listener>) {
-    loop {
-        if let Some(listener) = listener {
-            listener.listen(&channel).await;
+impl Channel for Messages {
+    const STORE: &str = NAME;
+    const CAPACITY: usize = 1024;
+    const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+    type Subscription = Subscription;
+
+    async fn connect(&self) -> Result<Subscription, StoreError> {
+        let subscription = Subscription::open(self).await?;
+        let slot_map = Arc::clone(&subscription.slot_map);
+        *self.slot_map.lock() = subscription.is_complete.then_some(slot_map);
+        Ok(subscription)
+    }
+
+    async fn receive(&self, subscription: Subscription, publisher: &FeedPublisher) {
+        subscription.listen(self, publisher).await;
+        *self.slot_map.lock() = None;
+    }
+
+    /// Goes on checking the masters, or reads would stay with one that has been replaced.
+    async fn while_idle(&self) -> Infallible {
+        loop {
+            let _ = timeout(self.client.timeout, self.client.slot_map()).await;
+            sleep(CHECK_INTERVAL).await;
         }
-        *channel.slot_map.lock() = None;
-        // Makes caches drop their copies while nothing is received.
-        channel.publisher.send(FeedItem::Gap);
-        listener = loop {
-            match Listener::open(&channel).await {
-                Ok(again) => break Some(again),
-                Err(_) => sleep(RETRY_PAUSE).await,
-            }
-        };
-        // Stands for the messages that were missed.
-        channel.publisher.send(FeedItem::Gap);
     }
 }
 
 /// The connections to the masters of a slot map. Some may be missing.
-struct Listener {
+struct Subscription {
     slot_map: Arc<SlotMap>,
     connections: Vec<(Master, PubSub)>,
     is_complete: bool,
 }
 
-impl Listener {
-    async fn open(channel: &Channel) -> Result<Self, StoreError> {
+impl Subscription {
+    async fn open(channel: &Messages) -> Result<Self, StoreError> {
         let client = &channel.client;
         let opening = async {
             let slot_map = Arc::new(client.slot_map().await?);
@@ -151,16 +149,12 @@ impl Listener {
                 is_complete,
             })
         };
-        let listener = timeout(client.timeout, opening).await;
-        let listener = listener.map_err(|_| timed_out())??;
-        if listener.is_complete {
-            *channel.slot_map.lock() = Some(Arc::clone(&listener.slot_map));
-        }
-        Ok(listener)
+        let opened = timeout(client.timeout, opening).await;
+        opened.map_err(|_| timed_out())?
     }
 
     /// Publishes messages until a connection is lost or another master has taken over.
-    async fn listen(self, channel: &Channel) {
+    async fn listen(self, channel: &Messages, publisher: &FeedPublisher) {
         // The messages of all connections arrive in one stream, each with the number of its
         // connection. `None` is the end of one, and so of the whole.
         let (mut sinks, mut messages) = (Vec::new(), SelectAll::new());
@@ -184,7 +178,7 @@ impl Listener {
                     None => None,
                 };
                 if let Some(item) = item {
-                    channel.publisher.send(item);
+                    publisher.send(item);
                 }
             }
         };

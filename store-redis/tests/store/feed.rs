@@ -1,13 +1,15 @@
-//! The feed after its connection was lost.
+//! The feed after its connection was lost, or closed for lack of readers.
+
+use std::time::Duration;
 
 use session_conformance::Proxy;
 use session_core::store::feed::{Feed, FeedItem};
-use session_core::store::{Remember, SessionStore as _, Watch as _};
-use test_servers::RedisServer;
+use session_core::store::{Freshness, Remember, SessionStore as _, Watch as _};
+use test_servers::{RedisServer, eventually};
 
 use crate::support::sessions::visitor;
-use crate::support::time::{in_time, times_out};
-use crate::support::{builder, connect, start};
+use crate::support::time::{in_time, skip, times_out};
+use crate::support::{builder, connect, count, start};
 
 /// After the gap at the loss, there is one when the feed listens again. From then on everything is
 /// published.
@@ -49,4 +51,43 @@ async fn a_feed_whose_connection_hangs_reports_a_gap_and_resumes() {
     proxy.forget();
     assert_eq!(times_out(feed.next()).await, Some(FeedItem::Gap));
     resumes(&mut feed, &server).await;
+}
+
+#[tokio::test]
+async fn a_store_that_nobody_watches_stops_listening_until_somebody_does() {
+    let (server, store) = start().await;
+    let id = visitor(&store).await;
+    let is_listening = async || count(&server, "stats", "pubsub_channels:") > 0;
+    assert!(is_listening().await);
+
+    skip(Duration::from_secs(61)).await;
+    eventually("it stops listening", async || !is_listening().await).await;
+
+    let watch = store.abilities().watch.unwrap();
+    let mut feed = watch.watch();
+    watch.echo(1).await.unwrap();
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Echo(1)));
+
+    assert!(store.delete(id, Remember::Id).await.unwrap());
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Ended(id)));
+}
+
+#[tokio::test]
+async fn a_store_that_has_stopped_listening_still_notices_a_demoted_master() {
+    let (server, store) = start().await;
+    let id = visitor(&store).await;
+    skip(Duration::from_secs(61)).await;
+    let has_stopped = async || count(&server, "stats", "pubsub_channels:") == 0;
+    eventually("it stops listening", has_stopped).await;
+
+    let successor = RedisServer::start(&[]);
+    let port = successor.port().to_string();
+    assert_eq!(server.ask(&["REPLICAOF", "127.0.0.1", &port]), "OK");
+    skip(Duration::from_secs(5)).await;
+    eventually("it no longer reads from the replica", async || {
+        let loaded = store.load(id, Freshness::Source).await;
+        loaded.is_err_and(|error| error.in_words().contains("replica"))
+    })
+    .await;
 }
