@@ -22,6 +22,9 @@ const MAX_LINKS: usize = 16;
 
 /// A kind of [one-time link](Sessions::issue_link) for users of the type `U`.
 ///
+/// `U` must be your [`Users::User`](crate::Users::User): any other type compiles, but fails with
+/// [`SessionError::Usage`]. To invite somebody, first give them a row without a password.
+///
 /// ```
 /// use session_core::LinkPurpose;
 /// use std::time::Duration;
@@ -70,7 +73,8 @@ impl Sessions {
     ///
     /// It works until it expires, it or another link of this user and purpose is
     /// [spent](SessionHandle::spend_link), the user's [stamp](crate::Users::stamp) or address
-    /// changes, or they are banned. Only the newest 16 links of a user and purpose are kept.
+    /// changes, they are banned, or you [end it](Self::end_links). Only the newest 16 links of a
+    /// user and purpose are kept.
     ///
     /// ```
     /// # use session_core::LinkPurpose;
@@ -117,6 +121,43 @@ impl Sessions {
 
         self.report_link(EventKind::LinkIssued, purpose.name, Some(&link.user));
         Ok(self.encode(&token))
+    }
+
+    /// Ends a user's [one-time links](Self::issue_link) of one purpose, whatever address they were
+    /// sent to. Signing a user out does not do this.
+    ///
+    /// Links are found by the id and the [stamp](crate::Users::stamp) in `user`, so pass the
+    /// current row, or the last one of a deleted user. Links that were issued under an earlier
+    /// stamp no longer work, but stay in the store until they expire.
+    ///
+    /// ```
+    /// # use session_core::LinkPurpose;
+    /// # use test_example::User;
+    /// # const HOUR: std::time::Duration = std::time::Duration::from_secs(3600);
+    /// # const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.email);
+    /// # test_example::visitor(async |session| {
+    /// # let user = User::new("alice");
+    /// let token = session.sessions().issue_link(RESET, &user).await?;
+    /// session.sessions().end_links(RESET, &user).await?;
+    /// assert!(session.check_link(RESET, &token).await.is_err());
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`SessionError::Usage`] if `U` is not the type of the application's users; the store's
+    /// failure: calling again is safe.
+    #[doc(alias = "revoke_links")]
+    pub async fn end_links<U: Clone + 'static>(
+        &self,
+        purpose: LinkPurpose<U>,
+        user: &U,
+    ) -> Result<(), SessionError> {
+        self.require_key()?;
+        let user = self.user_from_row(user)?;
+
+        self.store().revoke(&purpose.subject(&user)?, None).await?;
+        Ok(())
     }
 
     /// Returns a token that ends in a letter or a digit, as at least 31 in 32 do. Some mail

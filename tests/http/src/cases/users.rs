@@ -1,6 +1,9 @@
 //! The current user, factors, and the errors of handlers.
 
+use std::time::Duration;
+
 use http::{StatusCode, request};
+use session_core::LinkPurpose;
 use test_example::User;
 
 use crate::client::{assert_problem, cookie, get, post, set_cookies, text, with};
@@ -17,6 +20,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_user_whom_a_handler_signs_out_is_sent_to_sign_in,
         an_error_of_the_application_is_500_and_is_not_shown,
         a_sign_in_page_behind_require_sign_in_is_an_error_and_no_loop,
+        one_call_ends_the_links_of_a_user_and_purpose_and_a_sign_out_ends_none,
     ]
 }
 
@@ -207,4 +211,50 @@ async fn a_sign_in_page_behind_require_sign_in_is_an_error_and_no_loop(given: Gi
     ] {
         assert!(page.contains(advice), "{page}");
     }
+}
+
+async fn one_call_ends_the_links_of_a_user_and_purpose_and_a_sign_out_ends_none(given: Given) {
+    const HOUR: Duration = Duration::from_secs(60 * 60);
+    const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.email);
+    const CONFIRM: LinkPurpose<User> = LinkPurpose::new("confirm", HOUR, |user| &user.email);
+
+    let world = given.with_users().world().await;
+    let issue = async |purpose: LinkPurpose<User>, user: User| {
+        let response = world.play(post("/"), async move |session| {
+            session.sessions().issue_link(purpose, &user).await
+        });
+        text(response.await).await
+    };
+    let spend = async |purpose: LinkPurpose<User>, token: String| {
+        let response = world.play(post("/"), async move |session| {
+            session.spend_link(purpose, &token).await?;
+            Ok(StatusCode::OK)
+        });
+        response.await
+    };
+
+    let first = issue(RESET, User::new("alice")).await;
+    let second = issue(RESET, User::new("alice")).await;
+    let confirmation = issue(CONFIRM, User::new("alice")).await;
+    let of_bob = issue(RESET, User::new("bob")).await;
+
+    let ended = world.play(post("/"), async |session| {
+        // The address in the row does not matter.
+        let mut alice = User::new("alice");
+        alice.email.clear();
+
+        session.sessions().end_links(RESET, &alice).await?;
+        session.sessions().sign_out("alice").await?;
+        Ok(StatusCode::OK)
+    });
+    assert_eq!(ended.await.status(), 200);
+
+    for token in [first, second] {
+        assert_problem(spend(RESET, token).await, 403, "invalid-link").await;
+    }
+    assert_eq!(spend(CONFIRM, confirmation).await.status(), 200);
+    assert_eq!(spend(RESET, of_bob).await.status(), 200);
+
+    let later = issue(RESET, User::new("alice")).await;
+    assert_eq!(spend(RESET, later).await.status(), 200);
 }
