@@ -14,9 +14,8 @@ pages! {
     GoLive: "../docs/go-live.md",
     SessionData: "../docs/session-data.md",
     ProtectedRoutes: "../docs/protected-routes.md",
-    PasswordReset: "../docs/password-reset.md",
-    ChangePassword: "../docs/change-password.md",
-    ChangeEmail: "../docs/change-email.md",
+    OneTimeLinks: "../docs/one-time-links.md",
+    SigningOut: "../docs/signing-out.md",
     SessionExpiry: "../docs/session-expiry.md",
     ChooseAStore: "../docs/choose-a-store.md",
     Containers: "../docs/containers.md",
@@ -72,5 +71,53 @@ fn the_pages_show_the_sign_ins_that_are_tested() {
         let shown: String = shown.map(str::trim).collect();
         let program: String = program.lines().map(str::trim).collect();
         assert!(program.contains(&shown), "not as in the example:\n{block}");
+    }
+}
+
+/// The account pages are no doctests. They show whole files, which `tests.rs` and a browser run.
+#[test]
+fn the_account_pages_show_the_files_that_are_tested() {
+    let pages = [
+        ("tutorial", "../tutorial/main"),
+        ("accounts", "guards"),
+        ("account-files", "main db app mail pages"),
+        ("passwords", "passwords sign_in"),
+        ("rate-limits", "attempts"),
+        ("sign-up", "sign_up"),
+        ("magic-links", "magic_link"),
+        ("password-reset", "reset"),
+        ("change-password", "change_password"),
+        ("change-email", "change_email"),
+        ("invitations", "invitations"),
+        ("delete-account", "delete_account"),
+    ];
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    let read = |path: String| std::fs::read_to_string(folder.join(path)).unwrap();
+
+    for (page, files) in pages {
+        let text = read(format!("../docs/{page}.md"));
+        let blocks: Vec<_> = text.split("```rust").skip(1).collect();
+        assert_eq!(blocks.len(), files.split(' ').count(), "docs/{page}.md");
+
+        for (block, file) in blocks.iter().zip(files.split(' ')) {
+            let shown = block.lines().skip(1).take_while(|line| *line != "```");
+            let code = read(format!("accounts/{file}.rs"));
+            assert!(shown.eq(code.lines()), "copy {file}.rs into docs/{page}.md");
+        }
+    }
+}
+
+/// A link can outlive every session, and stops working when its key is removed.
+#[test]
+fn the_rotation_of_a_key_waits_for_links() {
+    let page = include_str!("../docs/rotate-keys.md");
+    for heading in [
+        "## Enable encryption",
+        "## The encryption key",
+        "## The cookie key",
+    ] {
+        let (_, section) = page.split_once(heading).unwrap();
+        let wait = section.lines().find(|line| line.contains("Before step 3"));
+        assert!(wait.unwrap().contains("links"), "{heading}");
     }
 }

@@ -4,7 +4,7 @@
 
 #[path = "accounts/main.rs"]
 mod accounts;
-#[path = "accounts/tests.rs"]
+#[path = "accounts/tests/mod.rs"]
 mod accounts_tests;
 #[path = "api.rs"]
 mod api;
@@ -14,8 +14,6 @@ mod b2b;
 mod b2b_tests;
 #[path = "bff.rs"]
 mod bff;
-#[path = "change_email/tests.rs"]
-mod change_email;
 #[path = "counter.rs"]
 mod counter;
 #[path = "encrypted.rs"]
@@ -40,6 +38,8 @@ mod stream;
 mod support;
 #[path = "testing.rs"]
 mod testing;
+#[path = "tutorial/tests.rs"]
+mod tutorial;
 #[path = "web_view.rs"]
 mod web_view;
 
@@ -97,7 +97,8 @@ async fn counter_counts_the_visits_of_each_browser() {
     let app = TestApp::new(MemoryStore::new(), |sessions| {
         counter::app(sessions, &site())
     });
-    let (one, other) = (app.client(), app.client());
+    let one = app.client();
+    let other = app.client();
     assert_eq!(one.get("/").await.text(), "This is visit 1.");
     assert_eq!(one.get("/").await.text(), "This is visit 2.");
     assert_eq!(other.get("/").await.text(), "This is visit 1.");
@@ -117,7 +118,8 @@ async fn refuses_alike(app: TestApp, path: &str, field: &str, name: &str) {
             .post(path, &[(field, name), ("password", "x")])
             .await;
         let has_cookie = refused.headers().contains_key("set-cookie");
-        let (status, location) = (refused.status(), refused.location().to_owned());
+        let status = refused.status();
+        let location = refused.location().to_owned();
         let page = browser.get(path).await.text().to_owned();
         (
             status,
@@ -285,7 +287,7 @@ async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses
     let state = sent
         .location()
         .split('&')
-        .find(|it| it.starts_with("state="));
+        .find(|pair| pair.starts_with("state="));
     let finish = format!("/finish?code=1&{}", state.unwrap());
     assert_eq!(app.client().post(&finish, &()).await.status(), 403);
     assert_eq!(browser.post(&finish, &()).await.status(), 200);
@@ -300,16 +302,20 @@ async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses
 
 #[tokio::test]
 async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage() {
-    let view = async |headers: HeaderMap| match headers["cookie"] == "sessionid=live" {
-        true => Ok(Json(json!({
+    let view = async |headers: HeaderMap| {
+        if headers["cookie"] != "sessionid=live" {
+            return Err(StatusCode::NO_CONTENT);
+        }
+        Ok(Json(json!({
             "key": KEY, "user": "17", "remember": true, "seconds_left": 60,
             "entries": { "cart": ["a book"] }
-        }))),
-        false => Err(StatusCode::NO_CONTENT),
+        })))
     };
     let address = serve(Router::new().route("/internal/session", get(view))).await;
     let home = async |old: &str, cookie: &str| {
-        let app = TestApp::new(MemoryStore::new(), |it| moving_in::app(it, &site(), old));
+        let app = TestApp::new(MemoryStore::new(), |sessions| {
+            moving_in::app(sessions, &site(), old)
+        });
         let request = Request::get("/").header("cookie", format!("sessionid={cookie}"));
         app.client()
             .request(request.body(Body::empty()).unwrap())
@@ -360,7 +366,8 @@ async fn support_acts_as_a_customer_who_alone_can_pay() {
     let app = TestApp::new(MemoryStore::new(), |sessions| {
         support::app(sessions, &site())
     });
-    let (alice, bob) = (app.signed_in(1).await, app.signed_in(2).await);
+    let alice = app.signed_in(1).await;
+    let bob = app.signed_in(2).await;
     assert_eq!(alice.post("/act", &[("user", "bob")]).await.location(), "/");
     assert_eq!(alice.post("/pay", &()).await.text(), "User 1 has paid.");
 
@@ -377,7 +384,8 @@ async fn web_view_is_signed_in_by_a_link_for_one_use_and_ends_with_the_phone() {
     let app = TestApp::new(MemoryStore::new(), |sessions| {
         web_view::app(sessions, &site(), secret).unwrap()
     });
-    let (phone, view) = (app.client(), app.client());
+    let phone = app.client();
+    let view = app.client();
     let tokens: serde_json::Value = phone.post("/sign-in", &[("user", "alice")]).await.json();
     let refresh_token = tokens["refresh_token"].as_str().unwrap();
     let link = phone
@@ -405,7 +413,8 @@ async fn provider_logout_ends_the_session_that_the_provider_names() {
     let app = TestApp::new(store, |sessions| {
         provider_logout::app(sessions, &site(), provider)
     });
-    let (laptop, tablet) = (app.client(), app.client());
+    let laptop = app.client();
+    let tablet = app.client();
     for (browser, sid) in [(&laptop, "1"), (&tablet, "2")] {
         let claims = [("iss", ISSUER), ("sub", "alice"), ("sid", sid)];
         browser.post("/sign-in", &claims).await;

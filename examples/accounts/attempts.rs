@@ -1,38 +1,108 @@
-//! Rate limits, with `governor`. Each server counts for itself.
+//! Rate limits. They are counted in the database, so they hold across servers and restarts.
 
-use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
-use std::num::NonZeroU32;
 
-use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
+use session_tower::SessionHandle;
 
-const PER_ACCOUNT: Quota = Quota::per_hour(NonZeroU32::new(10).unwrap());
-const PER_CLIENT: Quota = Quota::per_hour(NonZeroU32::new(100).unwrap());
+use super::db::Db;
 
-/// Keys are hashed into this many counters, which bounds the memory that made-up ones can take.
-const COUNTERS: u64 = 1 << 20;
+pub const TABLE: &str = "
+    CREATE TABLE IF NOT EXISTS attempts (
+        id INTEGER PRIMARY KEY AUTOINCREMENT,
+        kind TEXT NOT NULL,
+        email TEXT NOT NULL,
+        client TEXT NOT NULL,
+        at INTEGER NOT NULL DEFAULT (unixepoch()));
+    CREATE INDEX IF NOT EXISTS attempts_by_email ON attempts (email);
+    CREATE INDEX IF NOT EXISTS attempts_by_client ON attempts (client);
+    CREATE INDEX IF NOT EXISTS attempts_by_time ON attempts (at)";
 
-pub struct Attempts {
-    by_account: DefaultKeyedRateLimiter<u64>,
-    by_client: DefaultKeyedRateLimiter<u64>,
-    hasher: RandomState,
+/// The attempts that are allowed in ten minutes.
+pub struct Limit {
+    kind: &'static str,
+    /// By one client at one address. Below `per_email`, so one client cannot lock the owner out.
+    per_pair: i64,
+    per_email: i64,
+    per_client: i64,
 }
 
-impl Default for Attempts {
-    fn default() -> Self {
+impl Limit {
+    pub const WRONG_PASSWORDS: Self = Self {
+        kind: "password",
+        per_pair: 10,
+        per_email: 30,
+        per_client: 100,
+    };
+
+    /// The limit of a form that sends mail.
+    pub const fn mails(form: &'static str) -> Self {
         Self {
-            by_account: RateLimiter::keyed(PER_ACCOUNT),
-            by_client: RateLimiter::keyed(PER_CLIENT),
-            hasher: RandomState::new(),
+            kind: form,
+            per_pair: 3,
+            per_email: 6,
+            per_client: 30,
         }
+    }
+
+    /// Counts an attempt, whether or not the account exists.
+    pub async fn allows(
+        &self,
+        db: &Db,
+        session: &SessionHandle,
+        email: &str,
+    ) -> sqlx::Result<bool> {
+        let client = client_of(session);
+        sqlx::query("DELETE FROM attempts WHERE at < unixepoch() - 600")
+            .execute(&db.0)
+            .await?;
+
+        // Insert before counting, so that simultaneous attempts see each other.
+        let attempt = sqlx::query("INSERT INTO attempts (kind, email, client) VALUES (?, ?, ?)")
+            .bind(self.kind)
+            .bind(email)
+            .bind(&client)
+            .execute(&db.0)
+            .await?;
+
+        let (by_pair, by_email, by_client): (i64, i64, i64) = sqlx::query_as(
+            "SELECT count(*) FILTER (WHERE email = $1 AND client = $2),
+                    count(*) FILTER (WHERE email = $1),
+                    count(*) FILTER (WHERE client = $2)
+             FROM attempts WHERE (email = $1 OR client = $2) AND kind = $3",
+        )
+        .bind(email)
+        .bind(&client)
+        .bind(self.kind)
+        .fetch_one(&db.0)
+        .await?;
+        if by_pair <= self.per_pair && by_email <= self.per_email && by_client <= self.per_client {
+            return Ok(true);
+        }
+
+        // A refused attempt does not count, or one client could use up `per_email`.
+        sqlx::query("DELETE FROM attempts WHERE id = ?")
+            .bind(attempt.last_insert_rowid())
+            .execute(&db.0)
+            .await?;
+        Ok(false)
+    }
+
+    /// Forgets the attempts at an address, once its owner has proved who they are.
+    pub async fn clear(&self, db: &Db, email: &str) -> sqlx::Result<()> {
+        sqlx::query("DELETE FROM attempts WHERE kind = ? AND email = ?")
+            .bind(self.kind)
+            .bind(email)
+            .execute(&db.0)
+            .await?;
+        Ok(())
     }
 }
 
-impl Attempts {
-    /// Counts an attempt at a form, whether or not the account exists.
-    pub fn allows(&self, form: &str, email: &str, client: Option<IpAddr>) -> bool {
-        let account = self.hasher.hash_one((form, email.to_lowercase())) % COUNTERS;
-        let client = self.hasher.hash_one(client) % COUNTERS;
-        self.by_client.check_key(&client).is_ok() && self.by_account.check_key(&account).is_ok()
+fn client_of(session: &SessionHandle) -> String {
+    match session.sessions().client().address {
+        Some(IpAddr::V4(address)) => address.to_string(),
+        // One subscriber has a whole /64 network.
+        Some(IpAddr::V6(address)) => format!("{:x}", address.to_bits() >> 64),
+        None => String::new(),
     }
 }

@@ -1,27 +1,93 @@
 //! The table of users, in SQLite. No search finds a banned user.
 
-use session_tower::BoxError;
+use session_tower::{BoxError, Subject, Users};
 use sqlx::sqlite::SqliteRow;
 use sqlx::{FromRow, Row, SqlitePool};
 
-use super::passwords;
+use super::{attempts, invitations};
 
 /// Without `AUTOINCREMENT`, a new user could get the id of a deleted one.
 const TABLE: &str = "
     CREATE TABLE IF NOT EXISTS users (
         id INTEGER PRIMARY KEY AUTOINCREMENT,
-        email TEXT NOT NULL UNIQUE COLLATE NOCASE,
-        password_hash TEXT NOT NULL,
+        email TEXT NOT NULL UNIQUE,
+        new_email TEXT,
+        password_hash TEXT,
         stamp BLOB NOT NULL DEFAULT (randomblob(16)),
-        banned INTEGER NOT NULL DEFAULT 0)";
+        banned INTEGER NOT NULL DEFAULT 0,
+        welcomed_at INTEGER NOT NULL DEFAULT (unixepoch()));
+    CREATE INDEX IF NOT EXISTS unconfirmed ON users (welcomed_at) WHERE password_hash IS NULL";
 
 #[derive(Clone)]
 pub struct User {
     pub id: i64,
     pub email: String,
-    pub password_hash: String,
+    /// An address that the user has asked for, and not yet confirmed.
+    pub new_email: Option<String>,
+    /// `None` until the user has confirmed their first address.
+    pub password_hash: Option<String>,
     /// Changes with the password, but not when its hash is upgraded.
     pub stamp: Vec<u8>,
+}
+
+#[derive(Clone)]
+pub struct Db(pub SqlitePool);
+
+impl Users for Db {
+    type User = User;
+
+    /// Also finds users who have no password yet: otherwise their links would not work.
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        let query = sqlx::query_as("SELECT * FROM users WHERE id = ? AND NOT banned");
+        Ok(query.bind(id.as_str()).fetch_optional(&self.0).await?)
+    }
+
+    fn id(user: &User) -> String {
+        user.id.to_string()
+    }
+
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        &user.stamp
+    }
+}
+
+impl Db {
+    pub async fn open(file: &str) -> sqlx::Result<Self> {
+        let pool = SqlitePool::connect(&format!("sqlite:{file}?mode=rwc")).await?;
+        sqlx::raw_sql("PRAGMA journal_mode = WAL")
+            .execute(&pool)
+            .await?;
+
+        for table in [TABLE, attempts::TABLE, invitations::TABLE] {
+            sqlx::raw_sql(table).execute(&pool).await?;
+        }
+        Ok(Self(pool))
+    }
+
+    /// Finds only users who have finished signing up.
+    pub async fn by_email(&self, email: &str) -> sqlx::Result<Option<User>> {
+        let sql = "SELECT * FROM users WHERE email = ? AND password_hash NOTNULL AND NOT banned";
+        sqlx::query_as(sql)
+            .bind(email)
+            .fetch_optional(&self.0)
+            .await
+    }
+
+    /// Returns the changed user, or `None` if the password or the address has changed since `user`
+    /// was loaded. So a slow request cannot undo a reset.
+    pub async fn set_password(&self, user: &User, hash: &str) -> sqlx::Result<Option<User>> {
+        let query = sqlx::query_as(
+            "UPDATE users SET password_hash = ?, stamp = randomblob(16), new_email = NULL
+             WHERE id = ? AND stamp = ? AND email = ? RETURNING *",
+        )
+        .bind(hash)
+        .bind(user.id)
+        .bind(&user.stamp)
+        .bind(&user.email);
+
+        // Not `fetch_optional`: SQLite commits only after the last row.
+        Ok(query.fetch_all(&self.0).await?.pop())
+    }
 }
 
 impl FromRow<'_, SqliteRow> for User {
@@ -29,65 +95,9 @@ impl FromRow<'_, SqliteRow> for User {
         Ok(Self {
             id: row.try_get("id")?,
             email: row.try_get("email")?,
+            new_email: row.try_get("new_email")?,
             password_hash: row.try_get("password_hash")?,
             stamp: row.try_get("stamp")?,
         })
-    }
-}
-
-#[derive(Clone)]
-pub struct Db(pub SqlitePool);
-
-impl Db {
-    pub async fn open(file: &str) -> sqlx::Result<Self> {
-        let pool = SqlitePool::connect(&format!("sqlite:{file}?mode=rwc")).await?;
-        sqlx::query(TABLE).execute(&pool).await?;
-        Ok(Self(pool))
-    }
-
-    pub async fn by_id(&self, id: i64) -> sqlx::Result<Option<User>> {
-        let query = sqlx::query_as("SELECT * FROM users WHERE id = ? AND NOT banned");
-        query.bind(id).fetch_optional(&self.0).await
-    }
-
-    pub async fn by_email(&self, email: &str) -> sqlx::Result<Option<User>> {
-        let query = sqlx::query_as("SELECT * FROM users WHERE email = ? AND NOT banned");
-        query.bind(email).fetch_optional(&self.0).await
-    }
-
-    /// Returns `None` if the address is taken.
-    pub async fn create(&self, email: &str, hash: &str) -> sqlx::Result<Option<User>> {
-        let sql = "INSERT OR IGNORE INTO users (email, password_hash) VALUES (?, ?) RETURNING *";
-        let query = sqlx::query_as(sql).bind(email).bind(hash);
-        // SQLite commits only after the last row.
-        Ok(query.fetch_all(&self.0).await?.pop())
-    }
-
-    /// Returns the user if this is their password, and upgrades a hash with outdated parameters.
-    pub async fn verify(&self, email: &str, password: String) -> Result<Option<User>, BoxError> {
-        let user = self.by_email(email).await?;
-        let hash = user.as_ref().map(|user| user.password_hash.clone());
-        let is_right = passwords::verify(password.clone(), hash).await?;
-        let user = user.filter(|_| is_right);
-        if let Some(user) = &user
-            && password_auth::is_hash_obsolete(&user.password_hash)?
-        {
-            // The condition keeps it from undoing a reset.
-            sqlx::query("UPDATE users SET password_hash = ? WHERE id = ? AND stamp = ?")
-                .bind(passwords::hash(password).await?)
-                .bind(user.id)
-                .bind(&user.stamp)
-                .execute(&self.0)
-                .await?;
-        }
-        Ok(user)
-    }
-
-    /// Returns `false` if the password has changed since `user` was loaded.
-    pub async fn set_password(&self, user: &User, hash: &str) -> sqlx::Result<bool> {
-        let sql = "UPDATE users SET password_hash = ?, stamp = randomblob(16)
-                   WHERE id = ? AND stamp = ?";
-        let query = sqlx::query(sql).bind(hash).bind(user.id).bind(&user.stamp);
-        Ok(query.execute(&self.0).await?.rows_affected() == 1)
     }
 }

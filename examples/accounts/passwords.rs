@@ -1,14 +1,74 @@
-//! Password hashing, with `password-auth` (Argon2id).
+//! The rules for passwords, and their hashing with `password-auth` (Argon2id).
 
-use session_tower::BoxError;
+use std::collections::HashSet;
+
+use session_tower::{BoxError, SessionHandle};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
+
+use super::attempts::Limit;
+use super::db::{Db, User};
 
 /// Each hash takes 19 MiB, and a core for some tens of milliseconds.
 static PERMITS: Semaphore = Semaphore::const_new(4);
 
-pub fn is_long_enough(password: &str) -> bool {
-    password.chars().count() >= 8
+#[derive(serde::Deserialize)]
+pub struct NewPassword {
+    pub password: String,
+    again: String,
+}
+
+pub struct Policy {
+    common: HashSet<String>,
+}
+
+impl Policy {
+    /// Takes the passwords that are too common, one on each line.
+    pub fn new(common: &str) -> Self {
+        let common = common.lines().map(str::to_lowercase).collect();
+        Self { common }
+    }
+
+    /// The error is a message for the user.
+    pub fn check(&self, new: &NewPassword) -> Result<(), &'static str> {
+        // Not `len`, which counts bytes.
+        if new.password.chars().count() < 8 {
+            return Err("Choose a password of at least 8 characters.");
+        }
+        if self.common.contains(&new.password.to_lowercase()) {
+            return Err("This password is too common.");
+        }
+        if new.password != new.again {
+            return Err("The two passwords differ.");
+        }
+        Ok(())
+    }
+}
+
+pub enum Guess {
+    Right,
+    Wrong,
+    TooMany,
+}
+
+/// Checks the password of a signed-in user. It shares its rate limit with the sign-in, so a stolen
+/// session gives no more guesses.
+pub async fn check_current(
+    db: &Db,
+    session: &SessionHandle,
+    user: &User,
+    password: String,
+) -> Result<Guess, BoxError> {
+    let limit = Limit::WRONG_PASSWORDS;
+    if !limit.allows(db, session, &user.email).await? {
+        return Ok(Guess::TooMany);
+    }
+    if !verify(password, user.password_hash.clone()).await? {
+        return Ok(Guess::Wrong);
+    }
+
+    limit.clear(db, &user.email).await?;
+    Ok(Guess::Right)
 }
 
 pub async fn hash(password: String) -> Result<String, BoxError> {

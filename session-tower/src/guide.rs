@@ -21,12 +21,25 @@
 //! - [Sign in](self::signing_in)
 //! - [Protect a route](self::protected_routes)
 //! - [Sign out](self::signing_out)
-//! - [Reset a password](self::password_reset)
-//! - [Change a password](self::change_password)
 //! - [Require a second factor](self::mfa)
 //! - [React to session expiry](self::session_expiry)
 //! - [Impersonate a user](self::acting_as_a_user)
 //! - [Bind cookies to a device](self::bound_cookies)
+//!
+//! # Accounts
+//!
+//! - [Build user accounts](self::accounts)
+//! - [Sign up](self::sign_up)
+//! - [Check passwords](self::passwords)
+//! - [Sign in by mail](self::magic_links)
+//! - [Reset a password](self::password_reset)
+//! - [Change a password](self::change_password)
+//! - [Change an email address](self::change_email)
+//! - [Invite somebody](self::invitations)
+//! - [Delete an account](self::delete_account)
+//! - [Limit attempts](self::rate_limits)
+//! - [Issue and end one-time links](self::one_time_links)
+//! - [Copy the shared files](self::account_files)
 //!
 //! # Mobile apps, APIs and single sign-on
 //!
@@ -105,6 +118,15 @@ pages! {
     session_data: "../guide/session-data.md",
     protected_routes: "../guide/protected-routes.md",
     signing_out: "../guide/signing-out.md",
+    accounts: "../guide/accounts.md",
+    account_files: "../guide/account-files.md",
+    sign_up: "../guide/sign-up.md",
+    passwords: "../guide/passwords.md",
+    magic_links: "../guide/magic-links.md",
+    invitations: "../guide/invitations.md",
+    delete_account: "../guide/delete-account.md",
+    rate_limits: "../guide/rate-limits.md",
+    one_time_links: "../guide/one-time-links.md",
     password_reset: "../guide/password-reset.md",
     change_password: "../guide/change-password.md",
     change_email: "../guide/change-email.md",

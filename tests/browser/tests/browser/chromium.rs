@@ -167,26 +167,7 @@ impl AnyTab for Tab {
 
     /// Clicks where a person would: at the middle of what the selector names, once it is shown.
     async fn click(&self, selector: &str) {
-        with_timeout(selector, self.page.bring_to_front()).await;
-        self.displays(selector).await;
-        // Neither of these runs a script of the page's: that works where scripts are off.
-        let element = with_timeout(selector, self.page.find_element(selector)).await;
-        let node = element.backend_node_id;
-        let into_view = ScrollIntoViewIfNeededParams::builder()
-            .backend_node_id(node)
-            .build();
-        with_timeout(selector, self.page.execute(into_view)).await;
-        let place = GetContentQuadsParams::builder()
-            .backend_node_id(node)
-            .build();
-        let place = with_timeout(selector, self.page.execute(place)).await;
-        let corners = place.quads[0].inner();
-        let middle = |at: usize| corners.iter().skip(at).step_by(2).sum::<f64>() / 4.0;
-        let point = Point {
-            x: middle(0),
-            y: middle(1),
-        };
-        with_timeout(selector, self.page.click(point)).await;
+        self.click_at(self.middle_of(selector).await).await;
     }
 
     async fn fill(&self, selector: &str, text: &str) {
@@ -204,6 +185,35 @@ impl AnyTab for Tab {
 }
 
 impl Tab {
+    /// Scrolls to an element once it is shown, and returns its middle.
+    pub(crate) async fn middle_of(&self, selector: &str) -> Point {
+        with_timeout(selector, self.page.bring_to_front()).await;
+        self.displays(selector).await;
+
+        // Neither of these runs a script of the page's: that works where scripts are off.
+        let element = with_timeout(selector, self.page.find_element(selector)).await;
+        let node = element.backend_node_id;
+        let into_view = ScrollIntoViewIfNeededParams::builder()
+            .backend_node_id(node)
+            .build();
+        with_timeout(selector, self.page.execute(into_view)).await;
+
+        let place = GetContentQuadsParams::builder()
+            .backend_node_id(node)
+            .build();
+        let place = with_timeout(selector, self.page.execute(place)).await;
+        let corners = place.quads[0].inner();
+        let middle = |at: usize| corners.iter().skip(at).step_by(2).sum::<f64>() / 4.0;
+        Point {
+            x: middle(0),
+            y: middle(1),
+        }
+    }
+
+    pub(crate) async fn click_at(&self, point: Point) {
+        with_timeout("a click", self.page.click(point)).await;
+    }
+
     pub(crate) async fn reload(&self) {
         with_timeout("reload", self.page.reload()).await;
     }

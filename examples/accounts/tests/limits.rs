@@ -1,0 +1,119 @@
+//! Rate limits stop guessing, and nobody else.
+
+use axum::body::Body;
+use futures_util::future::join_all;
+use http::{Request, StatusCode};
+
+use super::fixture::*;
+
+/// Tries a password through the proxy.
+async fn attempt(site: &Accounts, client: &str, email: &str, password: &str) -> StatusCode {
+    let request = Request::post("/sign-in")
+        .header("sec-fetch-site", "same-origin")
+        .header("content-type", "application/x-www-form-urlencoded")
+        .header("x-forwarded-for", client)
+        .body(Body::from(format!("email={email}&password={password}")));
+    site.app.client().request(request.unwrap()).await.status()
+}
+
+#[tokio::test]
+async fn attempts_are_refused_and_limited_alike_whether_or_not_the_account_exists() {
+    let (site, _) = Accounts::start().await;
+    let attempt = async |email| {
+        let reply = site.sign_in(email, "x").await;
+        assert!(!reply.headers().contains_key("set-cookie"));
+        (reply.status(), reply.text().replace(email, ""))
+    };
+
+    for number in 1..=11 {
+        let known = attempt(ALICE).await;
+        assert_eq!(known.0, if number <= 10 { 200 } else { 429 });
+        assert_eq!(attempt(BOB).await, known);
+    }
+
+    site.execute("UPDATE attempts SET at = at - 601").await;
+    assert!(site.accepts(ALICE, PASSWORD).await);
+}
+
+#[tokio::test]
+async fn correct_passwords_are_not_counted() {
+    let (site, _) = Accounts::start().await;
+    for _ in 0..11 {
+        assert_eq!(site.sign_in(ALICE, PASSWORD).await.status(), 303);
+    }
+}
+
+#[tokio::test]
+async fn a_reset_lifts_the_limit() {
+    let (mut site, alice) = Accounts::start().await;
+    for _ in 0..10 {
+        site.sign_in(ALICE, "x").await;
+    }
+
+    let link = site.ask_for_link("/forgot", ALICE).await;
+    choose(&alice, &link, NEW_PASSWORD).await;
+    assert_eq!(site.sign_in(ALICE, NEW_PASSWORD).await.status(), 303);
+}
+
+#[tokio::test]
+async fn one_client_behind_the_proxy_locks_out_neither_the_site_nor_an_account() {
+    let (mut site, _) = Accounts::start().await;
+    site.sign_up(BOB).await;
+
+    for number in 0..100 {
+        let status = attempt(&site, &format!("2001:db8::{number}"), ALICE, "x").await;
+        assert_eq!(status, if number < 10 { 200 } else { 429 });
+    }
+
+    assert_eq!(attempt(&site, "192.0.2.1", BOB, PASSWORD).await, 303);
+    assert_eq!(attempt(&site, "192.0.2.1", ALICE, PASSWORD).await, 303);
+}
+
+#[tokio::test]
+async fn simultaneous_guesses_of_many_clients_are_limited_and_mail_still_signs_in() {
+    let (mut site, _) = Accounts::start().await;
+    let clients = Vec::from_iter((0..35).map(|number| format!("192.0.2.{number}")));
+
+    let guesses = clients
+        .iter()
+        .map(|client| attempt(&site, client, ALICE, "x"));
+    let statuses = join_all(guesses).await;
+    assert!(statuses.iter().filter(|status| **status == 200).count() <= 30);
+
+    let link = site.ask_for_link("/magic", ALICE).await;
+    let browser = site.app.client();
+    browser.post(&link, &()).await;
+    assert_says(browser.get("/").await, ALICE);
+}
+
+#[tokio::test]
+async fn a_session_gives_no_more_guesses() {
+    let (site, alice) = Accounts::start().await;
+    for _ in 0..10 {
+        alice.post("/delete", &[("current", "x")]).await;
+    }
+
+    assert_eq!(
+        choose(&alice, "/password", NEW_PASSWORD).await.status(),
+        429
+    );
+    assert_eq!(site.sign_in(ALICE, PASSWORD).await.status(), 429);
+}
+
+#[tokio::test]
+async fn every_form_that_sends_mail_is_limited() {
+    let (_site, alice) = Accounts::start().await;
+    let form = [("email", BOB), ("current", PASSWORD)];
+    for path in ["/sign-up", "/forgot", "/magic", "/email", "/team"] {
+        for expected in [303, 303, 303, 429] {
+            assert_eq!(alice.post(path, &form).await.status(), expected, "{path}");
+        }
+    }
+
+    // The client has used 3 of its 30 mails.
+    for number in 4..=31 {
+        let form = [("email", format!("{number}@example.com"))];
+        let status = alice.post("/forgot", &form).await.status();
+        assert_eq!(status, if number <= 30 { 303 } else { 429 });
+    }
+}
