@@ -60,20 +60,23 @@ impl Users for Db {
 async fn sign_in(session: Session, Json(login): Json<Credentials>) -> Result<String, Error> {
     let user = Db.verify(&login.user, &login.password).await;
     let user = user.ok_or(Problem::NOT_SIGNED_IN)?;
+
     session.sign_in_as(&user).await?;
     Ok(format!("welcome, user {}", user.id))
 }
 
 pub fn app(sessions: Sessions, site: &Site) -> Result<Router, InvalidOrigin> {
-    // The cookie goes along with requests of the page, since both hosts are of one site. CSRF
-    // protection lets no page but that one send requests that change something.
+    // Both hosts belong to one site, so the browser sends the cookie with the page's requests.
+    // CSRF protection refuses changes from any other origin.
     let csrf = SameOrigin::for_browsers().with_origins([PAGE])?;
+
     // Lets the page read the responses: it fetches with `credentials: "include"`.
     let cors = CorsLayer::new()
         .allow_origin(HeaderValue::from_static(PAGE))
         .allow_methods([Method::GET, Method::POST])
         .allow_headers(["content-type", "x-session-idle"].map(HeaderName::from_static))
         .allow_credentials(true);
+
     Ok(Router::new()
         .route("/sign-in", post(sign_in))
         .route("/me", get(async |user: Current<User>| user.id.to_string()))
@@ -86,6 +89,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let store = store_memory::MemoryStore::new();
     let app = app(Sessions::builder(store).users(Db).build(), &site)?;
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

@@ -37,6 +37,7 @@ struct Granted {
 /// The provider and this confidential client. No address comes from the browser.
 pub struct Provider {
     pub address: String,
+    /// The client id and the client secret.
     pub client: (String, String),
     pub http: reqwest::Client,
 }
@@ -50,6 +51,7 @@ impl Provider {
         if reply["error"] == "invalid_grant" {
             return Err(Problem::NOT_SIGNED_IN.into());
         }
+
         let text = |name| {
             reply[name]
                 .as_str()
@@ -58,6 +60,7 @@ impl Provider {
         };
         let held = form.iter().find(|(name, _)| *name == "refresh_token");
         let held = held.map(|(_, token)| token.to_string());
+
         Ok(Granted {
             access_token: text("access_token")?,
             // A provider that does not rotate it may leave it out.
@@ -77,14 +80,16 @@ impl Provider {
 async fn api(user: SignedIn, State(provider): State<Arc<Provider>>) -> Result<Json<Value>, Error> {
     let now = user.sessions().now();
     let is_due = move |held: &Granted| held.expires_at < now + Duration::from_secs(30);
-    let asked = Arc::clone(&provider);
+
+    let issuer = Arc::clone(&provider);
     let refresh = async move |held: Granted| {
         let form = [
             ("grant_type", "refresh_token"),
             ("refresh_token", &held.refresh_token),
         ];
-        asked.grant(&form, now).await
+        issuer.grant(&form, now).await
     };
+
     let granted = match user.refresh_once(GRANTED, is_due, refresh).await {
         Err(error) if error.problem() == Problem::NOT_SIGNED_IN => None,
         granted => granted?,
@@ -93,13 +98,15 @@ async fn api(user: SignedIn, State(provider): State<Arc<Provider>>) -> Result<Js
         user.sign_out().await?;
         return Err(Problem::NOT_SIGNED_IN.into());
     };
+
     Ok(Json(provider.user_info(&granted).await?))
 }
 
 async fn begin(session: Session, State(provider): State<Arc<Provider>>) -> Result<Redirect, Error> {
     let [state, verifier] =
-        rand::random::<[[u8; 32]; 2]>().map(|it| BASE64_URL_SAFE_NO_PAD.encode(it));
+        rand::random::<[[u8; 32]; 2]>().map(|bytes| BASE64_URL_SAFE_NO_PAD.encode(bytes));
     let challenge = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&verifier));
+
     let page = format!(
         "{}/authorize/?response_type=code&scope=openid&client_id={}&state={state}\
          &code_challenge={challenge}&code_challenge_method=S256",
@@ -109,8 +116,8 @@ async fn begin(session: Session, State(provider): State<Arc<Provider>>) -> Resul
     Ok(Redirect::to(&page))
 }
 
-/// The provider sends the browser here, but a link of another site has no `Strict` cookie. So this
-/// page passes its query on, in a request of our own.
+/// The provider sends the browser here, but a navigation from another site carries no `Strict`
+/// cookie. So this page forwards its query in a same-origin request, which does.
 const CALLBACK: &str = "<script>fetch('/finish' + location.search, { method: 'POST' })
     .then(() => location.replace('/api'))</script>";
 
@@ -126,7 +133,10 @@ async fn finish(
     Query(query): Query<Callback>,
 ) -> Result<(), Error> {
     let begun = session.remove(BEGUN).await?;
-    let (_, verifier) = (begun.filter(|it| it.0 == query.state)).ok_or(Problem::CROSS_ORIGIN)?;
+    let (_, verifier) = begun
+        .filter(|(state, _)| *state == query.state)
+        .ok_or(Problem::CROSS_ORIGIN)?;
+
     let form = [
         ("grant_type", "authorization_code"),
         ("code", &query.code),
@@ -135,6 +145,7 @@ async fn finish(
     let granted = provider.grant(&form, session.sessions().now()).await?;
     let user = provider.user_info(&granted).await?;
     let id = user["sub"].as_str().ok_or(Problem::INTERNAL)?;
+
     let ticket = session.sessions().begin_sign_in(id).await?;
     session.sign_in(SignIn::new(ticket)).await?;
     Ok(session.insert(GRANTED, &granted).await?)
@@ -144,6 +155,7 @@ pub fn app(sessions: Sessions, site: &Site, provider: Provider) -> Result<Router
     let cookie = CookieOptions::new().with_name("__Host-Http-id");
     let layer = SessionLayer::for_site(sessions, site)
         .with_cookie(cookie.with_same_site(SameSite::Strict).build()?);
+
     Ok(Router::new()
         .route("/api", get(api))
         .route("/sign-in", get(begin))
@@ -161,6 +173,7 @@ async fn main() -> Result<(), BoxError> {
     let [_, store, address] = &arguments[..] else {
         return Err("arguments: <store's URL> <address to listen on>".into());
     };
+
     let provider = Provider {
         address: variable("PROVIDER")?,
         client: (variable("CLIENT_ID")?, variable("CLIENT_SECRET")?),
@@ -168,9 +181,11 @@ async fn main() -> Result<(), BoxError> {
             .timeout(Duration::from_secs(8))
             .build()?,
     };
+
     let key = EncryptionKey::parse(&variable("KEY")?)?;
     let store = Encrypted::builder(store_url::open(store).await?, key).build();
     let app = app(Sessions::new(store), &site, provider)?;
+
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

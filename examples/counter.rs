@@ -23,6 +23,7 @@ pub fn app(sessions: Sessions, site: &Site) -> Router {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let app = app(Sessions::new(MemoryStore::new()), &site);
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

@@ -47,6 +47,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let key = EncryptionKey::parse(&std::env::var("KEY")?)?;
     let store = encrypted(SqliteStore::open("notes.db").await?, key);
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app(Sessions::new(store), &site)).await?)
 }

@@ -27,12 +27,14 @@ struct OldSession {
     entries: BTreeMap<String, Value>,
 }
 
-async fn ask(request: reqwest::RequestBuilder) -> Result<Option<Adopted>, BoxError> {
+async fn look_up(request: reqwest::RequestBuilder) -> Result<Option<Adopted>, BoxError> {
     let response = request.send().await?.error_for_status()?;
-    // Not 404: a wrong address must be an outage, and not a sign-out.
+
+    // 204 means "no such session". If 404 did, a misconfigured URL would sign everybody out.
     if response.status() == StatusCode::NO_CONTENT {
         return Ok(None);
     }
+
     let old: OldSession = response.json().await?;
     let mut adopted = Adopted::new(old.key).expires_in(Duration::from_secs(old.seconds_left));
     if let Some(user) = old.user {
@@ -41,6 +43,7 @@ async fn ask(request: reqwest::RequestBuilder) -> Result<Option<Adopted>, BoxErr
     if old.remember {
         adopted = adopted.remember();
     }
+
     for (name, value) in &old.entries {
         adopted = adopted.entry(name, value);
     }
@@ -66,15 +69,13 @@ async fn sign_out_everywhere(session: Session) -> Result<(), Error> {
 }
 
 pub fn app(sessions: Sessions, site: &Site, old_application: &str) -> Router {
-    let (client, url) = (
-        reqwest::Client::new(),
-        format!("{old_application}/internal/session"),
-    );
+    let client = reqwest::Client::new();
+    let url = format!("{old_application}/internal/session");
     let adoption = Adoption::new(LIFETIME, move |cookie| {
-        ask(client
-            .get(&url)
-            .header("cookie", format!("sessionid={cookie}")))
+        let cookie = format!("sessionid={cookie}");
+        look_up(client.get(&url).header("cookie", cookie))
     });
+
     Router::new()
         .route("/", get(home))
         .route("/sign-out", post(sign_out))
@@ -91,11 +92,10 @@ async fn main() -> Result<(), BoxError> {
             "arguments: <old application's URL> <store's URL> <address to listen on>".into(),
         );
     };
-    let app = app(
-        Sessions::new(store_url::open(store).await?),
-        &site,
-        old_application,
-    );
+
+    let sessions = Sessions::new(store_url::open(store).await?);
+    let app = app(sessions, &site, old_application);
+
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

@@ -19,9 +19,10 @@ async fn begin(
     session: Session,
     State(Provider(address)): State<Provider>,
 ) -> Result<Redirect, Error> {
-    // Random, and known to this browser's session alone: nobody else can finish this sign-in in it.
+    // The callback must bring this value back, which ties it to this browser (against login CSRF).
     let state = format!("{:032x}", rand::random::<u128>());
     session.insert(STATE, &state).await?;
+
     let page = format!("{address}/authorize?response_type=code&state={state}");
     Ok(Redirect::to(&page))
 }
@@ -48,12 +49,13 @@ async fn callback(
     if session.remove(STATE).await? != Some(query.state) {
         return Err(Problem::CROSS_ORIGIN.into());
     }
+
     let id = user_id(&address, &query.code).await;
     let id = id.map_err(|_| Problem::INTERNAL)?;
-    // The provider has checked the password already, and only now said whose: so the sign-in begins
-    // here.
+
+    // A sign-in usually begins before the password is checked, but only now is the user known.
     let ticket = session.sessions().begin_sign_in(id).await?;
-    // The browser comes from the provider's site; the state has shown that it went there from here.
+    // The callback is a cross-site request. Checking `state` has replaced the CSRF check.
     let sign_in = SignIn::new(ticket).from_any_origin();
     session.sign_in(sign_in).await?;
     Ok(Redirect::to("/"))
@@ -73,11 +75,9 @@ pub fn app(sessions: Sessions, site: &Site, provider: Provider) -> Router {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let provider = Provider(std::env::var("PROVIDER")?);
-    let app = app(
-        Sessions::new(store_memory::MemoryStore::new()),
-        &site,
-        provider,
-    );
+    let sessions = Sessions::new(store_memory::MemoryStore::new());
+    let app = app(sessions, &site, provider);
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

@@ -9,7 +9,7 @@ use reqwest::{Client, RequestBuilder, StatusCode};
 use serde_json::{Value, json};
 
 /// Sends a request until the application accepts or refuses it. Any other response, such as a
-/// gateway's 429, is no verdict. All requests below can be retried after a lost response.
+/// gateway's 429, is retried. All requests below are safe to repeat after a lost response.
 async fn send(request: impl Fn() -> RequestBuilder) -> (StatusCode, Value) {
     loop {
         if let Ok(response) = request().send().await
@@ -30,6 +30,7 @@ pub(crate) async fn run(server: &str, on_response: impl Fn(&Value)) -> reqwest::
     let [sign_in, me, refresh] =
         ["token", "me", "token/refresh"].map(|path| format!("{server}/api/{path}"));
     let (_, mut tokens) = send(|| http.post(&sign_in).json(&alice)).await;
+
     loop {
         let token = |name| tokens.get(name).and_then(Value::as_str).unwrap_or_default();
         let (status, user) = send(|| http.get(&me).bearer_auth(token("access_token"))).await;
@@ -38,7 +39,8 @@ pub(crate) async fn run(server: &str, on_response: impl Fn(&Value)) -> reqwest::
             tokio::time::sleep(Duration::from_millis(200)).await;
             continue;
         }
-        // The access token has expired, or the session has ended: the refresh token tells.
+
+        // The access token has expired, or the session has ended: a refresh shows which.
         let form =
             json!({ "grant_type": "refresh_token", "refresh_token": token("refresh_token") });
         let (status, next) = send(|| http.post(&refresh).form(&form)).await;
@@ -54,6 +56,7 @@ pub(crate) async fn run(server: &str, on_response: impl Fn(&Value)) -> reqwest::
 async fn main() -> reqwest::Result<()> {
     let server = std::env::args().nth(1);
     let server = server.as_deref().unwrap_or("http://127.0.0.1:3000");
+
     run(server, |me| println!("I am {}", me["subject"])).await?;
     println!("I was signed out");
     Ok(())

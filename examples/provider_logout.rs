@@ -64,7 +64,9 @@ pub fn app(sessions: Sessions, site: &Site, provider: IdentityProvider) -> Route
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
-    let (issuer, keys) = (std::env::var("PROVIDER")?, std::env::var("KEYS")?);
+    let issuer = std::env::var("PROVIDER")?;
+    let keys = std::env::var("KEYS")?;
+
     let http = reqwest::Client::builder()
         .timeout(Duration::from_secs(10))
         .build()?;
@@ -72,14 +74,14 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         let request = http.get(&keys).send();
         async { request.await?.error_for_status()?.text().await }
     };
+
     // A provider may sign with a new key at once, so an unknown key causes a fetch.
     let provider = IdentityProvider::new(&issuer, "my-client-id", &fetch().await?)?
         .fetch_keys_with(fetch.clone());
-    let app = app(
-        Sessions::new(store_memory::MemoryStore::new()),
-        &site,
-        provider.clone(),
-    );
+
+    let sessions = Sessions::new(store_memory::MemoryStore::new());
+    let app = app(sessions, &site, provider.clone());
+
     // This drops the keys that the provider has withdrawn. After a failure, the old ones stay.
     tokio::spawn(async move {
         loop {
@@ -91,6 +93,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             }
         }
     });
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

@@ -18,17 +18,21 @@ use session_tower::{Error, Session, SessionLayer, Sessions, SignIn, SignedIn, Si
 async fn dashboard(session: SignedIn) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let handle = session.session().clone();
     let ended = async move { handle.ended().await };
+
     let events = stream::unfold((session, 0), async |(session, seconds)| {
         if seconds > 0 {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
+
         // Writes once a minute at most, and fails when the session has ended.
         if seconds % 60 == 0 {
             session.touch().await.ok()?;
         }
+
         let event = Event::default().data(format!("open for {seconds} s"));
         Some((Ok(event), (session, seconds + 1)))
     });
+
     Sse::new(events.take_until(Box::pin(ended))).keep_alive(KeepAlive::default())
 }
 
@@ -55,6 +59,7 @@ pub fn app(sessions: Sessions, site: &Site) -> Router {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let app = app(Sessions::new(store_memory::MemoryStore::new()), &site);
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     println!("http://{}", listener.local_addr()?);
     Ok(axum::serve(listener, app).await?)

@@ -83,6 +83,7 @@ pub fn app(sessions: Sessions, site: &Site) -> Router {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let app = app(Sessions::new(store_memory::MemoryStore::new()), &site);
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

@@ -40,10 +40,12 @@ async fn sign_in(tokens: Tokens, Form(form): Form<User>) -> Result<Grant, Error>
     let phone = tokens.new_session();
     let id = user_id(&form.user).await.ok_or(Problem::NOT_SIGNED_IN)?;
     let ticket = tokens.sessions().begin_sign_in(id).await?;
+
     let sign_in = SignIn::new(ticket)
         .timeouts(Timeouts::new(MONTH).without_idle())
         .label("device", "phone");
     phone.sign_in(sign_in).await?;
+
     Ok(Grant(tokens.issue(&phone).await?))
 }
 
@@ -77,11 +79,9 @@ pub fn app(sessions: Sessions, site: &Site, secret: Secret) -> Result<Router, In
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let secret = Secret::parse(&std::env::var("SECRET")?)?;
-    let app = app(
-        Sessions::new(store_memory::MemoryStore::new()),
-        &site,
-        secret,
-    )?;
+    let sessions = Sessions::new(store_memory::MemoryStore::new());
+    let app = app(sessions, &site, secret)?;
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }

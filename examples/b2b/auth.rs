@@ -60,12 +60,14 @@ async fn sign_in(session: Session, db: Data, query: SignInQuery, Form(form): For
     let Some(user) = db.verify(&form.name, form.password).await? else {
         return Ok(pages::ask_again(pages::sign_in()));
     };
+
     let sign_in = session.sign_in_as(&user).factor("pwd");
     let sign_in = sign_in.remember_if(form.remember.is_some());
     if user.totp_key.is_some() {
         sign_in.require_second_factor(&query.return_to).await?;
         return go("/code");
     }
+
     sign_in.await?;
     go(&query.return_to)
 }
@@ -90,6 +92,7 @@ async fn confirm(session: Session, query: SignInQuery, form: Form<Password>) -> 
     if !user.has_password(form.0.password).await {
         return Ok(pages::ask_again(pages::confirm(&query)));
     }
+
     session.confirm(&user, "pwd").await?;
     go(&query.return_to)
 }
@@ -115,7 +118,9 @@ async fn choose(session: Session, user: Me, db: Data, Path(id): Path<i64>) -> Re
 /// The session holds only the choice. The role is read each time, so a change counts at once.
 async fn billing(session: RecentlySignedIn<300>, user: Me, db: Data) -> Reply {
     match db.member(&user, session.get(ORGANISATION).await?).await? {
-        Some(it) if it.role == "admin" => page(&session, pages::billing(&it)).await,
+        Some(membership) if membership.role == "admin" => {
+            page(&session, pages::billing(&membership)).await
+        }
         Some(_) => Err(Problem::FORBIDDEN.into()),
         None => go("/"),
     }
@@ -139,9 +144,11 @@ async fn impersonate(session: Recent, user: Me, db: Data, form: Form<Customer>) 
     if !user.is_support {
         return Err(Problem::FORBIDDEN.into());
     }
+
     let Some(customer) = db.customer(&form.name).await? else {
         return page(&session, pages::no_such_customer()).await;
     };
+
     session.act_as(customer.id).await?;
     go("/")
 }
@@ -167,6 +174,7 @@ pub fn app(sessions: Sessions, site: &Site, db: Db, spa: &str) -> Result<Router,
     let csrf = SameOrigin::for_browsers().with_origins([spa])?;
     // Allows credentials, and any method and header. Keep `allow_origin`, or every site may read.
     let cors = CorsLayer::very_permissive().allow_origin(HeaderValue::from_str(spa)?);
+
     Ok(Router::new()
         .route("/", get(home))
         .route("/organisations/{id}", post(choose))

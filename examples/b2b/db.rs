@@ -130,10 +130,12 @@ impl Db {
             totp_period = ?1 WHERE id = ?2 RETURNING totp_attempts";
         let count = sqlx::query_scalar(count).bind(now / 30).bind(user.id);
         let attempts: i64 = count.fetch_one(&self.0).await?;
+
         let key = user.totp_key.as_ref().filter(|_| attempts <= 10);
         let Some(step) = key.and_then(|key| totp::step_of(key, code, now)) else {
             return Ok(false);
         };
+
         let spend = "UPDATE users SET totp_used_step = ?1 WHERE id = ?2 AND totp_used_step < ?1";
         let spend = sqlx::query(spend).bind(step).bind(user.id);
         Ok(spend.execute(&self.0).await?.rows_affected() == 1)
@@ -150,6 +152,6 @@ impl Db {
     /// The user's membership in this organisation, if there is one.
     pub async fn member(&self, user: &User, id: Option<i64>) -> sqlx::Result<Option<Membership>> {
         let all = self.memberships(user).await?;
-        Ok(all.into_iter().find(|it| Some(it.id) == id))
+        Ok(all.into_iter().find(|membership| Some(membership.id) == id))
     }
 }

@@ -29,6 +29,7 @@ async fn listen(variable: &str, default: &str) -> std::io::Result<(TcpListener, 
 async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let (app_listener, app_origin) = listen("PORT", "3000").await?;
     let (spa_listener, spa_origin) = listen("SPA_PORT", "3001").await?;
+
     let hash = password_auth::generate_hash("wonderland");
     let db = db::Db::open("b2b.db", &hash).await?;
     let store = store_sqlite::SqliteStore::open("b2b-sessions.db").await?;
@@ -40,6 +41,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         &spa_origin,
     )?;
     let spa = Router::new().route("/", get(pages::spa(&app_origin)));
+
     println!("{app_origin}, and the single-page application on {spa_origin}");
     tokio::try_join!(
         axum::serve(app_listener, app).into_future(),

@@ -105,9 +105,9 @@ pub fn home(user: &User, memberships: &[Membership], chosen: Option<i64>) -> Mar
     html! {
         h1 { "Hello, " (user.name) }
         @if chosen.is_none() && !memberships.is_empty() { p { "Choose an organisation first." } }
-        @for it in memberships {
-            @if Some(it.id) == chosen { p { "You work in " (it.name) " as " (it.role) "." } }
-            @else { (button(&format!("/organisations/{}", it.id), &it.name)) }
+        @for Membership { id, name, role } in memberships {
+            @if Some(*id) == chosen { p { "You work in " (name) " as " (role) "." } }
+            @else { (button(&format!("/organisations/{id}"), name)) }
         }
         ul {
             li { a href="/billing" { "Billing" } }

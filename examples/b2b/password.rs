@@ -18,8 +18,10 @@ async fn change(session: Recent, user: Me, db: Data, Form(form): Form<Password>)
         session.flash("Use at least 8 characters.").await?;
         return go("/password");
     }
+
     let change = db.set_password(&user, form.password);
     session.change_password(change).await?;
+
     session.flash("Your password is changed.").await?;
     go("/")
 }

@@ -201,7 +201,7 @@ async fn a_confirmation_keeps_remember_me_the_device_and_the_organisation() {
     alice.post("/organisations/1", &()).await;
     let devices = async || {
         let devices = world.app.sessions().devices_of(ALICE).await.unwrap();
-        Vec::from_iter(devices.into_iter().map(|it| (it.id, it.labels)))
+        Vec::from_iter(devices.into_iter().map(|device| (device.id, device.labels)))
     };
     let before = devices().await;
     world.wait(6);

@@ -15,6 +15,7 @@ pub fn now() -> i64 {
 pub fn code(key: &[u8], step: i64) -> String {
     let mac = Hmac::<sha1::Sha1>::new_from_slice(key).expect("HMAC takes keys of any length");
     let hash = mac.chain_update(step.to_be_bytes()).finalize().into_bytes();
+
     let at = usize::from(hash[19] & 0xf);
     let number = u32::from_be_bytes([hash[at] & 0x7f, hash[at + 1], hash[at + 2], hash[at + 3]]);
     format!("{:06}", number % 1_000_000)

@@ -32,13 +32,15 @@ async fn begin(
     State(app): State<App>,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Redirect, Error> {
-    // Only this browser's session knows it, so nobody else can finish the sign-in there.
+    // The callback must bring this value back, which ties it to this browser (against login CSRF).
     let state = format!("{:032x}", rand::random::<u128>());
     session.insert(STATE, &state).await?;
+
     let return_to = query.get("return_to").map_or("/", String::as_str);
     session
         .insert(RETURN_TO, &return_path(return_to).to_owned())
         .await?;
+
     let App {
         pages, client_id, ..
     } = app;
@@ -76,14 +78,16 @@ async fn user(app: &App, code: &str) -> Result<i64, Box<dyn std::error::Error>> 
         .post(format!("{}/access_token", app.pages))
         .header("accept", "application/json");
     let Token { access_token } = exchange.form(&form).send().await?.json().await?;
+
     let request = http
         .get(format!("{}/user", app.api))
         .bearer_auth(&access_token);
     let user: User = request.send().await?.json().await?;
-    let id = "INSERT INTO users (github_id, access_token) VALUES (?1, ?2)
+
+    let sql = "INSERT INTO users (github_id, access_token) VALUES (?1, ?2)
         ON CONFLICT DO UPDATE SET access_token = ?2 RETURNING id";
-    let id = sqlx::query_scalar(id).bind(user.id).bind(access_token);
-    Ok(id.fetch_one(&app.users).await?)
+    let upsert = sqlx::query_scalar(sql).bind(user.id).bind(access_token);
+    Ok(upsert.fetch_one(&app.users).await?)
 }
 
 async fn callback(
@@ -94,15 +98,18 @@ async fn callback(
     if session.remove(STATE).await? != Some(query.state) {
         return Err(Problem::CROSS_ORIGIN.into());
     }
+
     let user = user(&app, &query.code).await.map_err(|error| {
         eprintln!("{error}");
         Problem::INTERNAL
     })?;
+
     let ticket = session.sessions().begin_sign_in(user).await?;
-    // The browser comes from the provider, and the state shows that it went there from here.
+    // The callback is a cross-site request. Checking `state` has replaced the CSRF check.
     session
         .sign_in(SignIn::new(ticket).from_any_origin())
         .await?;
+
     Ok(Redirect::to(
         &session.remove(RETURN_TO).await?.unwrap_or_default(),
     ))
@@ -152,6 +159,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         pages: "https://github.com/login/oauth".into(),
         api: "https://api.github.com".into(),
     };
+
     let store = store_sqlite::SqliteStore::open("app.db").await?;
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app(Sessions::new(store), &site, github)).await?)

@@ -28,7 +28,8 @@ impl Db {
         let query = sqlx::query_as("SELECT id, password FROM users WHERE username = ?");
         let row = query.bind(name).fetch_optional(&self.0).await?;
         let user = row.map(|(id, password_hash)| User { id, password_hash });
-        Ok(user.filter(|it| password_auth::verify_password(password, &it.password_hash).is_ok()))
+        Ok(user
+            .filter(|user| password_auth::verify_password(password, &user.password_hash).is_ok()))
     }
 }
 
@@ -72,6 +73,7 @@ async fn log_in(
         session.flash("Invalid credentials.").await?;
         return Ok(Redirect::to(&uri.to_string())); // with `return_to`, for the next attempt
     };
+
     session.sign_in_as(&user).await?;
     session.flash(format!("Logged in as {username}.")).await?;
     Ok(Redirect::to(&query.return_to))
@@ -100,10 +102,12 @@ pub fn app(sessions: Sessions, site: &Site, db: Db) -> Router {
 /// Opens the users, and creates one.
 pub async fn users(file: &str) -> sqlx::Result<Db> {
     let users = SqlitePool::connect(&format!("sqlite:{file}?mode=rwc")).await?;
+
     // Without `AUTOINCREMENT`, a new user could get the id, and the sessions, of a deleted one.
     let table = "CREATE TABLE IF NOT EXISTS users
         (id INTEGER PRIMARY KEY AUTOINCREMENT, username TEXT UNIQUE, password TEXT)";
     sqlx::query(table).execute(&users).await?;
+
     let ferris = "INSERT OR IGNORE INTO users (username, password) VALUES ('ferris', ?)";
     let hash = password_auth::generate_hash("hunter42");
     sqlx::query(ferris).bind(hash).execute(&users).await?;
@@ -115,11 +119,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let store = store_sqlite::SqliteStore::open("app.db").await?;
     let db = users("app.db").await?;
-    let app = app(
-        Sessions::builder(store).users(db.clone()).build(),
-        &site,
-        db,
-    );
+    let sessions = Sessions::builder(store).users(db.clone()).build();
+    let app = app(sessions, &site, db);
+
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)
 }
