@@ -6,8 +6,10 @@
 //! # Set up
 //!
 //! - [Start with actix-web](self::actix_web)
-//! - [Use Loco, Leptos or Dioxus](self::other_frameworks)
-//! - [Use poem, salvo, warp, rocket or tonic](self::without_axum)
+//! - Use [Leptos](self::leptos), [Loco or Dioxus](self::other_frameworks), [Poem](self::poem),
+//!   [Rocket](self::rocket), or [salvo, warp or tonic](self::without_axum)
+//! - [Serve GraphQL](self::graphql)
+//! - [Connect a JavaScript front end](self::front_ends)
 //! - [Choose a store](self::choose_a_store)
 //! - [Keep data in a session](self::session_data)
 //! - [Protect against CSRF](self::csrf)
@@ -159,4 +161,9 @@ pages! {
     moving_in: "../guide/moving-in.md",
     other_frameworks: "../guide/other-frameworks.md",
     without_axum: "../guide/without-axum.md",
+    leptos: "../guide/leptos.md",
+    poem: "../guide/poem.md",
+    rocket: "../guide/rocket.md",
+    graphql: "../guide/graphql.md",
+    front_ends: "../guide/front-ends.md",
 }

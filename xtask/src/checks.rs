@@ -22,8 +22,13 @@ pub(crate) fn documentation(workspace: &Workspace) -> Command {
 }
 
 pub(crate) fn formatting(context: &Context) -> Report {
-    let mut command = context.workspace.cargo(&["fmt", "--all", "--check"]);
-    Report::check(run(&mut command)).and(comments::check(&context.workspace.root))
+    let workspace = &context.workspace;
+    let mut members = workspace.cargo(&["fmt", "--all", "--check"]);
+    let mut recipes = workspace.cargo(&["fmt", "--check"]);
+    recipes.current_dir(workspace.root.join("tests/recipes"));
+
+    Report::check(run(&mut members).and_then(|()| run(&mut recipes)))
+        .and(comments::check(&workspace.root))
 }
 
 pub(crate) fn build(context: &Context) -> Report {

@@ -6,8 +6,8 @@ use crate::programs::{self, Build, Kind, Program};
 use crate::tier::Tier;
 use crate::tools::{
     ACTIONLINT, AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE,
-    KILL, MARIADB, NGINX, OAUTHLIB, OPENSSL, PGBOUNCER, POSTGRES, PROMTOOL, PYJWT,
-    PYTHON_CRYPTOGRAPHY, REDIS, Tool, VALGRIND,
+    KILL, MARIADB, NGINX, NODE, NODE_HTTP_PROXY, OAUTHLIB, OPENSSL, PGBOUNCER, POSTGRES, PROMTOOL,
+    PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, Tool, VALGRIND,
 };
 use crate::workspace::Workspace;
 use crate::{
@@ -425,7 +425,7 @@ pub(crate) const STEPS: &[Step] = &[
         why: "the manual's recipes for other frameworks compile and work",
         tier: Tier::Release,
         stage: Stage::Last,
-        needs: &[],
+        needs: &[REDIS, NODE, NODE_HTTP_PROXY],
         run: suites::recipes,
     },
     Step {

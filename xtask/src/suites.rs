@@ -232,7 +232,14 @@ pub(crate) fn comparison(context: &Context) -> Report {
 
 /// The manual's recipes for other frameworks.
 pub(crate) fn recipes(context: &Context) -> Report {
-    cargo_tests(context, &mut outside(context, "tests/recipes"))
+    let mut command = outside(context, "tests/recipes");
+    if env::var_os(CHROMIUM_VARIABLE).is_none() {
+        match CHROMIUM.ensure(&context.workspace) {
+            Ok(path) => command.env(CHROMIUM_VARIABLE, path),
+            Err(why) => return Report::check(Err(why)),
+        };
+    }
+    cargo_tests(context, &mut command)
 }
 
 /// `cargo test` on a package that is no member of the workspace, with clippy's lints.

@@ -20,7 +20,7 @@ use crate::workspace::Workspace;
 #[derive(Debug)]
 pub(crate) struct Tool {
     pub(crate) name: &'static str,
-    /// The names of the program, the preferred one first. A Python module is named by its file.
+    /// The names of the program, the preferred one first. A module is named by its file.
     programs: &'static [&'static str],
     /// Where to get it, tried in turn.
     sources: &'static [Source],
@@ -88,6 +88,12 @@ pub(crate) const HTMX: Tool = Tool {
     programs: &["django_htmx/__init__.py"],
     sources: &[Source::Python("django-htmx==1.29.0")],
 };
+
+/// Runs the manual's JavaScript.
+pub(crate) const NODE: Tool = Tool::debian("nodejs", &["node"]);
+
+/// Stands in for Vite, whose proxy takes the options of this library.
+pub(crate) const NODE_HTTP_PROXY: Tool = Tool::debian("node-http-proxy", &["http-proxy/index.js"]);
 
 /// Tokens as others make and check them.
 pub(crate) const JOSE: Tool = Tool::debian("jose", &["jose"]);
@@ -321,6 +327,7 @@ fn machine_folders(workspace: &Workspace) -> Vec<PathBuf> {
         .chain(postgres_folders(Path::new("/usr/lib/postgresql")))
         .chain([PathBuf::from("/usr/lib/python3/dist-packages")])
         .chain(PYTHON_FOLDERS.iter().cloned())
+        .chain([PathBuf::from("/usr/share/nodejs")])
         .collect()
 }
 
@@ -366,7 +373,9 @@ fn find(programs: &[&str], folders: &[PathBuf]) -> Option<PathBuf> {
 }
 
 fn is_module(file: &Path) -> bool {
-    file.extension().is_some_and(|extension| extension == "py") && file.is_file()
+    file.extension()
+        .is_some_and(|extension| extension == "py" || extension == "js")
+        && file.is_file()
 }
 
 #[cfg(windows)]

@@ -79,5 +79,5 @@ mod site;
 mod world;
 
 pub use site::{Claims, HandlerResponse, Site};
-pub use suite::main;
+pub use suite::{main, main_except};
 pub use test_example::User;

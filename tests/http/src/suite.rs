@@ -55,6 +55,16 @@ where
     F: Fn(TcpListener, Site) -> Fut + Send + Sync + 'static,
     Fut: Future<Output = io::Result<()>> + Send + 'static,
 {
+    main_except(&[], serve)
+}
+
+/// As [`main`], but reports the cases with these names as ignored: for a framework that cannot
+/// offer what they test.
+pub fn main_except<F, Fut>(unsupported: &[&str], serve: F) -> ExitCode
+where
+    F: Fn(TcpListener, Site) -> Fut + Send + Sync + 'static,
+    Fut: Future<Output = io::Result<()>> + Send + 'static,
+{
     let serve: Serve = Arc::new(move |listener, site| Box::pin(serve(listener, site)));
     let runtime = Builder::new_multi_thread().enable_all().build();
     let runtime = Arc::new(runtime.expect("a runtime"));
@@ -71,9 +81,11 @@ where
         let runtime = Arc::clone(&runtime);
         cases::all().into_iter().map(move |case| {
             let (given, runtime) = (given.clone(), Arc::clone(&runtime));
+            let is_unsupported = unsupported.contains(&case.name);
             Trial::test(format!("{name}::{}", case.name), move || {
                 run(&runtime, &case, given)
             })
+            .with_ignored_flag(is_unsupported)
         })
     });
     libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()

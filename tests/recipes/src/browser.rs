@@ -1,0 +1,54 @@
+//! A client that keeps one cookie, over real sockets.
+
+use std::net::SocketAddr;
+
+use http::{Request, Response, request};
+use http_body_util::BodyExt;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+
+pub struct Browser {
+    server: SocketAddr,
+    cookie: String,
+}
+
+impl Browser {
+    pub fn new(server: SocketAddr) -> Self {
+        Self {
+            server,
+            cookie: String::new(),
+        }
+    }
+
+    pub async fn get(&mut self, path: &str) -> Response<String> {
+        self.send(Request::get(path), "").await
+    }
+
+    /// Sends a form. `from` is the value of `Sec-Fetch-Site`.
+    pub async fn post(&mut self, from: &str, path: &str, form: &str) -> Response<String> {
+        let request = Request::post(path)
+            .header("sec-fetch-site", from)
+            .header("content-type", "application/x-www-form-urlencoded");
+        self.send(request, form).await
+    }
+
+    pub async fn send(&mut self, request: request::Builder, body: &str) -> Response<String> {
+        let stream = TcpStream::connect(self.server).await.unwrap();
+        let (mut client, connection) = http1::handshake(TokioIo::new(stream)).await.unwrap();
+        tokio::spawn(connection);
+
+        let request = request
+            .header("host", "app.test")
+            .header("cookie", &self.cookie);
+        let request = request.body(body.to_owned()).unwrap();
+        let (head, body) = client.send_request(request).await.unwrap().into_parts();
+
+        if let Some(cookie) = head.headers.get("set-cookie") {
+            let (cookie, _) = cookie.to_str().unwrap().split_once(';').unwrap();
+            self.cookie = cookie.to_owned();
+        }
+        let body = body.collect().await.unwrap().to_bytes();
+        Response::from_parts(head, String::from_utf8(body.into()).unwrap())
+    }
+}
