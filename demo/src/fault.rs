@@ -120,6 +120,14 @@ impl SessionStore for FaultStore {
         self.call(self.inner.delete(id, remember)).await
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        self.call(self.inner.delete_many(ids, ended)).await
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         self.call(self.inner.ticket(subject)).await
     }

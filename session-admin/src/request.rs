@@ -45,6 +45,8 @@ pub(crate) enum Whose {
     These(Vec<SessionId>),
     User(String),
     Everybody,
+    /// Not a flag: a released application would ignore that, and end the visitors' sessions.
+    AllButVisitors,
 }
 
 /// The administrator who ends sessions, and the reason, for the application's log.

@@ -3,6 +3,8 @@
 use std::ops::RangeInclusive;
 
 use futures_util::future::try_join_all;
+use futures_util::{StreamExt as _, stream};
+use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::{
     Abilities, ClockSource, ErrorKind, PurgeExpired, Record, RecordFilter, Scan, SessionId,
@@ -102,6 +104,13 @@ pub(crate) async fn echo(stores: &Stores<'_>, nonce: u64) -> Result<(), StoreErr
     try_join_all(watches.map(|watch| watch.echo(nonce)))
         .await
         .map(drop)
+}
+
+/// Walks one store after the other.
+pub(crate) fn walk<'a>(stores: &Stores<'a>, walk: Walk) -> Pages<'a> {
+    let scans = stores.iter().filter_map(|store| store.abilities().scan);
+    let walks: Vec<_> = scans.map(|scan| scan.walk(walk)).collect();
+    stream::iter(walks).flatten().boxed()
 }
 
 /// Returns some sessions of the stores, those that are found first.

@@ -179,6 +179,14 @@ impl<S: SessionStore> SessionStore for Connecting<S> {
         self.store()?.delete(id, remember).await
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        self.store()?.delete_many(ids, ended).await
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         self.store()?.ticket(subject).await
     }

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::Feed;
 use session_core::store::{
     Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord,
@@ -147,6 +148,21 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
         self.store_of(id.shard()).delete(id, remember).await
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        for (index, store) in self.0.stores.iter().enumerate() {
+            let mut own = ids.to_vec();
+            own.retain(|id| self.index_of(id.shard()) == index);
+            if !own.is_empty() {
+                store.delete_many(&own, ended).await?;
+            }
+        }
+        Ok(())
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         self.store_of_subject(subject).ticket(subject).await
     }
@@ -221,6 +237,10 @@ impl<S: SessionStore> Scan for Sharded<S> {
             }
         }
         Ok(found)
+    }
+
+    fn walk(&self, walk: Walk) -> Pages<'_> {
+        combined::walk(&self.all(), walk)
     }
 
     async fn some(

@@ -58,13 +58,21 @@ impl Poller {
 impl Tables {
     /// Removes notifications that every server has received.
     pub(crate) async fn purge_notifications(&self) -> Result<(), StoreError> {
-        let old =
-            format!("DELETE FROM {{news}} WHERE told_at < {{time}} - {RETENTION} LIMIT 10000");
-        let purging = async {
-            let mut call = self.acquire(Purpose::Maintenance).await?;
-            call.run(&old).await.map(drop)
-        };
-        within(NAME, self.deadline(), purging).await
+        const STEP: i64 = 10_000;
+        let old = format!(
+            "DELETE FROM {{news}} WHERE told_at < {{time}} - {RETENTION} LIMIT {STEP};
+            SELECT ROW_COUNT()"
+        );
+
+        loop {
+            let purging = async {
+                let rows = self.acquire(Purpose::Maintenance).await?.run(&old).await?;
+                rows.first().map_or(Ok(0), |row| get::<i64>(row, 0))
+            };
+            if within(NAME, self.deadline(), purging).await? < STEP {
+                return Ok(());
+            }
+        }
     }
 }
 

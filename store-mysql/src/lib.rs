@@ -72,6 +72,7 @@ mod server;
 mod sql;
 mod store;
 mod url;
+mod walk;
 
 pub use options::MySqlStoreBuilder;
 pub use server::MySqlServer;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use session_core::store::bulk::{self, Pages, Walk};
 use session_core::store::database::DatabaseStore;
 use session_core::store::{
     Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord,
@@ -12,6 +13,7 @@ use session_core::store::{
 
 use crate::feed::Poller;
 use crate::sql::database::Tables;
+use crate::walk::Cursor;
 
 /// A store that keeps sessions in MySQL or MariaDB. Clones share their connections.
 #[derive(Clone, Debug)]
@@ -55,6 +57,14 @@ impl SessionStore for MySqlStore {
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         self.sessions.delete(id, remember).await
+    }
+
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        self.sessions.delete_many(ids, ended).await
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
@@ -105,6 +115,10 @@ impl Scan for MySqlStore {
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         self.sessions.scan(after, limit).await
+    }
+
+    fn walk(&self, walk: Walk) -> Pages<'_> {
+        bulk::pages(Cursor::default(), move |cursor| self.page(walk, cursor))
     }
 
     async fn count(&self) -> Result<u64, StoreError> {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use session_core::store::bulk::{self, Pages, Walk};
 use session_core::store::feed::Feed;
 use session_core::store::pool::Purpose;
 use session_core::store::record::skip_corrupt;
@@ -14,14 +15,13 @@ use crate::feed::nonce_payload;
 use crate::sql::call::Statement;
 use crate::sql::row::{self, State};
 use crate::store::PostgresStore;
+use crate::walk::Cursor;
 
 /// The number of rows that one statement of a purge checks, so that it is quick and holds no lock
 /// for long.
 const STEP: usize = 256;
 /// The bytes of entries after which one statement of a purge removes no more.
 const STEP_BYTES: i64 = 4 << 20;
-/// The largest number of such statements that one call sends to find an expired session.
-const MAX_STEPS: usize = 64;
 /// The time for which fences are kept beyond the life of a ticket, so that no ticket becomes valid
 /// again if the clock is set back by less.
 const MARGIN: Duration = Duration::from_secs(60 * 60);
@@ -36,13 +36,12 @@ const PART: i64 = 16 << 10;
 impl PurgeExpired for PostgresStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let step = STEP.min(batch);
-        for _ in 0..MAX_STEPS {
+        loop {
             let (checked, expired) = self.purge_step(step).await?;
             if !expired.is_empty() || checked < step.max(1) {
                 return Ok(expired);
             }
         }
-        Ok(Vec::new())
     }
 }
 
@@ -78,7 +77,7 @@ impl PostgresStore {
 }
 
 /// The session in a row. Returns `None` if it has ended or cannot be read.
-fn begun(row: &PgRow) -> Result<Option<(SessionId, Record)>, StoreError> {
+pub(crate) fn begun(row: &PgRow) -> Result<Option<(SessionId, Record)>, StoreError> {
     let Some(id) = row::session_id(row)? else {
         return Ok(None);
     };
@@ -118,6 +117,10 @@ impl Scan for PostgresStore {
             }
         }
         Ok(sessions)
+    }
+
+    fn walk(&self, walk: Walk) -> Pages<'_> {
+        bulk::pages(Cursor::start(walk), move |cursor| self.page(walk, cursor))
     }
 
     async fn count(&self) -> Result<u64, StoreError> {

@@ -73,6 +73,7 @@ mod options;
 mod read;
 mod sql;
 mod store;
+mod walk;
 
 pub use options::PostgresStoreBuilder;
 pub use sql::server::PostgresServer;

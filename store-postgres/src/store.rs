@@ -1,12 +1,13 @@
 //! The store, and its methods.
 //!
-//! The other methods of `PostgresStore` are in `options`, `read`, `commit` and `abilities`.
+//! The other methods of `PostgresStore` are in `options`, `read`, `commit`, `walk` and `abilities`.
 
 use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use session_core::store::batch::Batcher;
+use session_core::store::bulk;
 use session_core::store::commit::{self, ServerClock};
 use session_core::store::feed::FeedPublisher;
 use session_core::store::listener::Listener;
@@ -22,7 +23,7 @@ use tokio::sync::Semaphore;
 
 use crate::error::{Failure, unexpected_reply};
 use crate::feed::Notifications;
-use crate::sql::batched::{Batched, Delete, Insert, Load, Replace};
+use crate::sql::batched::{Batched, Delete, Insert, Load, Replace, filled};
 use crate::sql::call::Connections;
 use crate::sql::row::{self, millis};
 use crate::sql::statements::Statements;
@@ -120,6 +121,30 @@ impl SessionStore for PostgresStore {
 
         // Another transaction has locked the row. Wait for it outside the batch.
         Ok(self.end(&[id], remember, deadline).await? > 0)
+    }
+
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        let remember = Remember::Id;
+        let deletes: Vec<_> = ids.iter().map(|&id| Delete { id, remember }).collect();
+        let query = filled(self.0.statements.delete.clone(), &self.0.clock, &deletes);
+        let pool = &self.0.pool;
+        let rows = pool.rows(query, Purpose::Change, pool.deadline()).await?;
+
+        // Locked rows were skipped: waiting for one while holding others could deadlock.
+        let mut locked = Vec::new();
+        for row in &rows {
+            let id = SessionId::from_bytes(row::get(row, 1).map_err(StoreError::unknown)?);
+            if row::get(row, 0).map_err(StoreError::unknown)? {
+                ended.push(id);
+            } else {
+                locked.push(id);
+            }
+        }
+        bulk::delete_each(self, &locked, ended).await
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {

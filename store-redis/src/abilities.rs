@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
+use futures_util::TryStreamExt as _;
 use futures_util::future::try_join_all;
+use session_core::store::bulk::{self, Pages, Walk};
 use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::{Record, RecordFilter, Scan, SessionId, StoreError, Watch};
 
+use crate::bulk::Cursor;
 use crate::count::WithoutScript;
 use crate::redis::error::config;
-use crate::scan::{KeyScanner, Listed};
+use crate::scan::Listed;
 use crate::store::RedisStore;
-
-/// The number of sessions that are in memory while some are looked for.
-const LOADED_AT_ONCE: usize = 100;
 
 /// A scan first lists all keys, some hundred at a time, so that other calls do not have to wait.
 /// Sessions that begin after the first page may be missing. Only one scan at a time is fast: if
@@ -60,27 +60,25 @@ impl Scan for RedisStore {
         Ok(sessions)
     }
 
+    fn walk(&self, walk: Walk) -> Pages<'_> {
+        if walk == Walk::InOrder {
+            return bulk::by_scan(self, walk);
+        }
+        bulk::pages(Cursor::default(), move |cursor| self.0.page(walk, cursor))
+    }
+
     /// Without an order, not all keys need to be listed.
     async fn some(
         &self,
         limit: usize,
         is_wanted: RecordFilter,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let store = &*self.0;
         let mut sessions = BTreeMap::new();
-        let mut scanner = KeyScanner::new(store).await?;
+        let mut pages = self.walk(Walk::Unordered);
         while sessions.len() < limit
-            && let Some(found) = scanner.next().await?
+            && let Some(page) = pages.try_next().await?
         {
-            for ids in found.chunks(LOADED_AT_ONCE) {
-                let deadline = store.client.deadline();
-                let loads = ids.iter().map(|id| store.load_listed(*id, deadline));
-                let loaded = try_join_all(loads).await?.into_iter().flatten();
-                sessions.extend(loaded.filter(|(_, record)| is_wanted(record)));
-                if sessions.len() >= limit {
-                    break;
-                }
-            }
+            sessions.extend(page.into_iter().filter(|(_, record)| is_wanted(record)));
         }
         Ok(sessions.into_iter().take(limit).collect())
     }

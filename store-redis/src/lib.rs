@@ -91,6 +91,7 @@
 )]
 
 mod abilities;
+mod bulk;
 mod commit;
 mod compat;
 mod count;

@@ -75,7 +75,16 @@ impl<'a> KeyScanner<'a> {
 
     /// Returns further ids, perhaps none, or `None` if there are no more.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<SessionId>>, StoreError> {
-        let Shared { client, keys, .. } = self.store;
+        let keys = self.next_keys(&self.store.keys.all_sessions()).await?;
+        Ok(keys.map(|keys| keys.iter().filter_map(|key| id_of(key)).collect()))
+    }
+
+    /// As [`next`](Self::next), for the keys that match a pattern.
+    pub(crate) async fn next_keys(
+        &mut self,
+        pattern: &str,
+    ) -> Result<Option<Vec<Vec<u8>>>, StoreError> {
+        let client = &self.store.client;
         let (connection, cursor) = match self.at.take() {
             Some(at) => at,
             None => match self.masters.next() {
@@ -84,11 +93,11 @@ impl<'a> KeyScanner<'a> {
             },
         };
         let mut scan = redis::cmd("SCAN");
-        scan.arg(cursor).arg("MATCH").arg(keys.all_sessions());
+        scan.arg(cursor).arg("MATCH").arg(pattern);
         scan.arg("COUNT").arg(SCAN_COUNT);
         let reply = client.await_reply(connection.query(&scan)).await?;
         let (next, found) = <(u64, Vec<Vec<u8>>)>::from_redis_value(reply).map_err(unavailable)?;
         self.at = (next != 0).then_some((connection, next));
-        Ok(Some(found.iter().filter_map(|key| id_of(key)).collect()))
+        Ok(Some(found))
     }
 }

@@ -1,6 +1,6 @@
 //! The parts that clones of a store share.
 //!
-//! The other methods of `Shared` are in `commit`, `count` and `load`.
+//! The other methods of `Shared` are in `bulk`, `commit`, `count` and `load`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use session_core::store::bulk;
 use session_core::store::commit::{self, Server as _};
 use session_core::store::record::Revision;
 use session_core::store::rules::View as _;
@@ -16,6 +17,7 @@ use session_core::store::{
 
 use crate::commit::millis;
 use crate::redis::protocol::command::{DELETE, REVOKE};
+use crate::redis::routing::client::Servers;
 use crate::shared::Shared;
 
 /// A store that keeps sessions on Redis or Valkey. Clones share their connections.
@@ -72,13 +74,25 @@ impl SessionStore for RedisStore {
         let store = &*self.0;
         let command = store
             .script(&DELETE, id.shard(), &[store.keys.session(id)])
-            .arg(store.keys.index_stem(id.shard()))
             .arg(match remember {
                 Remember::Id => "",
                 Remember::Secrets => "replaced",
             });
-        let mut reply = store.run_script(command, store.client.deadline()).await?;
-        Ok(reply.number()? == 1)
+        let reply = store.run_script(command, store.client.deadline()).await?;
+        Ok(!reply.ids()?.is_empty())
+    }
+
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        // A script on a cluster is confined to one slot, so the calls are pipelined there.
+        let rest = match self.0.client.servers {
+            Servers::One(_) => &self.0.delete_together(ids, ended).await?,
+            Servers::Cluster(_) => ids,
+        };
+        bulk::delete_each(self, rest, ended).await
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {

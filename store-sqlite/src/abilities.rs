@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use session_core::store::bulk::{self, Pages, Walk};
 use session_core::store::feed::Feed;
 use session_core::store::{PurgeExpired, Record, Scan, SessionId, StoreError, Watch};
 
-use crate::sql::step::Step;
+use crate::sql::step::{Cursor, Step};
 use crate::store::SqliteStore;
 
 /// The maximum number of rows in one step of a purge. Changes that arrive meanwhile wait for no
 /// more than these.
 const STEP: usize = 64;
-/// The maximum number of steps that one call takes to find an expired session.
-const MAX_STEPS: usize = 256;
 /// The time for which a fence is kept beyond the life of a ticket. If the clock is set back by less
 /// than this, no revoked ticket becomes valid again.
 const MARGIN: Duration = Duration::from_secs(60 * 60);
@@ -25,14 +24,13 @@ impl PurgeExpired for SqliteStore {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let fence_life = self.0.facts.ticket_life.saturating_add(MARGIN);
         let step = STEP.min(batch);
-        for _ in 0..MAX_STEPS {
+        loop {
             let purge = move |at: &Step<'_>| at.purge(step, fence_life);
             let (looked, expired) = self.0.writer.run(0, purge).await?;
             if !expired.is_empty() || looked < step.max(1) {
                 return Ok(expired);
             }
         }
-        Ok(Vec::new())
     }
 }
 
@@ -58,6 +56,20 @@ impl Scan for SqliteStore {
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let lister = &self.0.lister;
         lister.run(0, move |at| at.scan(after, limit)).await
+    }
+
+    fn walk(&self, walk: Walk) -> Pages<'_> {
+        if walk == Walk::InOrder {
+            return bulk::by_scan(self, walk);
+        }
+
+        let first = Cursor {
+            subject: (walk == Walk::WithSubject).then(String::new),
+            rowid: 0,
+        };
+        bulk::pages(first, |after| {
+            self.0.lister.run(0, move |at| at.page(&after))
+        })
     }
 
     async fn count(&self) -> Result<u64, StoreError> {

@@ -107,6 +107,25 @@ impl SessionStore for SqliteStore {
         Ok(was_live)
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        let ids = ids.to_vec();
+        let delete = move |mut at: &Step<'_>| {
+            let mut live = Vec::new();
+            for &id in &ids {
+                live.extend(at.end(id, Remember::Id)?.then_some(id));
+            }
+            Ok(live)
+        };
+
+        ended.extend(self.0.writer.run(0, delete).await?);
+        self.0.feed.wake();
+        Ok(())
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         let subject = subject.clone();
         let ticket = move |at: &Step<'_>| {

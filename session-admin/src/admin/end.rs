@@ -1,21 +1,17 @@
 //! Ending sessions, and recording in the application's log who did it.
 
-use std::future::ready;
-
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::StreamExt as _;
 use session_core::adapter::children_of;
-use session_core::store::encryption::{Hidden, KEYS};
-use session_core::store::{Remember, SessionId, Subject};
+use session_core::store::encryption::Hidden;
+use session_core::store::{SessionId, Subject};
 use session_core::{Client, ErrorKind, Identity, Record, SessionError};
 use tokio::sync::mpsc::Sender;
 
 use super::encryption::{has_alias, user};
-use super::{Admin, CONCURRENCY, number, reply};
+use super::end_all::Visitors;
+use super::{Admin, number, reply};
 use crate::reply::{Failure, Reply};
 use crate::request::{Author, Whose};
-
-/// The number of sessions that `end --all` holds in memory.
-const PAGE: usize = 256;
 
 /// Sessions with their users, who can no longer be looked up once the sessions have ended.
 type Ended = Vec<(SessionId, Option<Subject>)>;
@@ -67,7 +63,8 @@ impl Admin {
                 }
                 ended
             }
-            Whose::Everybody => return admin.end_all(progress, to).await,
+            Whose::Everybody => return admin.end_all(Visitors::End, progress, to).await,
+            Whose::AllButVisitors => return admin.end_all(Visitors::Spare, progress, to).await,
         };
         if !ended.is_empty() {
             admin.report(&ended, to).await;
@@ -118,52 +115,9 @@ impl Admin {
         Ok((user, ended))
     }
 
-    async fn end_all(&self, progress: bool, to: &Sender<Reply>) -> Result<u64, Failure> {
-        // Unlike `Sessions::all`, the store also lists what no request could open here.
-        let scan = self.sessions.store().abilities().scan;
-        let scan =
-            scan.ok_or_else(|| Failure::Refused("the store cannot list its sessions".to_owned()))?;
-        self.refuse_adoption(None, to).await?;
-        let total = match progress {
-            true => self.estimate().await,
-            false => None,
-        };
-        let of_total = total.map_or(String::new(), |total| format!(" of about {total}"));
-        let mut page = scan.scan(None, PAGE).await?;
-        // Now, because the rest takes a while, and may be interrupted.
-        self.report(&[], to).await;
-        let mut ended = 0;
-        loop {
-            let after = page.get(PAGE - 1).map(|(id, _)| *id);
-            // A restored backup also brings back links that were spent.
-            for (id, record) in &page {
-                if record.is_one_time_link() {
-                    self.sessions.store().delete(*id, Remember::Id).await?;
-                }
-            }
-            page.retain(|(_, record)| !record.is_reserved());
-            // Children have no subject. They go first, so that none is counted twice.
-            let (unowned, owned) = page.into_iter().partition(|(_, it)| it.subject().is_none());
-            ended += self.end_listed(unowned).await?;
-            ended += self.end_listed(owned).await?;
-            let Some(after) = after else { break };
-            if progress {
-                send_progress(to, &format!("{ended}{of_total} sessions ended"));
-            }
-            page = scan.scan(Some(after), PAGE).await?;
-        }
-        if self.is_external
-            && let Err(why) = self.remove_keys().await
-        {
-            let warning = format!("the list of encryption keys could not be removed: {why}");
-            reply(to, Reply::Warning(warning)).await?;
-        }
-        Ok(number(ended))
-    }
-
     /// Keeps sessions of the application's former session system from moving in. Returns whether
     /// there may be any.
-    async fn refuse_adoption(
+    pub(super) async fn refuse_adoption(
         &self,
         user: Option<&Subject>,
         to: &Sender<Reply>,
@@ -183,24 +137,6 @@ impl Admin {
         Ok(true)
     }
 
-    async fn end_listed(&self, listed: Vec<(SessionId, Record)>) -> Result<usize, Failure> {
-        stream::iter(listed)
-            .map(|(id, record)| async move { self.end_one(id, Some(&record)).await })
-            .buffer_unordered(CONCURRENCY)
-            .try_fold(0, |count, ended| ready(Ok(count + ended.len())))
-            .await
-    }
-
-    /// Lets an application begin with a new key. Servers that are running register theirs again.
-    async fn remove_keys(&self) -> Result<(), Failure> {
-        let store = self.sessions.store();
-        let keys = Subject::new(KEYS).map_err(SessionError::from)?;
-        if !store.sessions_of(&keys).await?.is_empty() {
-            store.revoke(&keys, None).await?;
-        }
-        Ok(())
-    }
-
     /// Returns the web views and the impersonation that will end with a session, as far as they can
     /// be read: they end in any case.
     async fn children_of(&self, outer: &Record) -> Ended {
@@ -210,30 +146,46 @@ impl Admin {
         children.map(|(id, it)| (id, user_of(&it))).collect()
     }
 
-    /// Writes who ended which sessions to the application's log. An empty list stands for all. A
-    /// store that is too full for the notice must not keep anybody signed in, so a failure is only
-    /// a warning.
-    async fn report(&self, ended: &[(SessionId, Option<Subject>)], to: &Sender<Reply>) {
-        // The client has cut it to one short line.
-        let by = self.sessions.client().by.as_deref().unwrap_or_default();
+    /// Writes who ended which sessions to the application's log. An empty list stands for all.
+    pub(super) async fn report(&self, ended: &[(SessionId, Option<Subject>)], to: &Sender<Reply>) {
+        let by = self.author();
         if self.is_external {
-            if let Err(error) = self.sessions.leave_notice(by, ended).await {
-                let why = Failure::from(error);
-                let warning = format!("this could not be written to the application's log: {why}");
-                // Whether or not somebody reads it, the sessions end.
-                let _ = to.send(Reply::Warning(warning)).await;
-            }
+            warn_unless_logged(self.sessions.leave_notice(by, ended).await, to).await;
         } else if ended.is_empty() {
-            tracing::warn!(target: "sessions", by, "staff is ending everybody's sessions");
+            tracing::warn!(target: "sessions", by, "staff ended everybody's sessions");
         } else {
             let sessions = ended.len();
             tracing::info!(target: "sessions", by, sessions, "staff ended sessions");
         }
     }
+
+    /// Writes to the application's log who has started to end all sessions.
+    pub(super) async fn report_start(&self, to: &Sender<Reply>) {
+        let by = self.author();
+        if self.is_external {
+            warn_unless_logged(self.sessions.leave_start_notice(by).await, to).await;
+        } else {
+            tracing::warn!(target: "sessions", by, "staff is ending everybody's sessions");
+        }
+    }
+
+    /// The administrator's name and reason, cut to one short line.
+    pub(super) fn author(&self) -> &str {
+        self.sessions.client().by.as_deref().unwrap_or_default()
+    }
+}
+
+/// A store that is too full for a notice must not keep anybody signed in, so this is no failure.
+async fn warn_unless_logged(notice: Result<(), SessionError>, to: &Sender<Reply>) {
+    if let Err(why) = notice.map_err(Failure::from) {
+        let warning = format!("this could not be written to the application's log: {why}");
+        // Whether or not somebody reads it, the sessions end.
+        let _ = to.send(Reply::Warning(warning)).await;
+    }
 }
 
 /// Never waits or fails: sessions end even if the command is slow to read, or has gone.
-fn send_progress(to: &Sender<Reply>, text: &str) {
+pub(super) fn send_progress(to: &Sender<Reply>, text: &str) {
     let _ = to.try_send(Reply::Progress(text.to_owned()));
 }
 

@@ -1,10 +1,11 @@
 //! Requests, executed on the sessions themselves: by the command, or by the application that it
 //! connects to.
 //!
-//! The other methods of `Admin` are in `encryption`, `end` and `list`.
+//! The other methods of `Admin` are in `encryption`, `end`, `end_all` and `list`.
 
 mod encryption;
 mod end;
+mod end_all;
 mod list;
 
 use std::fmt;
@@ -17,7 +18,7 @@ use tokio::sync::mpsc::Sender;
 use crate::reply::{Failure, Reply};
 use crate::request::Request;
 
-/// The number of sessions that are read, or ended, at the same time.
+/// The number of sessions that are read at the same time.
 const CONCURRENCY: usize = 32;
 
 /// A function that makes a cluster give up on a node, and returns `false` if no node of that name

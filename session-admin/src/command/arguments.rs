@@ -119,9 +119,12 @@ pub(super) struct End {
     /// All sessions of this user. Sign-ins that are under way are refused
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Everybody's sessions, including those of anonymous visitors
+    /// Everybody's sessions: first those of users, then those of anonymous visitors
     #[arg(long)]
-    all: bool,
+    pub(super) all: bool,
+    /// With --all: keeps the sessions of anonymous visitors, and the list of encryption keys
+    #[arg(long, conflicts_with_all = ["ids", "user"])]
+    spare_visitors: bool,
     /// Does not ask for confirmation
     #[arg(long, short)]
     pub(super) yes: bool,
@@ -138,6 +141,7 @@ impl End {
     pub(super) fn whose(&self) -> Whose {
         match &self.user {
             Some(user) => Whose::User(user.clone()),
+            None if self.spare_visitors => Whose::AllButVisitors,
             None if self.all => Whose::Everybody,
             None => Whose::These(self.ids.clone()),
         }

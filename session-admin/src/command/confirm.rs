@@ -15,12 +15,15 @@ pub(super) fn ending(whose: &Whose, count: Option<u64>) -> Result<(), Failure> {
     let sessions = match count {
         Some(0 | 1) => return Ok(()),
         Some(count) => format!("{count} sessions"),
+        None if matches!(whose, Whose::AllButVisitors) => {
+            "all sessions except those of visitors".to_owned()
+        }
         None => "all sessions".to_owned(),
     };
     let whom = match whose {
         Whose::These(_) => "whoever uses them".to_owned(),
         Whose::User(user) => escaped(user),
-        Whose::Everybody => "everybody".to_owned(),
+        Whose::Everybody | Whose::AllButVisitors => "everybody".to_owned(),
     };
     let question = format!("This ends {sessions}, and signs out {whom}.");
     if !io::stdin().is_terminal() {

@@ -19,7 +19,7 @@ use tracing_subscriber::prelude::*;
 use self::arguments::{Action, Arguments};
 use self::print::Printer;
 use self::redact::redacted;
-use self::source::Source;
+use self::source::{Replies, Source};
 use crate::reply::{Failure, Reply};
 use crate::request::{Author, Request, Whose};
 
@@ -95,23 +95,71 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         let whose = end.whose();
         confirm::ending(&whose, count(&source, &whose).await?)?;
     }
-    // Sessions are printed as they arrive, so that a million of them need no memory.
-    let mut replies = source.send(request).await?;
-    let mut printer = Printer::new(json, &action);
-    let (mut listed, mut progress) = (0, String::new());
+
+    let replies = source.send(request).await?;
+    match &action {
+        Action::End(end) if end.all => follow_end_all(replies, &action, json, &url).await,
+        _ => print_replies(replies, &action, json, &mut String::new()).await,
+    }
+}
+
+/// Prints the replies to `end --all`. If it stops early, says how far it got and what to do.
+async fn follow_end_all(
+    replies: Replies,
+    action: &Action,
+    json: bool,
+    url: &str,
+) -> Result<(), Failure> {
+    let mut progress = "no progress was reported".to_owned();
+    let result = tokio::select! {
+        result = print_replies(replies, action, json, &mut progress) => result,
+        Ok(()) = tokio::signal::ctrl_c() => {
+            if source::is_application(url) {
+                let why = "interrupted, but the application continues. It is done when its log \
+                           says: staff ended everybody's sessions";
+                return Err(Failure::Store(why.to_owned()));
+            }
+            Err(Failure::Store("interrupted".to_owned()))
+        }
+    };
+
+    let advice = "Users may still be signed in: run the command again";
+    let explain = |why| format!("{why}. Stopped early ({progress}). {advice}");
+    result.map_err(|failure| match failure {
+        Failure::Store(why) => Failure::Store(explain(why)),
+        Failure::Refused(why) => Failure::Refused(explain(why)),
+        other => other,
+    })
+}
+
+/// Prints replies as they arrive, so that a million sessions need no memory. Leaves the last
+/// progress report in `progress`.
+async fn print_replies(
+    mut replies: Replies,
+    action: &Action,
+    json: bool,
+    progress: &mut String,
+) -> Result<(), Failure> {
+    let mut printer = Printer::new(json, action);
+    let mut listed = 0;
+    let mut has_progressed = false;
     let mut ticks = tokio::time::interval(PROGRESS_EVERY);
     ticks.reset();
     loop {
         let reply = tokio::select! {
             reply = replies.next() => reply?,
-            _ = ticks.tick(), if !progress.is_empty() => {
-                print::message(&std::mem::take(&mut progress));
+            _ = ticks.tick(), if has_progressed => {
+                print::message(progress);
+                has_progressed = false;
                 ticks.reset();
                 continue;
             }
         };
         match reply {
-            Reply::Progress(text) => progress = text,
+            Reply::Progress(text) => {
+                *progress = text;
+                has_progressed = true;
+            }
             Reply::Session(session) => {
                 listed += 1;
                 printer.session(&session)?;
@@ -126,7 +174,7 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
     printer.finish()?;
     if let Action::Export {
         user: Some(user), ..
-    } = &action
+    } = action
         && listed == 0
     {
         return Err(Failure::NotFound(format!("{user:?} has no session")));
@@ -143,7 +191,7 @@ async fn count(source: &Source, whose: &Whose) -> Result<Option<u64>, Failure> {
     let user = match whose {
         Whose::These(ids) => return Ok(u64::try_from(ids.len()).ok()),
         Whose::User(user) => user.clone(),
-        Whose::Everybody => return Ok(None),
+        Whose::Everybody | Whose::AllButVisitors => return Ok(None),
     };
     let request = Request::Count { user: Some(user) };
     let mut replies = source.send(request).await?;

@@ -12,6 +12,8 @@ use crate::request::Request;
 
 /// The timeout for the next reply. Counting may take a while.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+/// The timeout of a purge, which replies only when it is done.
+const PURGE_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// The number of replies that are ready before they are printed.
 const BUFFERED_REPLIES: usize = 64;
 
@@ -25,7 +27,10 @@ pub(super) enum Source {
 
 /// The replies to one request.
 #[derive(Debug)]
-pub(super) struct Replies(mpsc::Receiver<Reply>);
+pub(super) struct Replies {
+    receiver: mpsc::Receiver<Reply>,
+    timeout: Duration,
+}
 
 const IN_MEMORY: &str = "these sessions are in the memory of the application. It can serve this command on a socket: see \
                          `session_admin::Answers`, and pass --store app:PATH";
@@ -85,7 +90,12 @@ impl Source {
 
     /// Sends a request.
     pub(super) async fn send(&self, request: Request) -> Result<Replies, Failure> {
-        let (to, replies) = mpsc::channel(BUFFERED_REPLIES);
+        let timeout = match request {
+            Request::Purge => PURGE_TIMEOUT,
+            _ => REPLY_TIMEOUT,
+        };
+
+        let (to, receiver) = mpsc::channel(BUFFERED_REPLIES);
         match self {
             Self::Store(admin) => {
                 let admin = admin.clone();
@@ -106,13 +116,13 @@ impl Source {
                 });
             }
         }
-        Ok(Replies(replies))
+        Ok(Replies { receiver, timeout })
     }
 }
 
 impl Replies {
     pub(super) async fn next(&mut self) -> Result<Reply, Failure> {
-        let next = tokio::time::timeout(REPLY_TIMEOUT, self.0.recv()).await;
+        let next = tokio::time::timeout(self.timeout, self.receiver.recv()).await;
         let next = next.map_err(|_| Failure::Store("timed out waiting for a reply".to_owned()))?;
         next.ok_or_else(|| Failure::Store("there is no reply".to_owned()))
     }

@@ -13,7 +13,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 
 use crate::support::{id_of, run, sign_in, socket};
 
-async fn web_view(phone: &SessionHandle) -> SessionHandle {
+pub(crate) async fn web_view(phone: &SessionHandle) -> SessionHandle {
     let view = phone.sessions().open(Presented::nothing());
     let code = phone.web_view_code().await.unwrap();
     view.open_web_view(&code).await.unwrap();
@@ -124,17 +124,20 @@ async fn progress_is_sent_only_to_a_command_that_asks_for_it() {
     let earlier = json!({"end": {"whose": "everybody", "by": {"name": "root"}}});
     let mut current = earlier.clone();
     current["end"]["progress"] = true.into();
-    let replies = [
-        r#"{"progress":"256 of about 300 sessions ended"}"#,
-        r#"{"count":300}"#,
-        r#""done""#,
-    ];
-    for (request, expected) in [(earlier, &replies[1..]), (current, &replies)] {
+    for (request, has_progress) in [(earlier, false), (current, true)] {
         for user in 0..300 {
             sign_in(&sessions, &user.to_string()).await;
         }
         let lines = session_admin::carry_out(sessions.clone(), false, &request.to_string()).await;
-        assert_eq!(lines.unwrap(), expected);
+        let lines = lines.unwrap();
+
+        let (progress, last) = lines.split_at(lines.len() - 2);
+        assert_eq!(last, [r#"{"count":300}"#, r#""done""#]);
+        let complete = r#"{"progress":"300 of about 300 sessions ended"}"#;
+        assert_eq!(
+            progress.last().map(String::as_str),
+            has_progress.then_some(complete)
+        );
     }
 }
 

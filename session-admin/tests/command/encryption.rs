@@ -42,7 +42,7 @@ async fn a_user_without_a_session_is_looked_for_in_one_shard() {
     assert_eq!(ended.code, 1, "{}", ended.stderr);
 }
 
-async fn add_visitors(sessions: &Sessions, count: usize) {
+pub(crate) async fn add_visitors(sessions: &Sessions, count: usize) {
     let visit = async |_| {
         let visitor = sessions.open(Presented::nothing());
         visitor.insert("language", &"fr").await.unwrap();
@@ -52,7 +52,7 @@ async fn add_visitors(sessions: &Sessions, count: usize) {
 }
 
 /// The application of a file, whose key is one of several.
-async fn encrypted(url: &str, key: char, hides_users: bool) -> Sessions {
+pub(crate) async fn encrypted(url: &str, key: char, hides_users: bool) -> Sessions {
     let rest = "5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
     let key = EncryptionKey::parse(&format!("{key}{rest}")).unwrap();
     let store = Encrypted::builder(store_url::open(url).await.unwrap(), key);

@@ -9,6 +9,8 @@
 
 mod application;
 mod encryption;
+mod end_all;
 mod errors;
+mod large_stores;
 mod stores;
 mod support;

@@ -93,3 +93,17 @@ async fn the_manual_finds_impersonations() {
     let command = MANUAL.split('`').find(|code| code.contains("| grep"));
     shell.run(&command.unwrap().replace("\\|", "|"));
 }
+
+#[tokio::test]
+async fn the_page_for_on_call_signs_everybody_out() {
+    let shell = Shell::with("export SESSION_STORE=sqlite:shop.db".to_owned());
+    let store = format!("sqlite:{}", shell.path("shop.db"));
+    let sessions = Sessions::new(store_url::open(&store).await.unwrap());
+    let session = sessions.open(Presented::nothing());
+    let ticket = sessions.begin_sign_in("bob").await.unwrap();
+    session.sign_in(SignIn::new(ticket)).await.unwrap();
+
+    let mut lines = include_str!("../../../docs/on-call.md").lines();
+    shell.run(lines.find(|line| line.contains("end --all")).unwrap());
+    assert_eq!(sessions.count().await.unwrap(), 0);
+}

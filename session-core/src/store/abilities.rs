@@ -4,8 +4,10 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
+use futures_util::TryStreamExt as _;
 
 use crate::id::SessionId;
+use crate::store::bulk::{self, Pages, Walk};
 use crate::store::error::StoreError;
 use crate::store::feed::Feed;
 #[cfg(doc)]
@@ -45,7 +47,8 @@ pub trait PurgeExpired: fmt::Debug + Send + Sync {
     /// cannot be read are logged, removed and left out.
     ///
     /// Each session is returned once, to one caller on one server. It is lost if this caller does
-    /// not receive the reply.
+    /// not receive the reply. A call may take many steps to get past tombstones, and the store's
+    /// timeout applies to each.
     ///
     /// # Errors
     ///
@@ -98,6 +101,16 @@ pub trait Scan: fmt::Debug + Send + Sync {
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError>;
 
+    /// Returns sessions in pages of a few hundred at most. None is missed that is live throughout,
+    /// even if others are ended between two pages. Sessions that cannot be read are logged and left
+    /// out.
+    ///
+    /// By default this is a [`scan`](Self::scan). A store that has no order, or an index by
+    /// subject, can be quicker.
+    fn walk(&self, walk: Walk) -> Pages<'_> {
+        bulk::by_scan(self, walk)
+    }
+
     /// Returns at most `limit` live sessions that match the filter, in no particular order: those
     /// that are found first. Fewer than `limit` means that there are no more.
     ///
@@ -113,16 +126,15 @@ pub trait Scan: fmt::Debug + Send + Sync {
         limit: usize,
         is_wanted: RecordFilter,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let (mut found, mut after) = (Vec::new(), None);
-        loop {
-            let page = self.scan(after, PAGE).await?;
-            after = page.get(PAGE - 1).map(|(last, _)| *last);
+        let mut found = Vec::new();
+        let mut pages = self.walk(Walk::InOrder);
+        while found.len() < limit
+            && let Some(page) = pages.try_next().await?
+        {
             let wanted = page.into_iter().filter(|(_, record)| is_wanted(record));
             found.extend(wanted.take(limit - found.len()));
-            if after.is_none() || found.len() == limit {
-                return Ok(found);
-            }
         }
+        Ok(found)
     }
 
     /// Returns roughly what [`count`](Self::count) will, from a sample; `None` if the store cannot

@@ -9,6 +9,7 @@ use crate::id::SessionId;
 use crate::limits::SignInLimit;
 use crate::name::Subject;
 use crate::store::abilities::Abilities;
+use crate::store::bulk;
 use crate::store::change::Change;
 use crate::store::error::StoreError;
 use crate::store::facts::StoreFacts;
@@ -27,8 +28,9 @@ use crate::ticket::Ticket;
 /// - A session that ended never comes back, and an acknowledged change is not lost.
 /// - A store that is unreachable returns an error, and never says that a session does not exist.
 ///
-/// Only the shortcuts [`load_now`](Self::load_now) and [`apply_now`](Self::apply_now) have
-/// defaults, which decline: a wrapper cannot forget a method, and no call goes past it.
+/// The shortcuts [`load_now`](Self::load_now) and [`apply_now`](Self::apply_now) decline by
+/// default, and [`delete_many`](Self::delete_many) calls `delete`. Nothing else has a default, so a
+/// wrapper cannot forget a method, and no call goes past it.
 #[async_trait]
 pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     /// The static properties of this store.
@@ -75,6 +77,23 @@ pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     ///
     /// `Unavailable`.
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError>;
+
+    /// Ends a page of sessions, each as [`delete`](Self::delete) with [`Remember::Id`] does, and
+    /// appends the ids of those that were live to `ended`.
+    ///
+    /// Unlike the other methods, it may take several steps, each within the timeout. By default it
+    /// takes one for each session.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable`. The sessions in `ended` have ended, and the error concerns the others.
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        bulk::delete_each(self, ids, ended).await
+    }
 
     /// Issues a ticket, which carries the subject's fence. Called before the credentials are
     /// checked.
@@ -168,6 +187,14 @@ impl<S: SessionStore + ?Sized> SessionStore for Arc<S> {
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         (**self).delete(id, remember).await
+    }
+
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        (**self).delete_many(ids, ended).await
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {

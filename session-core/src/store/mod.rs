@@ -25,12 +25,14 @@
 //! | [`record`] | keep the parts of a record in columns or fields of their own |
 //! | [`feed`] | report sessions that ended or were renewed |
 //! | [`batch`] | send concurrent operations to a server together |
+//! | [`bulk`] | read or end many sessions faster than one by one |
 //! | [`login`], [`pem`] | log in to a server with short-lived passwords, or over TLS |
 //! | [`runtime`] | have tasks or sockets that their callers share |
 //! | [`wait`] | limit how long a call waits for a server, or for other callers |
 
 mod abilities;
 pub mod batch;
+pub mod bulk;
 mod change;
 #[doc(hidden)]
 pub mod commit;

@@ -168,6 +168,17 @@ impl<S: SessionStore> SessionStore for Cached<S> {
         self.tier.source.delete(id, remember).await
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        let now = self.tier.clock.now();
+        let copies = &self.tier.copies;
+        let _writes: Vec<_> = ids.iter().map(|id| copies.begin_write(*id, now)).collect();
+        self.tier.source.delete_many(ids, ended).await
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         self.tier.source.ticket(subject).await
     }

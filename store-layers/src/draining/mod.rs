@@ -282,6 +282,29 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
             .await
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        let before = ended.len();
+        let old = self.0.old.delete_many(ids, ended).await;
+
+        let mut rest = ids.to_vec();
+        rest.retain(|id| !ended.iter().skip(before).any(|ended| ended == id));
+        if rest.is_empty() {
+            return Ok(());
+        }
+
+        // As in `try_both`, a failure of one store does not matter if the other has the sessions.
+        let new = self.0.new.delete_many(&rest, ended).await;
+        match old {
+            _ if ended.len() - before == ids.len() => Ok(()),
+            Err(error) if new.is_ok() || error.applied() == Applied::Unknown => Err(error),
+            _ => new,
+        }
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         let (new, old) = tokio::try_join!(self.0.new.ticket(subject), self.0.old.ticket(subject))?;
         Ok(fence::join(&self.0.label, &new, &old))

@@ -3,11 +3,14 @@
 use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
+use futures_util::StreamExt as _;
+use session_core::store::bulk::{Pages, Walk};
 use session_core::store::{
     PurgeExpired, Record, Scan, SessionId, SessionStore, Status, StoreError, StoreStatus,
 };
 
 use super::store::Encrypted;
+use crate::combined;
 
 #[async_trait]
 impl<S: SessionStore> PurgeExpired for Encrypted<S> {
@@ -55,6 +58,14 @@ impl<S: SessionStore> Scan for Encrypted<S> {
             }
         }
         Ok(found)
+    }
+
+    fn walk(&self, walk: Walk) -> Pages<'_> {
+        let open = move |page: Result<_, StoreError>| async move {
+            self.require_key().await?;
+            self.opened_list(page?)
+        };
+        combined::walk(&[&self.0.source], walk).then(open).boxed()
     }
 
     async fn estimate(&self, shards: RangeInclusive<u16>) -> Result<Option<u64>, StoreError> {

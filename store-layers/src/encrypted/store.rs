@@ -176,6 +176,14 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
         self.0.source.delete(id, remember).await
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        self.0.source.delete_many(ids, ended).await
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         // Tickets for metadata also carry the store's time, which a server needs whatever its key:
         // by a wrong clock, it would call good tokens expired.

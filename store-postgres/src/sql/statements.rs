@@ -27,6 +27,8 @@ pub(crate) struct Statements {
     pub(crate) sessions_of: SqlStr,
     pub(crate) revoke: SqlStr,
     pub(crate) scan: SqlStr,
+    pub(crate) walk: SqlStr,
+    pub(crate) walk_subjects: SqlStr,
     /// Returns the number of pages that the sessions take.
     pub(crate) pages: SqlStr,
     /// Counts the sessions on some of them.
@@ -74,6 +76,8 @@ impl Statements {
             sessions_of: tagged(include_str!("sessions_of.sql")),
             revoke: tagged("SELECT * FROM {revoke}($1, $2, $3, $4)"),
             scan: tagged(include_str!("scan.sql")),
+            walk: tagged(include_str!("walk.sql")),
+            walk_subjects: tagged(include_str!("walk_subjects.sql")),
             pages: tagged(
                 "SELECT pg_relation_size('{records}') / current_setting('block_size')::bigint",
             ),

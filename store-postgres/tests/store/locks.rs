@@ -311,3 +311,22 @@ async fn the_limit_holds_whatever_isolation_level_the_role_has() {
     let outcome = pooled.sign_in(&ticket, id, &new_record(), limit).await;
     assert_refused(outcome, ErrorKind::Unavailable);
 }
+
+#[tokio::test]
+async fn a_page_waits_for_a_locked_session_without_holding_the_others() {
+    let schema = Schema::new();
+    let store = schema.store().await;
+    let ids = [visitor(&store).await, visitor(&store).await];
+    let mut holder = schema.holder(ids[1]).await;
+
+    let mut ended = Vec::new();
+    let release = async {
+        let has_ended = async || matches!(load(&store, ids[0]).await, LoadOutcome::Ended(_));
+        test_servers::eventually("the other session ends", has_ended).await;
+        holder.execute("COMMIT").await.unwrap();
+    };
+    let (result, ()) = tokio::join!(store.delete_many(&ids, &mut ended), release);
+
+    result.unwrap();
+    assert_eq!(ended, ids);
+}

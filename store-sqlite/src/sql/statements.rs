@@ -15,6 +15,12 @@ pub(crate) const IDS_OF: &str =
     "SELECT id FROM session_records WHERE subject = ?1 AND expires_at > ?2";
 pub(crate) const SCAN: &str = "SELECT id, record FROM session_records
     WHERE id > ?1 AND record IS NOT NULL AND expires_at > ?2 ORDER BY id";
+/// In the order in which rows are stored, so that ending them rewrites few pages of the file.
+pub(crate) const WALK: &str = "SELECT id, record, expires_at, NULL, rowid FROM session_records
+    WHERE rowid > ?2 ORDER BY rowid";
+pub(crate) const WALK_SUBJECTS: &str = "SELECT id, record, expires_at, subject, rowid
+    FROM session_records WHERE subject >= ?1 AND (subject, rowid) > (?1, ?2)
+    ORDER BY subject, rowid";
 /// Reads a part of the table, in the order in which it is stored: only administrators count
 /// sessions, and all of it may take longer than a call may.
 pub(crate) const COUNT: &str = "SELECT count(live), max(place) FROM (
@@ -41,7 +47,7 @@ pub(crate) const FEED_SINCE: &str =
 mod tests {
     use super::*;
 
-    const ALL: [&str; 17] = [
+    const ALL: [&str; 19] = [
         LOAD,
         INSERT,
         REPLACE,
@@ -49,6 +55,8 @@ mod tests {
         SESSIONS_OF,
         IDS_OF,
         SCAN,
+        WALK,
+        WALK_SUBJECTS,
         FENCE,
         RAISE_FENCE,
         PURGE_FENCES,

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use rusqlite::{CachedStatement, OptionalExtension as _, Params, Row};
+use session_core::store::bulk::Page;
 use session_core::store::feed::FeedItem;
 use session_core::store::record::skip_corrupt;
 use session_core::store::{Record, SessionId, StoreError, Subject, Timestamp};
@@ -15,6 +16,15 @@ use crate::sql::statements as sql;
 const FEED_ROWS: i64 = 4096;
 /// The bytes of records after which a purge removes no more, so that it holds little in memory.
 const PURGED_BYTES: usize = 4 << 20;
+/// The number of rows in one step of a walk, including tombstones.
+const PAGE_ROWS: usize = 256;
+
+/// The last row that a walk has read.
+pub(crate) struct Cursor {
+    /// `None` in a walk by row id alone.
+    pub(crate) subject: Option<String>,
+    pub(crate) rowid: i64,
+}
 
 /// One step of the store, within a transaction. The rules of the contract use it through its
 /// [`View`](session_core::store::rules::View).
@@ -90,6 +100,34 @@ impl<'a> Step<'a> {
             sessions.extend(skip_corrupt(id(row)?, record.map(Some))?);
         }
         Ok(sessions)
+    }
+
+    /// Returns the next page of a walk, and where it ends if more may follow.
+    pub(crate) fn page(&self, after: &Cursor) -> Result<(Page, Option<Cursor>), Failure> {
+        let mut query = self.statement(match after.subject {
+            Some(_) => sql::WALK_SUBJECTS,
+            None => sql::WALK,
+        })?;
+        let mut rows = query.query((&after.subject, after.rowid))?;
+
+        let mut page = Vec::new();
+        let mut next = None;
+        for _ in 0..PAGE_ROWS {
+            let Some(row) = rows.next()? else {
+                return Ok((page, None));
+            };
+            if let Some(stored) = row.get_ref(1)?.as_blob_or_null()?
+                && self.now < instant(row.get(2)?)
+            {
+                let record = Record::from_bytes(stored).map_err(corrupt);
+                page.extend(skip_corrupt(id(row)?, record.map(Some))?);
+            }
+            next = Some(Cursor {
+                subject: row.get(3)?,
+                rowid: row.get(4)?,
+            });
+        }
+        Ok((page, next))
     }
 
     /// Counts the live sessions in the next part of the table, without those that are reserved.

@@ -42,3 +42,19 @@ async fn while_a_purge_removes_thousands_of_sessions_changes_go_on() {
     assert_eq!(purging.await.unwrap(), 5_000);
     assert!(changes > 10, "{changes} changes had a turn");
 }
+
+#[tokio::test]
+async fn a_purge_finds_an_expired_session_behind_any_number_of_tombstones() {
+    let file = File::new();
+    let clock = ManualClock::default();
+    let store = file.builder().clock(clock.clone()).open().await.unwrap();
+    create(&store, &record_with_idle(IDLE)).await;
+    let tombstones = "WITH counted (n) AS (SELECT 1 UNION SELECT n + 1 FROM counted LIMIT 17000)
+        INSERT INTO session_records (id, expires_at, due_at)
+        SELECT randomblob(16), 0, 0 FROM counted";
+    let connection = rusqlite::Connection::open(file.path()).unwrap();
+    connection.execute_batch(tombstones).unwrap();
+
+    clock.advance(IDLE);
+    assert_eq!(store.purge_expired(1_000).await.unwrap().len(), 1);
+}

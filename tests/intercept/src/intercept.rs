@@ -4,6 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use session_core::store::bulk;
 use session_core::store::feed::Feed;
 use session_core::store::{
     Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord,
@@ -94,6 +95,15 @@ impl<S: SessionStore, I: Interceptor<S>> SessionStore for Intercept<S, I> {
         let store = by.route(&self.inner, Verb::Delete, Some(id));
         let call = by.delete(store, id, remember);
         by.around(Verb::Delete, call).await
+    }
+
+    /// One by one, so that the interceptor sees each end.
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        bulk::delete_each(self, ids, ended).await
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {

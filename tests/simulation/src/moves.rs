@@ -145,7 +145,10 @@ pub(crate) enum Move {
     Export(Via, User),
     EndUser(Via, User),
     EndSession(Via, usize),
-    EndAll(Via),
+    EndAll {
+        via: Via,
+        spares_visitors: bool,
+    },
 
     // Time and deployments: `play/deploy.rs`.
     /// A load balancer asks whether the server is ready.
@@ -185,7 +188,7 @@ impl Move {
                 | Self::RevokeToken(..)
                 | Self::EndUser(..)
                 | Self::EndSession(..)
-                | Self::EndAll(_)
+                | Self::EndAll { .. }
         )
     }
 
@@ -277,7 +280,7 @@ impl Move {
 /// Returns the name of an enum's variant.
 pub(crate) fn name(variant: &dyn fmt::Debug) -> String {
     let mut name = format!("{variant:?}");
-    name.truncate(name.find('(').unwrap_or(name.len()));
+    name.truncate(name.find(['(', ' ']).unwrap_or(name.len()));
     name
 }
 

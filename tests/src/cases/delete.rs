@@ -9,8 +9,8 @@ use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
 use crate::sample::{
-    json_of, millis, mins, name, new_record, promote, renew, renew_softly, set, together, touch,
-    try_sign_in,
+    json_of, millis, mins, name, new_record, promote, renew, renew_softly, set, sorted, together,
+    touch, try_sign_in,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -33,6 +33,8 @@ pub(super) fn cases() -> Vec<Case> {
         clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to,
         /// Evicts, replaces and revokes sessions, then loads their tombstones.
         clause_13_a_revoke_and_a_limit_leave_nothing_but_the_id_behind: OneLimit,
+        /// Calls `delete_many` on 70 live sessions, a deleted one and an unused id, then again.
+        clause_13_delete_many_ends_each_session_once_and_says_which,
     ]
 }
 
@@ -172,4 +174,27 @@ async fn clause_13_a_revoke_and_a_limit_leave_nothing_but_the_id_behind(given: C
     for id in [evicted, first, second] {
         expect_eq!(given.load(id).await.ended().secrets, []);
     }
+}
+
+async fn clause_13_delete_many_ends_each_session_once_and_says_which(given: Context) {
+    let (subject, kept) = given.some_user().await;
+    let deleted = given.visitor().await.id;
+    given.delete(deleted).await;
+    let mut live = given.users(&subject, 2).await;
+    while live.len() < 70 {
+        live.push(given.visitor().await.id);
+    }
+
+    // Only the first call appends anything.
+    let ids = [&[deleted, fresh_id()], &live[..]].concat();
+    let mut ended = Vec::new();
+    for ids in [&ids[..], &ids[..], &[]] {
+        given.store().delete_many(ids, &mut ended).await.unwrap();
+        expect_eq!(sorted(ended.clone()), sorted(live.clone()));
+    }
+
+    for id in live {
+        given.load(id).await.ended();
+    }
+    expect_eq!(given.listed(&subject).await, [kept.id]);
 }

@@ -1,6 +1,8 @@
-//! The optional `Scan`: walking all sessions.
+//! The optional `Scan`: listing all sessions. Each `walk` must agree with `scan`.
 
+use futures_util::TryStreamExt as _;
 use session_core::Timeouts;
+use session_core::store::bulk::Walk;
 use session_core::store::{Record, SessionId, SessionStore};
 
 use crate::case::Case;
@@ -47,8 +49,31 @@ pub(super) async fn all(store: &dyn SessionStore) -> Vec<(SessionId, Record)> {
 
 /// Those of `ids` that a scan finds.
 async fn found_among(given: &Context, ids: &[SessionId]) -> Vec<SessionId> {
-    let found = all(given.store()).await.into_iter().map(|(id, _)| id);
-    found.filter(|id| ids.contains(id)).collect()
+    let mut found = all(given.store()).await;
+    found.retain(|(id, _)| ids.contains(id));
+    expect_walks(given, |id| ids.contains(id), &found).await;
+    found.into_iter().map(|(id, _)| id).collect()
+}
+
+/// Expects each kind of walk to agree with a scan about the sessions of a case.
+async fn expect_walks(
+    given: &Context,
+    is_ours: impl Fn(&SessionId) -> bool,
+    scanned: &[(SessionId, Record)],
+) {
+    let scan = given.store().abilities().scan.unwrap();
+    for walk in [Walk::InOrder, Walk::Unordered, Walk::WithSubject] {
+        let mut found = scan.walk(walk).try_concat().await.unwrap();
+        found.retain(|(id, _)| is_ours(id));
+        if walk != Walk::InOrder {
+            found.sort_by_key(|(id, _)| *id);
+            found.dedup();
+        }
+
+        let mut expected = scanned.to_vec();
+        expected.retain(|(_, record)| walk.includes(record));
+        expect_eq!(found, expected, "the sessions of `Walk::{walk:?}`");
+    }
 }
 
 async fn scan_finds_every_live_session_in_the_order_of_ids(given: Context) {
@@ -71,6 +96,7 @@ async fn scan_finds_every_live_session_in_the_order_of_ids(given: Context) {
     let mut found = all(given.store()).await;
     found.retain(|(id, _)| ours.iter().any(|(our_id, _)| our_id == id));
     expect_eq!(found, ours, "the sessions that `scan` returned");
+    expect_walks(&given, |id| ours.iter().any(|(ours, _)| ours == id), &ours).await;
 }
 
 async fn scan_finds_nothing_that_ended(given: Context) {

@@ -93,6 +93,12 @@ async fn watch_tells_of_every_way_to_end_once(given: Context) {
         expect_eq!(given.delete(id).await, true);
         ends(&mut feed, [id]).await;
     }
+
+    let page = given.users(&subject, 2).await;
+    let mut ended = Vec::new();
+    given.store().delete_many(&page, &mut ended).await.unwrap();
+    ends(&mut feed, page).await;
+
     let revoked = given.users(&subject, 2).await;
     let kept = given.user(&subject).await.id;
     given.store().revoke(&subject, Some(kept)).await.unwrap();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use session_conformance::Proxy;
-use session_core::store::{ErrorKind, Scan as _};
+use session_core::store::{ErrorKind, Scan as _, SessionStore as _};
 use session_core::{Clock as _, Sessions, SystemClock};
 use store_postgres::PostgresStore;
 use store_redis::{RedisStore, RedisStoreBuilder};
@@ -18,6 +18,7 @@ use crate::{GENEROUS, log};
 tests![
     redis_works_without_time_in_scripts_and_without_scripts_that_have_no_key,
     a_redis_that_cannot_work_is_refused_with_the_name_of_the_service,
+    a_page_ends_behind_a_proxy_in_front_of_several_servers,
     upstash_gets_a_warning,
     behind_a_full_session_pooler_calls_share_the_open_connections,
     an_idle_application_lets_postgres_sleep,
@@ -69,6 +70,27 @@ async fn a_redis_that_cannot_work_is_refused_with_the_name_of_the_service() {
         let error = redis(port).connect().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Config, "{error:?}");
         assert!(format!("{error:?}").contains(service), "{error:?}");
+    }
+}
+
+async fn a_page_ends_behind_a_proxy_in_front_of_several_servers() {
+    let server = RedisServer::start(&[]);
+    // One proxy sends a script to the server of its first key, and one refuses it.
+    let first_key = ("for _, key in ipairs(KEYS) do", "do local key = KEYS[1]");
+    let refusal = ("-- KEYS: the sessions. ARGV:", "assert(#KEYS == 1) --");
+    for (old, new) in [first_key, refusal] {
+        let port = rewrite(server.port(), old, new).await;
+        let store = redis(port).connect().await.unwrap();
+        let sessions = Sessions::new(store.clone());
+        for _ in 0..2 {
+            User::sign_in(&sessions, "alice").await.unwrap();
+        }
+        let ids = sessions.ids_of("alice").await.unwrap();
+        assert_eq!(ids.len(), 2);
+
+        let mut ended = Vec::new();
+        store.delete_many(&ids, &mut ended).await.unwrap();
+        assert_eq!(ended, ids);
     }
 }
 

@@ -13,11 +13,9 @@ use crate::session::observe::event::EndCause;
 use crate::session::presented::Presented;
 use crate::session::sessions::Sessions;
 use crate::session::stored::link::views_of;
+use crate::store::bulk::{Pages, Walk};
 use crate::store::encryption::Hidden;
 use crate::store::{ErrorKind, LoadOutcome, Record, Scan, StoreError};
-
-/// The number of sessions that [`Sessions::all`] holds in memory.
-const PAGE: usize = 100;
 
 impl Sessions {
     /// Returns the live sessions of a user, the newest first, as that user's own
@@ -222,18 +220,23 @@ impl Sessions {
     /// The stream ends with the store's failure, or with `Config` if the store cannot list its
     /// sessions.
     pub fn all(&self) -> impl Stream<Item = Result<(SessionId, Record), StoreError>> + Send + '_ {
-        let pages = stream::try_unfold(Some(None), async move |after| {
-            let Some(after) = after else { return Ok(None) };
-            let page = self.scan()?.scan(after, PAGE).await?;
-            let last = page.last().map(|(id, _)| *id);
-            let next = last.filter(|_| page.len() == PAGE).map(Some);
+        let pages: Pages<'_> = match self.scan() {
+            Ok(scan) => scan.walk(Walk::InOrder),
+            Err(error) => Box::pin(stream::iter([Err(error)])),
+        };
+
+        let pages = stream::try_unfold(pages, move |mut pages| async move {
+            let Some(page) = pages.try_next().await? else {
+                return Ok(None);
+            };
+
             let mut sessions = Vec::new();
             for (id, record) in page {
                 if !record.is_reserved() && self.is_live(id, &record).await? {
                     sessions.push(Ok((id, record)));
                 }
             }
-            Ok::<_, StoreError>(Some((stream::iter(sessions), next)))
+            Ok::<_, StoreError>(Some((stream::iter(sessions), pages)))
         });
         pages.try_flatten()
     }

@@ -22,11 +22,17 @@ use crate::store::{Remember, StoreError};
 /// The time for which a notice is kept while the application is not running.
 const RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// The sessions that an administrator ended.
+/// An action of an administrator.
 #[derive(Debug, Serialize, Deserialize)]
-struct Notice {
-    by: String,
-    ended: Vec<(SessionId, Option<Subject>)>,
+#[serde(untagged)]
+enum Notice {
+    /// These sessions have ended; everybody's, if the list is empty.
+    Ended {
+        by: String,
+        ended: Vec<(SessionId, Option<Subject>)>,
+    },
+    /// Everybody's sessions are being ended. Released servers cannot read this, and skip it.
+    Started { started_by: String },
 }
 
 impl Metadata for Notice {
@@ -62,14 +68,23 @@ impl Sessions {
         by: &str,
         ended: &[(SessionId, Option<Subject>)],
     ) -> Result<(), SessionError> {
-        let notice = Notice {
-            by: Client::staff(by)
-                .by
-                .as_deref()
-                .unwrap_or_default()
-                .to_owned(),
-            ended: ended.to_vec(),
-        };
+        let by = one_line(by);
+        let ended = ended.to_vec();
+        self.insert_notice(Notice::Ended { by, ended }).await
+    }
+
+    /// As [`leave_notice`](Self::leave_notice), before everybody's sessions are ended.
+    ///
+    /// # Errors
+    ///
+    /// The store's failure.
+    #[doc(hidden)]
+    pub async fn leave_start_notice(&self, by: &str) -> Result<(), SessionError> {
+        let started_by = one_line(by);
+        self.insert_notice(Notice::Started { started_by }).await
+    }
+
+    async fn insert_notice(&self, notice: Notice) -> Result<(), SessionError> {
         let store = &**self.store();
         let ticket = metadata::ticket(store, NOTICES).await?;
         Ok(metadata::insert(store, &ticket, &notice, RETENTION).await?)
@@ -77,27 +92,51 @@ impl Sessions {
 
     /// Reports the notices that were left, each on one server alone.
     pub(crate) async fn take_notices(&self) -> Result<(), StoreError> {
-        for Stored { id, value, .. } in metadata::list(&**self.store(), NOTICES).await? {
-            let Some(Notice { by, ended }) = value else {
-                continue;
-            };
+        // The oldest first, so that a start is logged before its completion.
+        let mut notices = metadata::list(&**self.store(), NOTICES).await?;
+        notices.sort_by_key(|stored| {
+            let is_end = matches!(stored.value, Some(Notice::Ended { .. }));
+            (stored.expires_at, is_end)
+        });
+
+        for Stored { id, value, .. } in notices {
             // Of several servers, the one that removes the notice reports it.
-            if !self.store().delete(id, Remember::Id).await? {
-                continue;
-            }
-            // The events name the administrator as the client.
-            let admin = self.for_client(Client::staff(&by));
-            let by = admin.client().by.as_deref();
-            if ended.is_empty() {
-                tracing::warn!(target: TARGET, by, "staff ended everybody's sessions");
-            } else {
-                tracing::info!(target: TARGET, by, sessions = ended.len(), "staff ended sessions");
-            }
-            for (id, subject) in ended {
-                let subject = subject.as_ref().map(Subject::as_str);
-                admin.report(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
+            if let Some(notice) = value
+                && self.store().delete(id, Remember::Id).await?
+            {
+                self.report_notice(notice);
             }
         }
         Ok(())
     }
+
+    fn report_notice(&self, notice: Notice) {
+        let (by, ended) = match notice {
+            Notice::Ended { by, ended } => (one_line(&by), ended),
+            Notice::Started { started_by } => {
+                let by = one_line(&started_by);
+                tracing::warn!(target: TARGET, by, "staff is ending everybody's sessions");
+                return;
+            }
+        };
+
+        if ended.is_empty() {
+            tracing::warn!(target: TARGET, by, "staff ended everybody's sessions");
+        } else {
+            tracing::info!(target: TARGET, by, sessions = ended.len(), "staff ended sessions");
+        }
+
+        // The events name the administrator as the client.
+        let admin = self.for_client(Client::staff(&by));
+        for (id, subject) in ended {
+            let subject = subject.as_ref().map(Subject::as_str);
+            admin.report(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
+        }
+    }
+}
+
+/// Cuts an administrator's name and reason to what the log keeps.
+fn one_line(by: &str) -> String {
+    let client = Client::staff(by);
+    client.by.as_deref().unwrap_or_default().to_owned()
 }

@@ -106,6 +106,15 @@ impl SessionStore for Instrumented {
         self.call("delete", Operation::Change, call).await
     }
 
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        let call = self.store().delete_many(ids, ended);
+        self.call("delete", Operation::Change, call).await
+    }
+
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         let (sent, call) = (wait::now(), self.store().ticket(subject));
         let ticket = self.call("ticket", Operation::Read, call).await?;

@@ -74,7 +74,7 @@ impl Sessions {
     /// Returns `true` if a call that ends sessions is repeated after this error. Ending is final,
     /// so a call whose outcome is unknown can safely be repeated. But an eventually consistent
     /// store has applied it and spreads it on its own: a second call would only wait again.
-    fn repeats_end(&self, error: &StoreError) -> bool {
+    pub(super) fn repeats_end(&self, error: &StoreError) -> bool {
         let facts = self.store().facts();
         // Where several stores are used as one, the one that failed may not spread anything.
         error.applied() == Applied::Unknown

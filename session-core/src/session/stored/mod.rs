@@ -3,6 +3,7 @@
 pub(super) mod csrf_token;
 pub(super) mod encryption;
 pub(super) mod end;
+mod end_page;
 pub(super) mod entry;
 pub(super) mod gate;
 pub(super) mod generation;

@@ -34,9 +34,10 @@ impl<D: Database> DatabaseStore<D> {
         batch: usize,
         purged: &mut Vec<(SessionId, Record)>,
     ) -> Result<(), StoreError> {
-        let deadline = Deadline::after(self.facts.time_limit);
+        let mut deadline = Deadline::after(self.facts.time_limit);
         let page = self.limits().rows.clamp(1, PAGE_ROWS);
         let mut backoff = Backoff::new();
+        let mut previous = None;
 
         while purged.len() < batch {
             if deadline.has_passed() {
@@ -61,6 +62,14 @@ impl<D: Database> DatabaseStore<D> {
                 deadline.within(backoff.pause()).await;
                 continue;
             };
+
+            // There may be millions of tombstones, so go on for as long as there is progress.
+            let first = expired.iter().map(|row| row.id).min();
+            if purged.is_empty() && first != previous {
+                deadline = Deadline::after(self.facts.time_limit);
+            }
+            previous = first;
+
             for row in removed {
                 let id = SessionId::from_bytes(row.id);
                 purged.extend(skip_corrupt(id, rows::session(&self.facts, &row))?);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::id::{SessionId, Shard};
 use crate::name::Subject;
-use crate::store::batch::{BatchFailure, BatchSender};
+use crate::store::batch::{BatchFailure, BatchSender, Batching};
 use crate::store::database::retry::{Backoff, retry, unless_overtaken};
 use crate::store::database::rows;
 use crate::store::database::{
@@ -39,6 +39,12 @@ impl Limits {
         rows: usize::MAX,
         bytes: usize::MAX,
     };
+
+    /// The number of sessions that one transaction can end.
+    pub(super) fn tombstones(self) -> usize {
+        let rows = self.rows.min(self.bytes / (FIXED_BYTES + 1));
+        rows.clamp(1, Batching::default().batch_operations)
+    }
 }
 
 /// A [`Scope`] that owns its names.

@@ -11,6 +11,7 @@ use crate::limits::SignInLimit;
 use crate::name::Subject;
 use crate::store::abilities::{Abilities, Scan};
 use crate::store::batch::{BatchFailure, Batcher, Batching};
+use crate::store::bulk;
 use crate::store::change::Change;
 use crate::store::contract::SessionStore;
 use crate::store::database::retry::{Backoff, retry};
@@ -233,6 +234,42 @@ impl<D: Database> DatabaseStore<D> {
         }
     }
 
+    /// Ends sessions in one transaction, and returns those that were live; `None` if it was rolled
+    /// back, perhaps because of a single one.
+    async fn delete_together(
+        &self,
+        ids: &[SessionId],
+    ) -> Result<Option<Vec<SessionId>>, StoreError> {
+        let deadline = Deadline::after(self.facts.time_limit);
+        self.check_sharding(IfMissing::Adopt, deadline).await?;
+
+        let live = Arc::new(Mutex::new(Vec::new()));
+        let mut steps = Vec::new();
+        for &id in ids {
+            let live = Arc::clone(&live);
+            steps.push(Arc::new(Step {
+                shard: id.shard(),
+                needs: Needs::session(id),
+                bytes: 0,
+                facts: self.facts.clone(),
+                deadline,
+                decide: Box::new(move |at| {
+                    let was_live = matches!(at.end(id, Remember::Id), Ok(true));
+                    live.lock().extend(was_live.then_some(id));
+                    was_live
+                }),
+            }));
+        }
+
+        match self.steps.sender().take(&steps, deadline).await {
+            Ok(Attempt::Committed) => Ok(Some(live.lock().clone())),
+            Ok(Attempt::Blocked | Attempt::Conflicted) | Err(BatchFailure::OneOfThem(_)) => {
+                Ok(None)
+            }
+            Err(BatchFailure::All(error)) => Err(error.in_use()),
+        }
+    }
+
     /// Runs a query without waiting for changes that are under way, unless its result depends
     /// on them.
     async fn read<T: Send + 'static>(
@@ -355,6 +392,20 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
         let end = move |at: &mut Snapshot| at.end(id, remember);
         self.step(id.shard(), Needs::session(id), 0, end).await
+    }
+
+    async fn delete_many(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<(), StoreError> {
+        for ids in ids.chunks(self.limits().tombstones()) {
+            match self.delete_together(ids).await? {
+                Some(live) => ended.extend(live),
+                None => bulk::delete_each(self, ids, ended).await?,
+            }
+        }
+        Ok(())
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {

@@ -50,13 +50,8 @@ impl Keys {
         [&self.prefix, "{", tag, "}:s:", id].concat()
     }
 
-    /// The beginning of the keys that list the sessions of a shard's subjects. The subjects follow.
-    pub(crate) fn index_stem(&self, shard: Shard) -> String {
-        format!("{}{{{}}}:u:", self.prefix, tag(shard))
-    }
-
     pub(crate) fn index(&self, shard: Shard, subject: &Subject) -> String {
-        format!("{}{subject}", self.index_stem(shard))
+        format!("{}{{{}}}:u:{subject}", self.prefix, tag(shard))
     }
 
     pub(crate) fn fence(&self, shard: Shard, subject: &Subject) -> String {
@@ -79,6 +74,17 @@ impl Keys {
     /// The pattern of the keys of all sessions, for `SCAN`.
     pub(crate) fn all_sessions(&self) -> String {
         format!("{}{{????}}:s:*", self.prefix)
+    }
+
+    /// The pattern of the keys of all indices.
+    pub(crate) fn all_indices(&self) -> String {
+        format!("{}{{????}}:u:*", self.prefix)
+    }
+
+    /// The shard in the tag of a key.
+    pub(crate) fn shard_of(&self, key: &str) -> Option<Shard> {
+        let tag = key.strip_prefix(&*self.prefix)?.get(1..5)?;
+        u16::from_str_radix(tag, 16).ok().map(Shard::new)
     }
 }
 

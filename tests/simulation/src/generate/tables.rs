@@ -81,7 +81,10 @@ pub(super) const KINDS: &[Kind] = &[
     (2, |g| Move::Export(g.via(), g.user())),
     (2, |g| Move::EndUser(g.via(), g.user())),
     (2, |g| Move::EndSession(g.via(), g.any())),
-    (1, |g| Move::EndAll(g.via())),
+    (1, |g| Move::EndAll {
+        via: g.via(),
+        spares_visitors: g.chance(0.5),
+    }),
     (5, |g| Move::Wait(g.pick(&[2, 6, 20, 40, 70, 130]))),
     (3, |g| Move::Wait(60 * g.pick(&[6, 11, 16, 25, 50, 170]))),
     (3, |g| Move::SetClock(g.skew())),

@@ -76,6 +76,8 @@ pub(crate) struct Model<'a> {
     generations: Vec<(SessionNo, End)>,
     /// Whether `end --all` has ever run.
     pub(crate) ended_all: Truth,
+    /// Set once somebody has tried the first step of a sign-in.
+    pub(crate) may_keep_tickets: bool,
     accounts: [Account; 2],
     /// The sessions whose end must be reported before the step is over, each with its cause.
     unreported: Vec<(SessionNo, &'static str)>,
@@ -115,6 +117,7 @@ impl<'a> Model<'a> {
             generations: Vec::new(),
             held_since: None,
             ended_all: Truth::No,
+            may_keep_tickets: false,
             accounts: User::ALL.map(Account::new),
             unreported: Vec::new(),
             reported: Vec::new(),

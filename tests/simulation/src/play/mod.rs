@@ -291,7 +291,10 @@ impl<'a> Player<'a> {
             Move::Export(via, user) => self.export(via, user).await,
             Move::EndUser(via, user) => self.end_user(via, user).await,
             Move::EndSession(via, nth) => self.end_session(via, nth).await,
-            Move::EndAll(via) => self.end_all(via).await,
+            Move::EndAll {
+                via,
+                spares_visitors,
+            } => self.end_all(via, spares_visitors).await,
 
             Move::Probe => self.probe_in_trouble().await,
             Move::Wait(seconds) => self.wait(Duration::from_secs(seconds)).await,

@@ -59,10 +59,17 @@ impl Player<'_> {
         Ok(())
     }
 
-    pub(super) async fn end_all(&mut self, via: Via) -> Checked {
-        let happens = self.end(via, "--all", json!("everybody")).await?;
+    pub(super) async fn end_all(&mut self, via: Via, spares_visitors: bool) -> Checked {
+        let (words, whose) = if spares_visitors {
+            ("--all --spare-visitors", "all_but_visitors")
+        } else {
+            ("--all", "everybody")
+        };
+        let happens = self.end(via, words, json!(whose)).await?;
+
         self.model.ended_all = self.model.ended_all.max(happens);
         for s in self.model.all() {
+            let happens = happens.min(Truth::from(!spares_visitors).max(self.is_never_spared(s)));
             // E7.
             let is_found = Truth::from(!self.model.sessions[s].is_abandoned).max(Truth::Maybe);
             self.model
@@ -70,12 +77,29 @@ impl Player<'_> {
         }
         self.model
             .end_links(happens, "`sessions end --all`", |_| true);
-        if via == Via::Store {
+        if via == Via::Store && !spares_visitors {
             // E10: the list of keys is back once a server has been probed.
             self.world.network.heal();
             probe(&self.servers[0]).await?;
         }
         Ok(())
+    }
+
+    /// Whether `--spare-visitors` ends a session.
+    fn is_never_spared(&self, s: SessionNo) -> Truth {
+        let session = &self.model.sessions[s];
+        let mut pending = self
+            .clients
+            .values()
+            .filter_map(|client| client.pending.as_ref());
+        let is_pending = pending.any(|pending| pending.session == s);
+        if session.kind != Kind::Visitor || is_pending && session.cancellations.is_empty() {
+            return Truth::Yes;
+        }
+
+        // The model does not follow tickets that no client knows of.
+        let successors = self.model.select(|other| other.replaces == Some(s));
+        Truth::from(self.model.may_keep_tickets || !successors.is_empty()).perhaps()
     }
 
     async fn end(&mut self, via: Via, words: &str, whose: Value) -> Checked<Truth> {

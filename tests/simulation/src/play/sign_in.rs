@@ -39,6 +39,7 @@ impl Player<'_> {
             return Ok(());
         };
         let kept = ticket.clone();
+        self.model.may_keep_tickets = true;
         let handler = async move |session: SessionHandle, _| session.keep_ticket(&kept).await;
         let reply = self.request(browser, Route::Post, handler).await?;
         let happens = reply.expect("keeping a ticket", &[])?;

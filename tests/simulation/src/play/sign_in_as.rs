@@ -50,6 +50,7 @@ impl Player<'_> {
         meanwhile: Option<Edit>,
     ) -> Checked {
         narrate!(self, "{browser} gives the first factor of {login}");
+        self.model.may_keep_tickets = true;
         self.client(browser).pending = None;
         let (mut attempt, sign_in) = self.verify(browser, login, meanwhile);
         let handler =

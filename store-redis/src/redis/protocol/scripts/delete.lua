@@ -1,17 +1,20 @@
--- Ends a session.
+-- Ends sessions, and returns the ids of those that were live.
 --
--- KEYS: the session. ARGV: 4 the beginning of the keys of indices, 5 'replaced' if its secrets are
--- to be kept.
+-- KEYS: the sessions. ARGV: 4 'replaced' if their secrets are to be kept.
 
-local header = read(KEYS[1])
-local is = state(header)
-if is ~= 'live' and is ~= 'unreadable' then
-    return { now, 0 }
+local reply = { now }
+for _, key in ipairs(KEYS) do
+    local header = read(key)
+    local is = state(header)
+    if is == 'live' or is == 'unreadable' then
+        local id = key:sub(-32)
+        local subject = is == 'live' and owner(header)
+        finish(key, header, ARGV[4] == 'replaced')
+        if subject then
+            -- While the slot moves, the index may be on the other node. Its next reader tidies it.
+            redis.pcall('ZREM', key:sub(1, -35) .. 'u:' .. subject, id)
+        end
+        reply[#reply + 1] = id
+    end
 end
-local subject = is == 'live' and owner(header)
-finish(KEYS[1], header, ARGV[5] == 'replaced')
-if subject then
-    -- While the slot moves, the index may be on the other node. Whoever reads it next tidies it.
-    redis.pcall('ZREM', ARGV[4] .. subject, KEYS[1]:sub(-32))
-end
-return { now, 1 }
+return reply

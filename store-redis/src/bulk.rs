@@ -1,0 +1,125 @@
+//! Reading and ending all sessions, page by page.
+
+use std::error::Error as _;
+
+use futures_util::future::{join_all, try_join_all};
+use redis::{FromRedisValue as _, RedisError};
+use session_core::store::bulk::{Page, Walk};
+use session_core::store::{LoadOutcome, SessionId, StoreError};
+
+use crate::redis::error::unavailable;
+use crate::redis::protocol::command::{Command, DELETE};
+use crate::redis::protocol::keys::id_of;
+use crate::scan::KeyScanner;
+use crate::shared::Shared;
+
+/// The number of keys that are read at a time.
+const PAGE: usize = 128;
+
+/// A position in an unordered walk.
+#[derive(Default)]
+pub(crate) struct Cursor<'a> {
+    /// `None` before the first page.
+    scanner: Option<KeyScanner<'a>>,
+    unread: Vec<SessionId>,
+}
+
+impl Shared {
+    /// Reads the next page of an unordered walk. Sessions with a subject are found by their
+    /// indices, so no visitor's is read.
+    pub(crate) async fn page<'a>(
+        &'a self,
+        walk: Walk,
+        mut cursor: Cursor<'a>,
+    ) -> Result<(Page, Option<Cursor<'a>>), StoreError> {
+        let scanner = match &mut cursor.scanner {
+            Some(scanner) => scanner,
+            none => none.insert(KeyScanner::new(self).await?),
+        };
+        if cursor.unread.is_empty() {
+            let found = if walk == Walk::WithSubject {
+                self.next_indexed(scanner).await?
+            } else {
+                scanner.next().await?
+            };
+            let Some(found) = found else {
+                return Ok((Vec::new(), None));
+            };
+            cursor.unread = found;
+        }
+
+        let deadline = self.client.deadline();
+        let ids = cursor
+            .unread
+            .split_off(cursor.unread.len().saturating_sub(PAGE));
+        let loaded = try_join_all(ids.iter().map(|id| self.load_listed(*id, deadline))).await?;
+        Ok((loaded.into_iter().flatten().collect(), Some(cursor)))
+    }
+
+    /// Returns the ids in further indices, or `None` if there are no more.
+    async fn next_indexed(
+        &self,
+        scanner: &mut KeyScanner<'_>,
+    ) -> Result<Option<Vec<SessionId>>, StoreError> {
+        let Some(indices) = scanner.next_keys(&self.keys.all_indices()).await? else {
+            return Ok(None);
+        };
+
+        let mut ids = Vec::new();
+        for indices in indices.chunks(PAGE) {
+            let deadline = self.client.deadline();
+            let reads = indices.iter().filter_map(|key| {
+                let key = str::from_utf8(key).ok()?;
+                let command = Command::new("ZRANGE", key, self.keys.shard_of(key)?, 8);
+                Some(
+                    self.client
+                        .run(command.arg(0).arg(-1).idempotent(), deadline),
+                )
+            });
+
+            for reply in try_join_all(reads).await? {
+                let members = Vec::<Vec<u8>>::from_redis_value(reply).map_err(unavailable)?;
+                ids.extend(members.iter().filter_map(|member| id_of(member)));
+            }
+        }
+        Ok(Some(ids))
+    }
+
+    /// Ends sessions with one script, and returns those that it has missed.
+    ///
+    /// What looks like one server may be a proxy in front of several. That either refuses the
+    /// script, or runs it on the server of its first key.
+    pub(crate) async fn delete_together(
+        &self,
+        ids: &[SessionId],
+        ended: &mut Vec<SessionId>,
+    ) -> Result<Vec<SessionId>, StoreError> {
+        let Some(first) = ids.first() else {
+            return Ok(Vec::new());
+        };
+        let keys: Vec<_> = ids.iter().map(|id| self.keys.session(*id)).collect();
+        let command = self.script(&DELETE, first.shard(), &keys);
+
+        let live = match self.run_script(command, self.client.deadline()).await {
+            Err(error) if is_reply(&error) => return Ok(ids.to_vec()),
+            reply => reply?.ids()?,
+        };
+        ended.extend(&live);
+
+        let deadline = self.client.deadline();
+        let others = ids.iter().filter(|id| !live.contains(id));
+        let missed = others.map(|&id| async move {
+            match self.load(id, deadline).await {
+                Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => None,
+                Ok(LoadOutcome::Live(_)) | Err(_) => Some(id),
+            }
+        });
+        Ok(join_all(missed).await.into_iter().flatten().collect())
+    }
+}
+
+/// Returns whether an error was sent by the server. Each proxy words its refusal differently.
+fn is_reply(error: &StoreError) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref());
+    cause.and_then(RedisError::code).is_some()
+}
