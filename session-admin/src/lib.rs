@@ -56,6 +56,7 @@ pub async fn carry_out(
         forget: None,
         is_external,
     };
+
     let (to, mut replies) = tokio::sync::mpsc::channel(1);
     let execute = async move { admin.handle(request, &to).await };
     let read = async {
@@ -65,5 +66,6 @@ pub async fn carry_out(
         }
         lines.into_iter().collect()
     };
+
     futures_util::future::join(execute, read).await.1
 }

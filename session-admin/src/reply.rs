@@ -57,13 +57,17 @@ impl SessionView {
     pub(crate) fn of(id: SessionId, record: &Record, with_contents: bool) -> Self {
         let identity = Identity::of(record);
         let labels = record.get("session:labels");
-        let entries = record.entries();
-        let entries: Vec<_> = entries
+        let entries: Vec<_> = record
+            .entries()
             .filter(|(name, _)| !name.starts_with(RESERVED_PREFIX))
             .collect();
+
         // A reply is one line. In JSON, these characters can only stand between tokens.
         let value = |text: &str| RawValue::from_string(text.replace(['\n', '\r', '\t'], " ")).ok();
-        let is_own = identity.as_ref().is_some_and(|it| it.actor.is_none());
+        let is_own = identity
+            .as_ref()
+            .is_some_and(|identity| identity.actor.is_none());
+
         Self {
             id,
             user: identity

@@ -97,44 +97,52 @@ impl Answers {
                 format!("another process listens at {}", path.display()),
             ));
         }
+
         let listener = bind_private(&path).map_err(|error| {
             let why = format!("cannot listen at {}: {error}", path.display());
             io::Error::new(error.kind(), why)
         })?;
-        let task = tokio::spawn(async move {
-            let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-            let lists = Arc::new(Semaphore::new(MAX_LISTS));
-            while let Ok(permit) = Arc::clone(&connections).acquire_owned().await {
-                match listener.accept().await {
-                    Ok((stream, _)) => {
-                        let (admin, lists) = (self.0.clone(), Arc::clone(&lists));
-                        tokio::spawn(async move {
-                            // An error ends this connection, and the command reports it.
-                            let _ = serve(&admin, &lists, stream).await;
-                            drop(permit);
-                        });
-                    }
-                    // Such as too many open files.
-                    Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
-                }
-            }
-        });
+        let task = tokio::spawn(accept(listener, self.0));
         Ok(Listening { path, task })
+    }
+}
+
+/// Serves each connection in a task of its own.
+async fn accept(listener: UnixListener, admin: Admin) {
+    let connections = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let lists = Arc::new(Semaphore::new(MAX_LISTS));
+
+    while let Ok(permit) = Arc::clone(&connections).acquire_owned().await {
+        let Ok((stream, _)) = listener.accept().await else {
+            // The process may have too many open files.
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            continue;
+        };
+
+        let admin = admin.clone();
+        let lists = Arc::clone(&lists);
+        tokio::spawn(async move {
+            // An error ends this connection, and the command reports it.
+            let _ = serve(&admin, &lists, stream).await;
+            drop(permit);
+        });
     }
 }
 
 /// Creates the socket in a folder that nobody else can enter, and moves it to its place once it is
 /// closed to others. It also replaces the socket of a process that was killed.
 fn bind_private(path: &Path) -> io::Result<UnixListener> {
-    if fs::symlink_metadata(path).is_ok_and(|there| !there.file_type().is_socket()) {
+    if fs::symlink_metadata(path).is_ok_and(|file| !file.file_type().is_socket()) {
         let why = "there is a file that is not a socket";
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, why));
     }
+
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(format!(".{}", std::process::id()));
     let folder = path.with_file_name(name);
     fs::create_dir(&folder)?;
-    let made = (|| {
+
+    let bound = (|| {
         fs::set_permissions(&folder, fs::Permissions::from_mode(0o700))?;
         let socket = folder.join("s");
         let listener = UnixListener::bind(&socket)?;
@@ -142,8 +150,9 @@ fn bind_private(path: &Path) -> io::Result<UnixListener> {
         fs::rename(&socket, path)?;
         Ok(listener)
     })();
+
     fs::remove_dir_all(&folder)?;
-    made
+    bound
 }
 
 /// Reads a request, and sends the replies, each in a line.
@@ -173,6 +182,7 @@ async fn serve(admin: &Admin, lists: &Semaphore, stream: UnixStream) -> io::Resu
         }
         Ok(())
     };
+
     let execute = async move {
         if is_busy {
             let why = format!("{MAX_LISTS} other lists are still being read, perhaps in pagers");
@@ -181,6 +191,7 @@ async fn serve(admin: &Admin, lists: &Semaphore, stream: UnixStream) -> io::Resu
             admin.handle(request, &to).await;
         }
     };
+
     let ((), written) = tokio::join!(execute, write);
     written
 }

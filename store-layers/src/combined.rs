@@ -24,18 +24,23 @@ pub(crate) fn facts<'a>(
     let mut stores = stores.into_iter();
     let first = stores.next();
     let mut combined = first.ok_or_else(|| config("there is no store"))?.clone();
+
     for facts in stores {
         if facts.sharding.fingerprint() != combined.sharding.fingerprint() {
             return Err(config("the stores use different shardings"));
         }
+
         combined.consistency = combined.consistency.max(facts.consistency);
         if let ClockSource::Process(_) = combined.clock {
             combined.clock = facts.clock.clone();
         }
-        let (bounds, others) = (&mut combined.bounds, &facts.bounds);
+
+        let bounds = &mut combined.bounds;
+        let others = &facts.bounds;
         bounds.value_bytes = bounds.value_bytes.min(others.value_bytes);
         bounds.session_bytes = bounds.session_bytes.min(others.session_bytes);
         bounds.entries = bounds.entries.min(others.entries);
+
         combined.ticket_life = combined.ticket_life.min(facts.ticket_life);
         combined.time_limit = combined.time_limit.max(facts.time_limit);
         combined.copies = combined.copies.max(facts.copies);
@@ -50,15 +55,16 @@ where
     T: PurgeExpired + Watch + Scan + Status,
 {
     let abilities = || stores.iter().map(|store| store.abilities());
+
     let mut all = Abilities::default();
     all.purge = abilities()
-        .any(|one| one.purge.is_some())
+        .any(|store| store.purge.is_some())
         .then_some(combined as _);
     all.watch = abilities()
-        .all(|one| one.watch.is_some())
+        .all(|store| store.watch.is_some())
         .then_some(combined as _);
     all.scan = abilities()
-        .all(|one| one.scan.is_some())
+        .all(|store| store.scan.is_some())
         .then_some(combined as _);
     all.status = Some(combined);
     all
@@ -70,7 +76,8 @@ pub(crate) async fn purge_expired(
     stores: &Stores<'_>,
     batch: usize,
 ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-    let (mut purged, mut failure) = (Vec::new(), None);
+    let mut purged = Vec::new();
+    let mut failure = None;
     for store in stores {
         if let Some(purge) = store.abilities().purge
             && purged.len() < batch
@@ -81,6 +88,7 @@ pub(crate) async fn purge_expired(
             }
         }
     }
+
     match failure {
         Some(error) if purged.is_empty() => Err(error),
         _ => Ok(purged),

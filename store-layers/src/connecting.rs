@@ -73,12 +73,15 @@ impl<S: SessionStore> Connecting<S> {
             facts: StoreFacts::new(name),
             problem: Mutex::new(error.because("it is being opened")),
         });
-        let (weak, open) = (Arc::downgrade(&shared), Arc::new(open));
+
+        let weak = Arc::downgrade(&shared);
+        let open = Arc::new(open);
         let home = Home::default();
         let opening = Daemon::start(move || {
             home.note_caller();
             keep_opening(weak.clone(), Arc::clone(&open), home.clone())
         });
+
         Self(shared, Arc::new(opening))
     }
 
@@ -109,6 +112,7 @@ where
         let open = Arc::clone(&open);
         let attempt = home.run(HOME_TIMEOUT, async move { open().await });
         let opened = timeout(ATTEMPT_TIMEOUT, attempt).await;
+
         let Some(shared) = shared.upgrade() else {
             return;
         };
@@ -117,18 +121,18 @@ where
                 let _ = shared.store.set(store);
                 return;
             }
-            // The call was for the store's own use: no call of the application has changed
-            // anything.
+            // The application's calls get this error, and they certainly were not applied.
             Ok(Some(Err(error))) => *shared.problem.lock() = error.unchanged(),
             Ok(None) => {
                 let error = StoreError::new(shared.facts.name, ErrorKind::Unavailable);
                 *shared.problem.lock() = error.because("opening it was interrupted");
             }
-            Err(late) => {
+            Err(elapsed) => {
                 let error = StoreError::new(shared.facts.name, ErrorKind::Unavailable);
-                *shared.problem.lock() = error.because(late);
+                *shared.problem.lock() = error.because(elapsed);
             }
         }
+
         drop(shared);
         sleep(backoff).await;
         backoff = MAX_BACKOFF.min(backoff * 2);

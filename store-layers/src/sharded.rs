@@ -94,8 +94,9 @@ impl<S: SessionStore> Sharded<S> {
     /// Those of these shards that the store with this index keeps.
     fn shards_of(&self, index: usize, shards: &RangeInclusive<u16>) -> RangeInclusive<u16> {
         let first_of = |index: usize| (index << 16).div_ceil(self.0.stores.len());
-        let [first, last] = [first_of(index), first_of(index + 1) - 1]
-            .map(|it| u16::try_from(it).unwrap_or(u16::MAX));
+        let first = u16::try_from(first_of(index)).unwrap_or(u16::MAX);
+        let last = u16::try_from(first_of(index + 1) - 1).unwrap_or(u16::MAX);
+
         first.max(*shards.start())..=last.min(*shards.end())
     }
 

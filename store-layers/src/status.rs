@@ -16,20 +16,32 @@ pub(crate) async fn one(store: &dyn SessionStore) -> Result<StoreStatus, StoreEr
     }
 }
 
-/// They are as full as the fullest, and serve requests once all do.
+/// Joins the statuses of stores: the highest fullness counts, and all must be ready.
 async fn combined(stores: &Stores<'_>) -> Result<StoreStatus, StoreError> {
     let each = try_join_all(stores.iter().map(|store| one(*store))).await?;
+
     let mut combined = StoreStatus::default();
-    combined.sessions = each.iter().map(|it| it.sessions).sum();
-    combined.fullness = each.iter().filter_map(|it| it.fullness).reduce(f64::max);
+    combined.sessions = each.iter().map(|store| store.sessions).sum();
+    combined.fullness = each
+        .iter()
+        .filter_map(|store| store.fullness)
+        .reduce(f64::max);
+
     let obstacles: Vec<_> = each
         .iter()
-        .flat_map(|it| it.obstacles.iter().flatten().cloned())
+        .flat_map(|store| store.obstacles.iter().flatten().cloned())
         .collect();
-    let all_know = each.iter().all(|it| it.obstacles.is_some());
-    combined.warnings = each.iter().flat_map(|it| it.warnings.clone()).collect();
-    combined.figures = each.iter().flat_map(|it| it.figures.clone()).collect();
+    let all_know = each.iter().all(|store| store.obstacles.is_some());
     combined.obstacles = (all_know || !obstacles.is_empty()).then_some(obstacles);
+
+    combined.warnings = each
+        .iter()
+        .flat_map(|store| store.warnings.clone())
+        .collect();
+    combined.figures = each
+        .iter()
+        .flat_map(|store| store.figures.clone())
+        .collect();
     Ok(combined)
 }
 
@@ -52,6 +64,7 @@ impl<New: SessionStore, Old: SessionStore> Status for Draining<New, Old> {
 impl<S: SessionStore> Status for Cached<S> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
         let mut status = one(&self.tier.source).await?;
+
         let usage = self.usage();
         let lease = "1 if the cache may answer from memory";
         status.figures.extend([

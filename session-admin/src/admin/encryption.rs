@@ -22,18 +22,23 @@ impl Admin {
         if registered != Hidden::Nothing {
             return Ok(registered);
         }
+
         let mut sample = self.sample(SAMPLE, |_| true).await?;
         let is_encrypted = sample.iter().any(|record| key_of(record).is_some());
         if is_encrypted {
             // Visitors may outnumber users by far.
-            let is_signed_in = |it: &Record| it.subject().is_some() && !it.is_reserved();
+            let is_signed_in =
+                |record: &Record| record.subject().is_some() && !record.is_reserved();
             sample = self.sample(SAMPLE, is_signed_in).await?;
         }
-        Ok(match is_encrypted {
-            _ if sample.iter().any(has_alias) => Hidden::Users,
-            true => Hidden::Values,
-            false => Hidden::Nothing,
-        })
+
+        if sample.iter().any(has_alias) {
+            Ok(Hidden::Users)
+        } else if is_encrypted {
+            Ok(Hidden::Values)
+        } else {
+            Ok(Hidden::Nothing)
+        }
     }
 
     /// Refuses to say that a user has no session if one may be theirs under an alias. An alias has
@@ -43,15 +48,18 @@ impl Admin {
         let Some(scan) = store.abilities().scan else {
             return Ok(());
         };
+
         let shard = store.facts().sharding.shard_of(user);
         let before = (u128::from(shard.number()) << 112).checked_sub(1);
         let mut after = before.map(|id| SessionId::from_bytes(id.to_be_bytes()));
+
         loop {
             let mut page = scan.scan(after, SAMPLE).await?;
             page.retain(|(id, _)| id.shard() == shard);
             if page.iter().any(|(_, record)| has_alias(record)) {
                 return Err(users_are_hidden());
             }
+
             match page.get(SAMPLE - 1) {
                 Some((last, _)) => after = Some(*last),
                 None => return Ok(()),
@@ -59,12 +67,14 @@ impl Admin {
         }
     }
 
-    /// An application takes no sample: that is slow behind its encryption layer, and shows nothing.
+    /// Returns some stored sessions. Inside the application it returns none, because its encryption
+    /// layer would decrypt them.
     async fn sample(&self, size: usize, is_wanted: RecordFilter) -> Result<Vec<Record>, Failure> {
         let scan = self.sessions.store().abilities().scan;
         let Some(scan) = scan.filter(|_| self.is_external) else {
             return Ok(Vec::new());
         };
+
         let sample = scan.some(size, is_wanted).await?;
         Ok(sample.into_iter().map(|(_, record)| record).collect())
     }
@@ -94,6 +104,7 @@ pub(super) async fn refuse_or_warn(
         Hidden::Values => "labels",
         Hidden::Users => "users' names and labels",
     };
+
     let warning = format!(
         "the sessions are encrypted, so {lacking} are missing, and web views and impersonations \
          are shown as anonymous visitors: {ADVICE}"

@@ -13,6 +13,8 @@ use super::{Admin, number, reply};
 use crate::reply::{Failure, Reply};
 use crate::request::{Author, Whose};
 
+const NO_SESSION: &str = "no session was ended: there is none";
+
 /// Sessions with their users, who can no longer be looked up once the sessions have ended.
 type Ended = Vec<(SessionId, Option<Subject>)>;
 
@@ -25,56 +27,50 @@ impl Admin {
         progress: bool,
         to: &Sender<Reply>,
     ) -> Result<u64, Failure> {
-        let admin = Self {
+        let staff = Self {
             sessions: self.sessions.for_client(Client::staff(&by.to_string())),
             ..self.clone()
         };
-        let (mut missing, mut failed) = (Vec::new(), None);
-        let ended = match whose {
-            Whose::These(ids) => {
-                let mut ended = Vec::new();
-                for id in ids {
-                    let record = self.sessions.record_of(id).await.ok().flatten();
-                    match admin.end_one(id, record.as_ref()).await {
-                        Ok(these) if these.is_empty() => missing.push(id.to_string()),
-                        Ok(these) => ended.extend(these),
-                        // What has ended by now is reported all the same.
-                        Err(error) => {
-                            failed = Some(error);
-                            break;
-                        }
-                    }
+
+        match whose {
+            Whose::These(ids) => self.end_ids(&staff, ids, to).await,
+            Whose::User(name) => staff.end_user(&name, progress, to).await,
+            Whose::Everybody => staff.end_all(Visitors::End, progress, to).await,
+            Whose::AllButVisitors => staff.end_all(Visitors::Spare, progress, to).await,
+        }
+    }
+
+    async fn end_ids(
+        &self,
+        staff: &Self,
+        ids: Vec<SessionId>,
+        to: &Sender<Reply>,
+    ) -> Result<u64, Failure> {
+        let mut ended = Vec::new();
+        let mut missing = Vec::new();
+        let mut result = Ok(());
+        for id in ids {
+            // Not as staff: a read may find that the session has expired, and report that.
+            let record = self.sessions.record_of(id).await.ok().flatten();
+            match staff.end_one(id, record.as_ref()).await {
+                Ok(these) if these.is_empty() => missing.push(id.to_string()),
+                Ok(these) => ended.extend(these),
+                Err(error) => {
+                    result = Err(error);
+                    break;
                 }
-                ended
             }
-            Whose::User(name) => {
-                let (user, ended) = admin.end_user(&name).await?;
-                if ended.is_empty() && self.is_external {
-                    if progress {
-                        send_progress(to, "no session so far; checking for hidden names");
-                    }
-                    admin.refuse_aliases(&user).await?;
-                }
-                // The sign-out has done this if it could. In the application, it always can.
-                match admin.refuse_adoption(Some(&user), to).await {
-                    // The user may have sessions that have not moved yet.
-                    Ok(true) if ended.is_empty() => return Ok(0),
-                    refused => failed = refused.err().filter(|_| self.is_external),
-                }
-                ended
-            }
-            Whose::Everybody => return admin.end_all(Visitors::End, progress, to).await,
-            Whose::AllButVisitors => return admin.end_all(Visitors::Spare, progress, to).await,
-        };
+        }
+
+        // What has ended is reported even if the rest has failed.
         if !ended.is_empty() {
-            admin.report(&ended, to).await;
+            staff.report(&ended, to).await;
         }
-        if let Some(error) = failed {
-            return Err(error);
-        }
+        result?;
+
         // If some were found, the others are a warning; if none was, the request has failed.
         let why = match &*missing.join(", ") {
-            "" => "no session was ended: there is none".to_owned(),
+            "" => NO_SESSION.to_owned(),
             ids => format!("not found, or already ended: {ids}"),
         };
         if ended.is_empty() {
@@ -93,22 +89,53 @@ impl Admin {
         if let Some(record) = record {
             ended.extend(self.children_of(record).await);
         }
+
         let is_ended = self.sessions.end_session(id).await?;
         Ok(if is_ended { ended } else { Vec::new() })
     }
 
-    async fn end_user(&self, name: &str) -> Result<(Subject, Ended), Failure> {
+    async fn end_user(
+        &self,
+        name: &str,
+        progress: bool,
+        to: &Sender<Reply>,
+    ) -> Result<u64, Failure> {
+        let (user, ended) = self.sign_out(name).await?;
+        if ended.is_empty() && self.is_external {
+            if progress {
+                send_progress(to, "no session so far; checking for hidden names");
+            }
+            self.refuse_aliases(&user).await?;
+        }
+
+        let adopts = self.refuse_adoption(Some(&user), to).await;
+        if !ended.is_empty() {
+            self.report(&ended, to).await;
+        }
+
+        match adopts {
+            // Inside the application, the sign-out has already refused the adoption.
+            Err(error) if self.is_external => Err(error),
+            Ok(false) | Err(_) if ended.is_empty() => Err(Failure::NotFound(NO_SESSION.to_owned())),
+            // Even none is a success if the user may have sessions in the former system.
+            _ => Ok(number(ended.len())),
+        }
+    }
+
+    async fn sign_out(&self, name: &str) -> Result<(Subject, Ended), Failure> {
         // If the keys are unreachable, the sign-out below knows whether it can do without them.
         let hidden = match self.hidden().await {
             Err(_) if !self.is_external => Hidden::Nothing,
             hidden => hidden?,
         };
         let user = user(name, hidden)?;
+
         let mut children = Vec::new();
         let listed = self.sessions.store().sessions_of(&user).await;
         for (_, record) in listed.unwrap_or_default() {
             children.extend(self.children_of(&record).await);
         }
+
         let ended = self.sessions.sign_out_everywhere(&user, None).await?;
         let ended = ended.into_iter().map(|id| (id, Some(user.clone())));
         let ended = ended.chain(children).collect();
@@ -133,17 +160,18 @@ impl Admin {
             }
             Err(error) => return Err(error.into()),
         };
+
         reply(to, Reply::Warning(warning.to_owned())).await?;
         Ok(true)
     }
 
     /// Returns the web views and the impersonation that will end with a session, as far as they can
     /// be read: they end in any case.
-    async fn children_of(&self, outer: &Record) -> Ended {
-        let ids = children_of(outer);
+    async fn children_of(&self, parent: &Record) -> Ended {
+        let ids = children_of(parent);
         let children: Vec<_> = self.live(ids).collect().await;
         let children = children.into_iter().flatten();
-        children.map(|(id, it)| (id, user_of(&it))).collect()
+        children.map(|(id, child)| (id, user_of(&child))).collect()
     }
 
     /// Writes who ended which sessions to the application's log. An empty list stands for all.

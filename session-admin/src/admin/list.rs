@@ -12,8 +12,8 @@ use super::encryption::{contents_are_hidden, refuse_or_warn, user};
 use super::{Admin, CONCURRENCY, reply};
 use crate::reply::{Failure, Reply, SessionView};
 
-/// The longest list for which any sessions will do.
-const SCREEN: usize = 1_000;
+/// The longest list that need not be in the order of ids.
+const SHORT_LIST: usize = 1_000;
 
 /// With at least this many sessions, an estimate is shown first.
 const MANY: u64 = 50_000;
@@ -30,6 +30,7 @@ impl Admin {
     pub(super) async fn estimate(&self) -> Option<u64> {
         let scan = self.sessions.store().abilities().scan?;
         let estimate = scan.estimate(0..=u16::MAX).await.ok()??;
+
         let unit = 10_u64.pow(estimate.checked_ilog10()?.saturating_sub(1));
         Some(estimate.saturating_add(unit / 2) / unit * unit)
     }
@@ -42,30 +43,47 @@ impl Admin {
         to: &Sender<Reply>,
     ) -> Result<(), Failure> {
         refuse_or_warn(self.hidden().await?, contents, to).await?;
-        let mut listed = self.sessions.all().boxed();
-        let is_listed: RecordFilter = match signed_in {
-            true => |record| !record.is_reserved() && Identity::of(record).is_some(),
-            false => |record| !record.is_reserved(),
+
+        let is_listed: RecordFilter = if signed_in {
+            |record| !record.is_reserved() && Identity::of(record).is_some()
+        } else {
+            |record| !record.is_reserved()
         };
-        // A screenful needs no order, and some stores would first have to look at everything.
-        if let Some(limit) = limit.filter(|limit| *limit <= SCREEN)
-            && let Some(scan) = self.sessions.store().abilities().scan
-        {
-            let some = scan.some(limit, is_listed).await?;
-            let found = some.len();
-            let ids = some.into_iter().map(|(id, _)| id).collect();
-            let live: Vec<_> = self.live(ids).try_collect().await?;
-            // A list that stops short of its limit says that there are no more.
-            if found < limit || live.len() == found {
-                listed = stream::iter(live.into_iter().map(Ok)).boxed();
-            }
-        }
+        let listed = match self.short_list(limit, is_listed).await? {
+            Some(sessions) => stream::iter(sessions.into_iter().map(Ok)).boxed(),
+            None => self.sessions.all().boxed(),
+        };
+
         listed
             .try_filter(|(_, record)| ready(is_listed(record)))
             .take(limit.unwrap_or(usize::MAX))
             .err_into()
             .try_for_each(async |(id, record)| send(id, &record, contents, to).await)
             .await
+    }
+
+    /// Returns the sessions that are found first, because some stores must read all keys to put
+    /// them in order. `None` if a full scan is needed.
+    async fn short_list(
+        &self,
+        limit: Option<usize>,
+        is_listed: RecordFilter,
+    ) -> Result<Option<Vec<(SessionId, Record)>>, StoreError> {
+        let Some(limit @ ..=SHORT_LIST) = limit else {
+            return Ok(None);
+        };
+        let Some(scan) = self.sessions.store().abilities().scan else {
+            return Ok(None);
+        };
+
+        let some = scan.some(limit, is_listed).await?;
+        let found = some.len();
+        let ids = some.into_iter().map(|(id, _)| id).collect();
+        let live: Vec<_> = self.live(ids).try_collect().await?;
+
+        // A list that stops short of its limit says that there are no more.
+        let is_complete = found < limit || live.len() == found;
+        Ok(is_complete.then_some(live))
     }
 
     pub(super) async fn list_user(
@@ -103,14 +121,18 @@ impl Admin {
         to: &Sender<Reply>,
     ) -> Result<(), Failure> {
         let record = self.sessions.record_of(id).await?;
-        let record = record.filter(|it| !it.is_reserved()).ok_or_else(|| {
-            Failure::NotFound(format!("there is no session {id}, or it has ended"))
-        })?;
+        let record = record
+            .filter(|record| !record.is_reserved())
+            .ok_or_else(|| {
+                Failure::NotFound(format!("there is no session {id}, or it has ended"))
+            })?;
+
         let hidden = match encryption::hidden(&**self.sessions.store()).await? {
             Hidden::Nothing if key_of(&record).is_some() => Hidden::Values,
             hidden => hidden,
         };
         refuse_or_warn(hidden, contents, to).await?;
+
         send(id, &record, contents, to).await
     }
 
@@ -139,6 +161,7 @@ async fn send(
     if contents && key_of(record).is_some() {
         return Err(contents_are_hidden());
     }
+
     let shown = SessionView::of(id, record, contents);
     reply(to, Reply::Session(Box::new(shown))).await
 }

@@ -50,7 +50,8 @@ impl Admin {
             Ok(()) => Reply::Done,
             Err(failure) => Reply::Failed(failure),
         };
-        // If nobody reads it, nobody misses it.
+
+        // This fails only if the command has disconnected.
         let _ = to.send(last).await;
     }
 
@@ -79,19 +80,23 @@ impl Admin {
                 progress,
             } => self.end(whose, &by, progress, to).await?,
             Request::Purge => number(self.sessions.purge_expired().await?),
-            Request::Forget { node } => {
-                let forget = self.forget.as_ref().ok_or_else(|| {
-                    Failure::Refused("only the nodes of a cluster can be forgotten".to_owned())
-                })?;
-                if !forget(node.clone()).await? {
-                    return Err(Failure::NotFound(format!(
-                        "this node knows of no node {node:?} that has failed"
-                    )));
-                }
-                1
-            }
+            Request::Forget { node } => self.forget_node(&node).await.map(|()| 1)?,
         };
+
         reply(to, Reply::Count(count)).await
+    }
+
+    async fn forget_node(&self, node: &str) -> Result<(), Failure> {
+        let Some(forget) = &self.forget else {
+            let why = "only the nodes of a cluster can be forgotten";
+            return Err(Failure::Refused(why.to_owned()));
+        };
+
+        if !forget(node.to_owned()).await? {
+            let why = format!("this node knows of no node {node:?} that has failed");
+            return Err(Failure::NotFound(why));
+        }
+        Ok(())
     }
 }
 

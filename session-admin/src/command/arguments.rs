@@ -163,6 +163,7 @@ impl Action {
     pub(super) fn request(&self, json: bool) -> Option<Request> {
         let limit = self.limit(json);
         let limit = limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX));
+
         Some(match self {
             Self::List {
                 user, signed_in, ..

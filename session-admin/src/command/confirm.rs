@@ -26,13 +26,16 @@ pub(super) fn ending(whose: &Whose, count: Option<u64>) -> Result<(), Failure> {
         Whose::Everybody | Whose::AllButVisitors => "everybody".to_owned(),
     };
     let question = format!("This ends {sessions}, and signs out {whom}.");
+
     if !io::stdin().is_terminal() {
         return Err(Failure::Refused(format!("{question} Add --yes to confirm")));
     }
+
     let refused = || Failure::Refused("nothing was changed".to_owned());
     write!(io::stderr(), "{question} Continue? [y/N] ").map_err(|_| refused())?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(|_| refused())?;
+
     match answer.trim() {
         "y" | "Y" | "yes" => Ok(()),
         _ => Err(refused()),

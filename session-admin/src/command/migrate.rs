@@ -14,6 +14,7 @@ pub(super) async fn migrate(url: &str, is_printed: bool, json: bool) -> Result<(
             "a running application has nothing to migrate: give the URL of its store with --store";
         return Err(Failure::Refused(why.to_owned()));
     }
+
     let print =
         |text: &str| write!(io::stdout(), "{text}").map_err(|error| print::write_failure(&error));
     if is_printed {
@@ -24,7 +25,8 @@ pub(super) async fn migrate(url: &str, is_printed: bool, json: bool) -> Result<(
             print(&sql)
         };
     }
-    // Opening a store does it.
+
+    // Opening a store migrates its tables.
     AnyStore::open(url).await?;
     if json {
         return print("{\"ready\":true}\n");

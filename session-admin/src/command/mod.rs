@@ -41,27 +41,19 @@ mod exit {
 #[must_use]
 pub fn main() -> ExitCode {
     let arguments = Arguments::try_parse().unwrap_or_else(|error| redacted(error).exit());
-    // Prints warnings, such as one about a session that cannot be read and is left out. Those of
-    // the stores are only about connections, and errors report these.
-    let targets = ["session_core", "store_url"].map(|target| (target, LevelFilter::WARN));
-    tracing_subscriber::fmt()
-        .with_writer(std::io::stderr)
-        .without_time()
-        .with_target(false)
-        .with_ansi(false)
-        .finish()
-        .with(Targets::new().with_targets(targets))
-        .init();
+    print_warnings();
+
     let done = match tokio::runtime::Runtime::new() {
         Ok(runtime) => {
             let done = runtime.block_on(run(arguments));
-            // SQLite tidies up beside its file. A store that does not answer must not keep the
-            // command from ending.
+            // SQLite needs a moment to remove its log files. A store that hangs must not keep the
+            // command from exiting.
             runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
             done
         }
         Err(error) => Err(Failure::Refused(error.to_string())),
     };
+
     let (code, why) = match done {
         Ok(()) | Err(Failure::Unread) => return ExitCode::SUCCESS,
         Err(Failure::NotFound(why)) => (exit::NOT_FOUND, why),
@@ -72,13 +64,32 @@ pub fn main() -> ExitCode {
     ExitCode::from(code)
 }
 
+/// Prints warnings, such as one about a session that cannot be read and is left out. Those of
+/// the stores are only about connections, and errors report these.
+fn print_warnings() {
+    let targets = ["session_core", "store_url"].map(|target| (target, LevelFilter::WARN));
+    tracing_subscriber::fmt()
+        .with_writer(std::io::stderr)
+        .without_time()
+        .with_target(false)
+        .with_ansi(false)
+        .finish()
+        .with(Targets::new().with_targets(targets))
+        .init();
+}
+
 async fn run(arguments: Arguments) -> Result<(), Failure> {
-    let (json, action) = (arguments.json, arguments.action);
-    let url = match arguments.store {
+    let Arguments {
+        store,
+        json,
+        action,
+    } = arguments;
+    let url = match store {
         Some(url) => url,
         None => store_url::from_env()?,
     };
     source::check(&url)?;
+
     // Migrating needs no store: there may be no tables yet.
     let Some(request) = action.request(json) else {
         let is_printed = matches!(action, Action::Migrate { print: true });
@@ -88,6 +99,7 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         by.check_length()?;
     }
     let source = Source::open(&url).await?;
+
     // Ending sessions cannot be undone, so the operator first sees how many are affected.
     if let Action::End(end) = &action
         && !end.yes
@@ -145,6 +157,7 @@ async fn print_replies(
     let mut has_progressed = false;
     let mut ticks = tokio::time::interval(PROGRESS_EVERY);
     ticks.reset();
+
     loop {
         let reply = tokio::select! {
             reply = replies.next() => reply?,
@@ -155,6 +168,7 @@ async fn print_replies(
                 continue;
             }
         };
+
         match reply {
             Reply::Progress(text) => {
                 *progress = text;
@@ -172,6 +186,7 @@ async fn print_replies(
         }
     }
     printer.finish()?;
+
     if let Action::Export {
         user: Some(user), ..
     } = action
@@ -193,8 +208,10 @@ async fn count(source: &Source, whose: &Whose) -> Result<Option<u64>, Failure> {
         Whose::User(user) => user.clone(),
         Whose::Everybody | Whose::AllButVisitors => return Ok(None),
     };
+
     let request = Request::Count { user: Some(user) };
     let mut replies = source.send(request).await?;
+
     loop {
         match replies.next().await? {
             Reply::Count(count) => return Ok(Some(count)),
@@ -213,9 +230,11 @@ impl Author {
             let mut names = ["SUDO_USER", "USER", "LOGNAME", "USERNAME"].into_iter();
             names.find_map(variable).or_else(user_id)
         });
+
         let host = variable("HOSTNAME")
             .or_else(|| variable("COMPUTERNAME"))
             .or_else(|| std::fs::read_to_string("/etc/hostname").ok());
+
         let name = format!(
             "{}@{}",
             user.as_deref().unwrap_or("somebody"),
@@ -229,6 +248,7 @@ impl Author {
         let text = self.to_string();
         let given = text.chars().count();
         let kept = Client::staff(&text).by.map_or(0, |by| by.chars().count());
+
         if kept < given {
             return Err(Failure::Refused(format!(
                 "the log keeps {kept} characters of who ends sessions and why, and these are \

@@ -37,6 +37,7 @@ impl<'a> Printer<'a> {
             Action::Show { .. } => details(session),
             _ => self.row(session),
         };
+
         self.is_first = false;
         self.line(&text)
     }
@@ -51,6 +52,7 @@ impl<'a> Printer<'a> {
             ),
             _ => ("sessions", count.to_string()),
         };
+
         if self.json {
             self.line(&format!("{{\"{name}\":{count}}}"))
         } else {
@@ -72,12 +74,16 @@ impl<'a> Printer<'a> {
         } else {
             String::new()
         };
-        let (user, labels) = (user(session), session.labels.iter());
-        let labels: String = labels
+
+        let user = user(session);
+        let labels: String = session
+            .labels
+            .iter()
             .map(|(name, value)| format!("  {}={}", escaped(name), escaped(value)))
             .collect();
         let ago = format!("{} ago", short(self.now.since(session.last_seen_at)));
         let left = format!("in {}", short(session.expires_at.since(self.now)));
+
         format!("{head}{}  {ago:>9}  {left:>7}  {user}{labels}", session.id)
     }
 
@@ -96,6 +102,7 @@ fn details(session: &SessionView) -> String {
         format!("expires    {}", session.expires_at),
         format!("holds      {} bytes", session.bytes),
     ];
+
     for (name, value) in &session.labels {
         lines.push(format!("label      {}: {}", escaped(name), escaped(value)));
     }
@@ -103,6 +110,7 @@ fn details(session: &SessionView) -> String {
         let value = escaped_json(value.get());
         lines.push(format!("entry      {}: {value}", escaped(name)));
     }
+
     lines.join("\n")
 }
 

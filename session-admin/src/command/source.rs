@@ -35,7 +35,7 @@ pub(super) struct Replies {
 const IN_MEMORY: &str = "these sessions are in the memory of the application. It can serve this command on a socket: see \
                          `session_admin::Answers`, and pass --store app:PATH";
 
-/// The value of `--store`.
+/// The forms that `--store` accepts, for error messages.
 const ACCEPTED: &str = "redis://host, rediss://host, redis-cluster://a,b, redis-sentinel://a,b/name, \
                         postgres://user@host/database, mysql://user@host/database, sqlite:FILE, and app:PATH for a running application";
 
@@ -76,11 +76,13 @@ impl Source {
         if after_scheme(url, "memory").is_some() || after_scheme(url, "cluster").is_some() {
             return Err(Failure::Refused(IN_MEMORY.to_owned()));
         }
+
         let store = AnyStore::open_existing(url).await?;
         // Expired sessions are the application's to remove: its observers are notified of them.
         let sessions = Sessions::shared_builder(store.into_shared())
             .upkeep(None)
             .build();
+
         Ok(Self::Store(Admin {
             sessions,
             forget: None,
@@ -111,11 +113,12 @@ impl Source {
                     let why = failed.map_or("it stopped".to_owned(), |error| error.to_string());
                     let interrupted =
                         Failure::Store(format!("the application's reply was interrupted: {why}"));
-                    // After the last reply nobody reads this.
+                    // If the reply was complete, the command has stopped reading by now.
                     let _ = to.send(Reply::Failed(interrupted)).await;
                 });
             }
         }
+
         Ok(Replies { receiver, timeout })
     }
 }
@@ -128,16 +131,18 @@ impl Replies {
     }
 }
 
-/// `app:password@host` is no path, but the login of a user named `app`, so it is not repeated.
+/// The error for a socket that cannot be opened. A path with `@` is not quoted: it may be
+/// `app:password@host`, the URL of a database without its scheme.
 #[cfg(unix)]
 fn not_listening(path: &std::path::Path, error: &std::io::Error) -> Failure {
     let path = path.to_string_lossy();
-    Failure::Store(match path.contains('@') {
-        true => format!(
-            "no application listens at this path: {error}. The URL of a store needs a scheme: {ACCEPTED}"
-        ),
-        false => format!("no application listens at {path}: {error}"),
-    })
+    if path.contains('@') {
+        return Failure::Store(format!(
+            "no application listens at this path: {error}. The URL of a store needs a scheme: \
+             {ACCEPTED}"
+        ));
+    }
+    Failure::Store(format!("no application listens at {path}: {error}"))
 }
 
 /// Sends the request to an application, and passes its replies on.
@@ -152,6 +157,7 @@ async fn relay(
     let mut line = serde_json::to_vec(request)?;
     line.push(b'\n');
     stream.write_all(&line).await?;
+
     let mut lines = BufReader::new(stream).lines();
     while let Some(line) = lines.next_line().await? {
         if to.send(serde_json::from_str(&line)?).await.is_err() {

@@ -35,18 +35,20 @@ const OVERHEAD: usize = 600;
 
 impl Copies {
     pub(crate) fn new(max_copies: usize, max_bytes: usize, max_age: Duration) -> Self {
-        // The cache has a single limit, so a copy counts as at least the average number of bytes.
-        let share = max_bytes / max_copies.max(1);
+        // moka has a single limit. Giving each copy a minimum weight limits their number as well.
+        let min_weight = max_bytes / max_copies.max(1);
         let weigh = move |_: &SessionId, copy: &Snapshot| {
             let subject = copy.record.subject().map_or(0, str::len);
             let bytes = OVERHEAD + subject + copy.record.entries_block().len();
-            u32::try_from(bytes.max(share)).unwrap_or(u32::MAX)
+            u32::try_from(bytes.max(min_weight)).unwrap_or(u32::MAX)
         };
+
         let held = Cache::builder()
             .max_capacity(u64::try_from(max_bytes).unwrap_or(u64::MAX))
             .weigher(weigh)
             .time_to_live(max_age)
             .build();
+
         Self {
             held,
             invalidations: Invalidations::new(),
@@ -121,6 +123,7 @@ impl Write<'_> {
         let Self { copies, id, began } = self;
         // The rest of this function replaces the drop.
         std::mem::forget(self);
+
         match copies.invalidations.replace(id, began.mark) {
             Some(mark) => {
                 let began = CallStart { mark, ..began };

@@ -1,4 +1,7 @@
-//! The tasks of the cache: receiving the feed of the source, and sending nonces to check it.
+//! The tasks of the cache: receiving the feed of the source, and checking that it works.
+//!
+//! The check is a heartbeat: the cache publishes a random number, the nonce, and waits to receive
+//! it. The feed is ordered, so all earlier notifications have arrived by then.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +26,7 @@ pub(crate) fn follow<S: SessionStore>(tier: Arc<Tier<S>>) -> Daemon {
         let feed = tier.source.abilities().watch.map(|watch| watch.watch());
         // An earlier task may have left items unread.
         drop_all(&tier);
+
         let tier = Arc::clone(&tier);
         async move {
             if let Some(feed) = feed {
@@ -41,7 +45,7 @@ async fn listen<S: SessionStore>(tier: Arc<Tier<S>>, mut feed: Feed) {
                 tier.copies.invalidate(id);
             }
             FeedItem::Echo(nonce) => tier.lease.returned(nonce),
-            // An unknown item may concern any session.
+            // A gap, or an unknown item, may concern any session.
             _ => drop_all(&tier),
         }
     }
@@ -58,17 +62,21 @@ async fn send_nonces<S: SessionStore>(tier: Arc<Tier<S>>) {
     let bound = tier.lease.bound;
     let mut ticks = interval((bound / NONCES).max(Duration::from_millis(1)));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
     let mut sending = JoinSet::new();
     loop {
         ticks.tick().await;
         while sending.try_join_next().is_some() {}
+
         let tier = Arc::clone(&tier);
         sending.spawn(async move {
             let Some(watch) = tier.source.abilities().watch else {
                 return;
             };
+
             let nonce = Revision::random().to_u64();
             tier.lease.sending(nonce, tier.clock.now());
+
             // A failure needs no handling, because the nonce then does not come back. After the
             // bound it would be useless.
             let _ = timeout(bound, watch.echo(nonce)).await;

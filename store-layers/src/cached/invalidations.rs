@@ -63,6 +63,7 @@ impl Invalidations {
         if before <= began.0 && self.all.load(Ordering::SeqCst) <= began.0 {
             return Some(Mark(next));
         }
+
         // The other call may have taken a higher number, without knowing of this change.
         self.invalidate(id);
         None

@@ -12,7 +12,7 @@ use super::time::SteadyTime;
 /// The largest number of nonces under way. If there are more, the oldest are dropped.
 const MAX_PENDING: usize = 16;
 
-/// The right to answer from memory. A nonce extends it when it comes back.
+/// The right to answer from memory. Each heartbeat that the feed delivers extends it.
 ///
 /// It lasts for the bound, counted from the time at which the nonce was *sent*. Every end
 /// acknowledged before that time has been received, and every later one is younger than the bound.
@@ -59,10 +59,12 @@ impl Lease {
         let Some(at) = pending.iter().position(|(known, _)| *known == nonce) else {
             return;
         };
+
         // Earlier nonces would not extend the lease further.
         let Some((_, sent)) = pending.drain(..=at).next_back() else {
             return;
         };
+
         let until = sent.plus(self.bound);
         let micros = u64::try_from(until.steady.as_micros()).unwrap_or(u64::MAX);
         self.time.store(until.time.as_millis(), Ordering::SeqCst);

@@ -23,9 +23,10 @@ impl Loads {
     pub(crate) fn join(self: &Arc<Self>, id: SessionId) -> (Receiver<LoadResult>, Option<Loader>) {
         let (sender, result) = oneshot::channel();
         let mut waiting = self.waiting.lock();
-        let runs = waiting.contains_key(&id);
+        let is_running = waiting.contains_key(&id);
         waiting.entry(id).or_default().push(sender);
-        let loader = (!runs).then(|| Loader {
+
+        let loader = (!is_running).then(|| Loader {
             loads: Arc::clone(self),
             id,
             is_over: false,
@@ -49,6 +50,7 @@ impl Loader {
         let mut waiting = self.loads.waiting.lock();
         let mut next = std::mem::take(waiting.get_mut(&self.id)?);
         next.retain(|sender| !sender.is_closed());
+
         if next.is_empty() {
             waiting.remove(&self.id);
             self.is_over = true;

@@ -41,7 +41,7 @@ pub struct CachedBuilder<S> {
 }
 
 /// The shortest possible bound.
-const SHORTEST: Duration = Duration::from_millis(30);
+const MIN_BOUND: Duration = Duration::from_millis(30);
 
 impl<S: SessionStore> Cached<S> {
     /// Configures a cache in front of `source`.
@@ -51,7 +51,7 @@ impl<S: SessionStore> Cached<S> {
     /// within that time. If the feed takes longer than two thirds of the bound, the cache reads
     /// from the source instead.
     pub fn builder(source: S, bound: Duration) -> CachedBuilder<S> {
-        let bound = bound.max(SHORTEST);
+        let bound = bound.max(MIN_BOUND);
         CachedBuilder {
             source,
             bound,
@@ -87,7 +87,8 @@ impl<S: SessionStore> CachedBuilder<S> {
         self
     }
 
-    /// Starts the cache. It answers from memory once the first nonce has come back.
+    /// Starts the cache. All loads go to the source until a first heartbeat has shown that the
+    /// source's feed works.
     ///
     /// # Errors
     ///
@@ -101,6 +102,7 @@ impl<S: SessionStore> CachedBuilder<S> {
         if self.source.abilities().watch.is_none() {
             return Err(refused("a cache needs a store with a feed (Watch)"));
         }
+
         let copies = Copies::new(self.max_copies, self.max_bytes, self.max_age);
         let tier = Arc::new(Tier::new(self.source, Lease::new(self.bound), copies));
         let tasks = Arc::new(follow(Arc::clone(&tier)));

@@ -125,7 +125,7 @@ impl<S: SessionStore> SessionStore for Cached<S> {
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
-        // Nothing can be known of a new session, so the result is kept like that of a load.
+        // A new session has no earlier copy to invalidate, so it is cached as if it were loaded.
         let began = self.tier.begin();
         let outcome = self.tier.source.create(id, record).await?;
         if let CreateOutcome::Created(record) = &outcome {
@@ -140,6 +140,7 @@ impl<S: SessionStore> SessionStore for Cached<S> {
         {
             return Ok(LoadOutcome::Live(record));
         }
+
         // Without its tasks the cache loses its lease, and all loads come here.
         self.tasks.ensure_running();
         self.tier.load_from_source(id).await
@@ -154,6 +155,7 @@ impl<S: SessionStore> SessionStore for Cached<S> {
         let now = self.tier.clock.now();
         // This copy needs no lease, because it is not returned to a caller.
         let hint = self.tier.copies.get(id, now);
+
         let write = self.tier.copies.begin_write(id, now);
         let source = &self.tier.source;
         let applied = source.apply(id, change, hint.as_ref().or(seen)).await?;
@@ -193,6 +195,7 @@ impl<S: SessionStore> SessionStore for Cached<S> {
         let began = self.tier.begin();
         let source = &self.tier.source;
         let outcome = source.sign_in(ticket, id, record, limit).await?;
+
         if let SignInOutcome::Admitted { record, ended } = &outcome {
             self.tier.copies.install(id, record.clone(), began);
             for id in ended {

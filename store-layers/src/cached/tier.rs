@@ -33,6 +33,7 @@ impl<S: SessionStore> Tier<S> {
     pub(crate) fn new(source: S, lease: Lease, copies: Copies) -> Self {
         let mut facts = source.facts().clone();
         facts.copies = facts.copies.max(Some(copies.max_age));
+
         Self {
             source,
             clock: SteadyClock::new(facts.clock.local()),
@@ -62,12 +63,14 @@ impl<S: SessionStore> Tier<S> {
     pub(crate) async fn load_from_source(self: &Arc<Self>, id: SessionId) -> LoadResult {
         self.misses.fetch_add(1, Ordering::Relaxed);
         self.spawner.note_caller();
+
         let (result, loader) = self.loads.join(id);
         if let Some(loader) = loader {
             // A separate task, because the first caller may be cancelled while others wait.
             let runtime = self.spawner.runtime();
             runtime.spawn(Arc::clone(self).load(id, loader));
         }
+
         result.await.unwrap_or_else(|_| {
             let name = self.source.facts().name;
             Err(StoreError::new(name, ErrorKind::Unavailable).because("the load was interrupted"))
@@ -80,11 +83,13 @@ impl<S: SessionStore> Tier<S> {
             self.source_loads.fetch_add(1, Ordering::Relaxed);
             let began = self.begin();
             let result = self.source.load(id, Freshness::Source).await;
+
             match &result {
                 Ok(LoadOutcome::Live(record)) => self.copies.install(id, record.clone(), began),
                 Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => self.copies.invalidate(id),
                 Err(_) => {}
             }
+
             for caller in callers {
                 // Fails only if the caller is gone.
                 let _ = caller.send(result.clone());

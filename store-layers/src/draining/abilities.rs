@@ -44,6 +44,7 @@ impl<New: SessionStore, Old: SessionStore> Scan for Draining<New, Old> {
                 found.extend(scan.scan(after, limit).await?);
             }
         }
+
         found.sort_unstable_by_key(|(id, _)| *id);
         found.truncate(limit);
         Ok(found)

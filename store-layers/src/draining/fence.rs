@@ -13,6 +13,7 @@ pub(super) fn join(label: &str, new: &Ticket, old: &Ticket) -> Ticket {
         write(&mut bytes, ticket.fence().as_bytes());
         bytes.extend_from_slice(&ticket.issued_at().as_millis().to_be_bytes());
     }
+
     new.at_fence(
         Fence::from_bytes(bytes),
         new.issued_at().min(old.issued_at()),
@@ -48,6 +49,7 @@ fn read<'a>(label: &[u8], mut bytes: &'a [u8]) -> Option<[Part<'a>; 2]> {
     if text(bytes)? != label {
         return None;
     }
+
     let parts = [
         (text(bytes)?, instant(bytes)?),
         (text(bytes)?, instant(bytes)?),

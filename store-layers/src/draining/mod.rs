@@ -131,6 +131,7 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         let mut facts = combined::facts(NAME, [new.facts(), old.facts()])?;
         facts.name = NAME;
         facts.consistency = facts.consistency.max(Consistency::PerSession);
+
         let label = format!("{}+{}", new.facts().name, old.facts().name);
         Ok(Self(Arc::new(Shared {
             new,
@@ -169,15 +170,18 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         let Some(scan) = self.0.old.abilities().scan else {
             return Ok(None);
         };
-        let (mut count, mut after) = (0, None);
+
+        let mut count = 0;
+        let mut after = None;
         while count < at_most {
             let page = scan.scan(after, PAGE.min(at_most - count)).await?;
             let Some((last, _)) = page.last() else { break };
             after = Some(*last);
+
             // The list of encryption keys is written to the new store as soon as it is missing.
             count += page
                 .iter()
-                .filter(|(_, it)| it.subject() != Some(KEYS))
+                .filter(|(_, record)| record.subject() != Some(KEYS))
                 .count();
         }
         Ok(Some(count))
@@ -220,6 +224,7 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
             Ok(outcome) => return Ok(outcome),
             Err(error) => Some(error),
         };
+
         match (call(self.at(first.other())).await, first_error) {
             (Ok(outcome), _) if !is_miss(&outcome) => {
                 let is_old = first.other() == Side::Old;
@@ -322,6 +327,7 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
             // The store that has the id refuses it.
             side = side.other();
         }
+
         let Some(ticket) = fence::part(&self.0.label, ticket, side) else {
             return Ok(SignInOutcome::Revoked);
         };
@@ -347,6 +353,7 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
         {
             return new;
         }
+
         // A cluster that misses an acknowledgement has revoked all the same, so the old store
         // follows.
         let old = self.0.old.revoke(subject, except).await;

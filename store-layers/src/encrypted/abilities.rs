@@ -20,12 +20,13 @@ impl<S: SessionStore> PurgeExpired for Encrypted<S> {
         };
         // Observers must get what these sessions held.
         self.require_key().await?;
+
         loop {
             let expired = purge.purge_expired(batch).await?;
             let is_over = expired.is_empty();
             let opened = self.opened_list(expired)?;
-            // None means that no other session has expired, so a batch that nobody can read is not
-            // the last one.
+
+            // An empty result ends the purge, so go on after a batch that cannot be decrypted.
             if is_over || !opened.is_empty() {
                 return Ok(opened);
             }
@@ -44,9 +45,10 @@ impl<S: SessionStore> Scan for Encrypted<S> {
             return Ok(Vec::new());
         };
         self.require_key().await?;
-        let (mut found, mut after) = (Vec::new(), after);
-        // Fewer than `limit` means that there are no more, so those that cannot be read are made up
-        // for.
+
+        let mut found = Vec::new();
+        let mut after = after;
+        // A short page means that there are no more, so replace the sessions that cannot be read.
         while found.len() < limit {
             let wanted = limit - found.len();
             let page = scan.scan(after, wanted).await?;
@@ -90,6 +92,7 @@ impl<S: SessionStore> Status for Encrypted<S> {
         if status.obstacles.as_ref().is_none_or(Vec::is_empty) {
             self.recheck_keys().await?;
         }
+
         status.warnings.extend(self.0.registry.warning());
         Ok(status)
     }

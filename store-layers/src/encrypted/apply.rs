@@ -11,12 +11,12 @@ use session_core::store::{
 
 use super::store::Encrypted;
 
-/// The maximum number of attempts at a change while others are faster.
+/// The maximum number of attempts at a change that conflicts with others.
 const MAX_ATTEMPTS: usize = 64;
 
 impl<S: SessionStore> Encrypted<S> {
-    /// A new session as the store gets it. One that is too large stays so: the store first sees
-    /// whether there is another reason to refuse it.
+    /// Encrypts a new session. One that is too large gets an entry that the store refuses, because
+    /// other reasons to refuse it take precedence, and only the store knows them.
     pub(super) fn sealed_new(
         &self,
         id: SessionId,
@@ -35,17 +35,20 @@ impl<S: SessionStore> Encrypted<S> {
         change: &Change,
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
-        let (source, cipher) = (&self.0.source, &self.0.cipher);
+        let source = &self.0.source;
+        let cipher = &self.0.cipher;
         let bounds = &self.0.facts.bounds;
         let sealed = cipher.seal_change(id, change);
-        // How large the session gets cannot be seen from what is stored, so near the bound it is
-        // judged here, and the change is then only applied to the record that was judged.
+
         if is_far_from(bounds, change, seen) {
             let seen = seen.and_then(|seen| cipher.seal_seen(id, seen));
             let applied = source.apply(id, &sealed, seen.as_ref()).await?;
             return self.opened_outcome(id, applied);
         }
-        let mut judged = None;
+
+        // The store cannot see the size of the plain text. So near the bound it is checked here,
+        // and the change is applied only to the revision that was checked.
+        let mut checked = None;
         for _ in 0..MAX_ATTEMPTS {
             let LoadOutcome::Live(stored) = source.load(id, Freshness::Source).await? else {
                 return Ok(ApplyOutcome::Absent);
@@ -55,6 +58,7 @@ impl<S: SessionStore> Encrypted<S> {
                 let applied = source.apply(id, &sealed, Some(&stored)).await?;
                 return self.opened_outcome(id, applied);
             }
+
             let attempt = if !fits(bounds, change, &record) {
                 // Make the store refuse the change, rather than refusing it here: only the store
                 // knows whether a conflict or the end of the session takes precedence.
@@ -67,8 +71,9 @@ impl<S: SessionStore> Encrypted<S> {
             } else {
                 sealed.clone()
             };
+
             let applied = source.apply(id, &attempt, Some(&stored)).await?;
-            let is_same = judged.replace(stored.revision()) == Some(stored.revision());
+            let is_same = checked.replace(stored.revision()) == Some(stored.revision());
             match applied {
                 // Unless the record is still the same, only the guard of this attempt has refused
                 // it.
@@ -76,6 +81,7 @@ impl<S: SessionStore> Encrypted<S> {
                 applied => return self.opened_outcome(id, applied),
             }
         }
+
         let error = StoreError::new(self.0.facts.name, ErrorKind::Unavailable);
         Err(error
             .contention()
@@ -90,6 +96,7 @@ impl<S: SessionStore> Encrypted<S> {
         let ApplyOutcome::Applied { previous, record } = outcome else {
             return Ok(outcome);
         };
+
         let opened = |record| self.opened(id, record).map_err(StoreError::unknown);
         Ok(ApplyOutcome::Applied {
             previous: opened(&previous)?,
@@ -114,12 +121,14 @@ fn is_far_from(bounds: &Bounds, change: &Change, seen: Option<&Record>) -> bool 
     if added == 0 {
         return true;
     }
+
     let Some(seen) = seen else { return false };
     let present: usize = seen
         .entries()
         .map(|(name, text)| name.len() + text.len())
         .sum();
     let entries = seen.entries().count() + change.edits().len();
+
     lens.all(|len| len <= bounds.value_bytes)
         && present + added <= bounds.session_bytes / 2
         && entries <= bounds.entries / 2
@@ -132,6 +141,7 @@ fn fits(bounds: &Bounds, change: &Change, record: &Record) -> bool {
         !change.clears() || is_reserved
     });
     let mut entries: BTreeMap<_, _> = kept.map(|(name, text)| (name, text.len())).collect();
+
     for (name, value) in change.edits() {
         match value {
             Some(value) if value.as_str().len() > bounds.value_bytes => return false,
@@ -139,6 +149,7 @@ fn fits(bounds: &Bounds, change: &Change, record: &Record) -> bool {
             None => entries.remove(name.as_str()),
         };
     }
+
     let bytes: usize = entries.iter().map(|(name, len)| name.len() + len).sum();
     !change.needs_room() || entries.len() <= bounds.entries && bytes <= bounds.session_bytes
 }

@@ -55,7 +55,8 @@ impl Cipher {
         let Some(key) = self.key_in_use() else {
             return text.to_owned();
         };
-        // The library fails for texts of 64 GiB. Nothing would be able to read the empty one.
+
+        // Encryption fails only from 64 GiB on. The empty fallback cannot be decrypted.
         let sealed = key.seal(id, name, text).unwrap_or_default();
         let mut sealed_text = format!("{PREFIX}{}", key.id());
         URL_SAFE_NO_PAD.encode_string(sealed, &mut sealed_text);
@@ -83,6 +84,7 @@ impl Cipher {
         let Some((key_id, sealed)) = sealed else {
             return (plain != Plain::Refused).then(|| (text.to_owned(), None));
         };
+
         let mut keys = self.keys.iter().filter(|key| key.id() == key_id);
         let opened = keys.find_map(|key| key.open(id, name, sealed.clone()))?;
         Some((opened, Some(key_id)))
@@ -95,7 +97,10 @@ impl Cipher {
             Some(NOTICES) => Plain::Read,
             _ => self.plain,
         };
-        let (mut entries, mut user, mut is_foreign) = (Vec::new(), None, false);
+
+        let mut entries = Vec::new();
+        let mut user = None;
+        let mut is_foreign = false;
         for (name, text) in record.entries() {
             let (opened, key) = self.open(id, name, text, plain).ok_or_else(|| {
                 unreadable(format!(
@@ -109,6 +114,7 @@ impl Cipher {
                 _ => entries.push((name, opened)),
             }
         }
+
         let mut header = record.header();
         if let Some(Owner { subject, .. }) = &mut header.owner {
             // An alias is made with the key that encrypts the user's name, so keys were compared
@@ -120,6 +126,7 @@ impl Cipher {
                 *subject = name.ok_or_else(|| unreadable("it is of another user".to_owned()))?;
             }
         }
+
         entries.extend(is_foreign.then(|| (FOREIGN, "true".to_owned())));
         record_of(&header, entries).map_err(|reason| StoreError::corrupt(self.store, reason))
     }
@@ -130,11 +137,13 @@ impl Cipher {
         if record.get(FOREIGN).is_some() {
             return None;
         }
+
         let mut header = record.header();
         let mut entries: Vec<_> = record
             .entries()
             .map(|(name, text)| (name, self.seal(id, name, text)))
             .collect();
+
         if let Some(Owner { subject, .. }) = &mut header.owner
             && let Some((_, text)) = self.user(id, subject)
         {
@@ -165,6 +174,7 @@ impl Cipher {
         if !self.hides(subject) {
             return None;
         }
+
         let name = EntryName::new(USER).ok()?;
         let value = JsonText::encode(subject).ok()?;
         let sealed = self.seal_value(id, &name, &value);

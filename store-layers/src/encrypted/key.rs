@@ -53,24 +53,29 @@ impl EncryptionKey {
         let text = text.trim_start_matches('\u{feff}').trim();
         let unquoted = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
         let text = ['"', '\''].into_iter().find_map(unquoted).unwrap_or(text);
+
         let digit = |digit: &u8| char::from(*digit).to_digit(16);
         let digits: Option<Vec<u32>> = text.as_bytes().iter().map(digit).collect();
         let digits = digits.filter(|digits| digits.len() == 64);
         let digits = digits.ok_or(InvalidEncryptionKey)?;
+
         let pairs = digits.as_chunks::<2>().0.iter();
         let bytes: Vec<u8> = pairs
             .filter_map(|[high, low]| u8::try_from(high << 4 | low).ok())
             .collect();
+
         // One in 10^14 random keys has fewer than 16 different bytes.
         let different: std::collections::BTreeSet<_> = bytes.iter().collect();
         if different.len() < 16 {
             return Err(InvalidEncryptionKey);
         }
+
         let master = hmac::Key::new(hmac::HMAC_SHA256, &bytes);
         let derived = |purpose: &[u8]| hmac::sign(&master, purpose);
         let entries = UnboundKey::new(&AES_256_GCM_SIV, derived(b"entries").as_ref());
         let mut id = URL_SAFE_NO_PAD.encode(derived(b"mark"));
         id.truncate(KEY_ID);
+
         Ok(Self {
             entries: LessSafeKey::new(entries.map_err(|_| InvalidEncryptionKey)?).into(),
             users: hmac::Key::new(hmac::HMAC_SHA256, derived(b"users").as_ref()),

@@ -86,6 +86,7 @@ impl<S: SessionStore> Encrypted<S> {
         if self.0.registry.has_key.load(Ordering::Acquire) {
             return Ok(());
         }
+
         let refusal = self.0.registry.refusal.lock().clone();
         match refusal {
             Some((until, error)) if !until.has_passed() => Err(error),
@@ -97,40 +98,53 @@ impl<S: SessionStore> Encrypted<S> {
     /// result holds.
     pub(super) async fn recheck_keys(&self) -> Result<(), StoreError> {
         let checked = self.check_keys().await;
-        match self.0.registry.has_key.load(Ordering::Acquire) {
-            true => Ok(()),
-            false => checked,
+        if self.0.registry.has_key.load(Ordering::Acquire) {
+            return Ok(());
         }
+        checked
     }
 
     /// Compares this server's keys with the store's list, and registers them if they fit.
     pub(super) async fn check_keys(&self) -> Result<(), StoreError> {
-        let (cipher, registry) = (&self.0.cipher, &self.0.registry);
+        let cipher = &self.0.cipher;
+        let registry = &self.0.registry;
         let stored = metadata::list::<RegisteredKey>(&self.0.source, KEYS).await?;
-        let listed: Vec<_> = stored.iter().filter_map(|it| it.value.as_ref()).collect();
+        let listed: Vec<_> = stored
+            .iter()
+            .filter_map(|entry| entry.value.as_ref())
+            .collect();
         let in_use = || listed.iter().filter(|key| key.generation.is_some());
+
+        // Without a list, the stored sessions show whether this server's key fits.
         let is_first = in_use().count() == 0 && !registry.has_key.load(Ordering::Acquire);
-        let earlier = Some(registry.generation.load(Ordering::Relaxed)).filter(|it| *it > 0);
+        let earlier =
+            Some(registry.generation.load(Ordering::Relaxed)).filter(|number| *number > 0);
         let own = match entries(cipher, &listed, earlier) {
             Ok(_) if is_first && self.has_only_foreign_sessions().await? => Err(NOT_THE_NEWEST),
             own => own,
         };
+
+        // Later calls go by this result.
         let all_hide_users = in_use().all(|key| key.hides_users);
-        (registry.all_hide_users).store(all_hide_users, Ordering::Relaxed);
+        registry
+            .all_hide_users
+            .store(all_hide_users, Ordering::Relaxed);
         registry.has_key.store(own.is_ok(), Ordering::Release);
         let own = own.map_err(|why| {
             let error = StoreError::new(cipher.store, ErrorKind::Config).because(why);
             *registry.refusal.lock() = Some((Deadline::after(REFUSED), error.clone()));
             error
         })?;
+
         let lacks_older = missed(cipher, &listed).any(|id| generation(&listed, id).is_some());
         if !registry.lacks_older.swap(lacks_older, Ordering::Relaxed) && lacks_older {
             tracing::warn!(target: "sessions", "{LACKS_OLDER}");
         }
+
         if let Some(generation) = own.iter().find_map(|key| key.generation) {
             registry.generation.store(generation, Ordering::Relaxed);
         }
-        if let Ok(_turn) = registry.registering.try_acquire()
+        if let Ok(_permit) = registry.registering.try_acquire()
             && let Err(error) = self.register(&own, &stored).await
         {
             // A store that is full or read-only still serves sessions.
@@ -144,8 +158,12 @@ impl<S: SessionStore> Encrypted<S> {
         let Some(scan) = self.0.source.abilities().scan else {
             return Ok(false);
         };
+
         let sample = scan.some(SAMPLE, |_| true).await?;
-        let mut keys = sample.iter().filter_map(|(_, it)| key_of(it)).peekable();
+        let mut keys = sample
+            .iter()
+            .filter_map(|(_, record)| key_of(record))
+            .peekable();
         Ok(keys.peek().is_some() && !keys.any(|key| self.0.cipher.has_key(key)))
     }
 
@@ -157,11 +175,15 @@ impl<S: SessionStore> Encrypted<S> {
     ) -> Result<(), StoreError> {
         let source = &self.0.source;
         let ticket = metadata::ticket(source, KEYS).await?;
+
         for key in own {
             let life = key.generation.map_or(ANNOUNCED, |_| IN_USE);
-            let same = stored.iter().filter(|it| it.value.as_ref() == Some(key));
-            let mut same: Vec<_> = same.map(|it| (it.expires_at, it.id)).collect();
-            // Servers that start together each add one. All of them keep the same.
+            let same = stored
+                .iter()
+                .filter(|entry| entry.value.as_ref() == Some(key));
+            let mut same: Vec<_> = same.map(|entry| (entry.expires_at, entry.id)).collect();
+
+            // Servers that start together add duplicates. Sorting makes them all keep the same one.
             same.sort_unstable();
             let is_fresh = |(expires_at, _): &mut _| *expires_at > ticket.issued_at() + life / 2;
             if same.pop_if(is_fresh).is_none() {
@@ -185,24 +207,29 @@ fn entries(
     let newest = |is_known: bool| {
         let keys = listed
             .iter()
-            .filter(|it| cipher.has_key(&it.id) == is_known);
+            .filter(|key| cipher.has_key(&key.id) == is_known);
         keys.filter_map(|key| key.generation).max()
     };
     if newest(false).is_some() && newest(false) >= newest(true) {
         return Err(NOT_THE_NEWEST);
     }
-    let mut own: Vec<_> = (cipher.keys.iter())
+
+    let mut own: Vec<_> = cipher
+        .keys
+        .iter()
         .map(|key| RegisteredKey {
             id: key.id().to_owned(),
             generation: None,
             hides_users: cipher.hides_users,
         })
         .collect();
+
     if let Some(key) = own.first_mut().filter(|_| cipher.key_in_use().is_some()) {
-        let is_unknown = !listed.iter().any(|it| it.id == key.id);
+        let is_unknown = !listed.iter().any(|other| other.id == key.id);
         if is_unknown && missed(cipher, listed).any(|id| generation(listed, id).is_none()) {
             return Err(NOT_ANNOUNCED);
         }
+
         let next = newest(true).unwrap_or(0).saturating_add(1);
         key.generation = Some(generation(listed, &key.id).or(earlier).unwrap_or(next));
     }

@@ -6,7 +6,7 @@ use session_core::store::encryption::KEY_ID;
 use super::store::Encrypted;
 
 /// The quotes around an encrypted value, its prefix, and the id of its key.
-const AROUND: usize = 3 + KEY_ID;
+const FRAMING: usize = 3 + KEY_ID;
 /// The bytes by which encryption makes a value longer, before it is written as text.
 pub(super) const TAG: usize = 16;
 /// The most that an entry takes up beyond four thirds of its length.
@@ -27,7 +27,7 @@ impl Encrypted<()> {
         // One more entry has the user's name.
         let entries = bounds.entries.saturating_add(1);
         Bounds {
-            value_bytes: AROUND + four_thirds(bounds.value_bytes.saturating_add(TAG)),
+            value_bytes: FRAMING + four_thirds(bounds.value_bytes.saturating_add(TAG)),
             session_bytes: four_thirds(bounds.session_bytes)
                 .saturating_add(entries.saturating_mul(ENTRY))
                 .saturating_add(USER),
@@ -40,7 +40,7 @@ impl Encrypted<()> {
 pub(super) const fn plain(stored: &Bounds) -> Bounds {
     let entries = stored.entries.saturating_mul(ENTRY).saturating_add(USER);
     Bounds {
-        value_bytes: three_quarters(stored.value_bytes.saturating_sub(AROUND)).saturating_sub(TAG),
+        value_bytes: three_quarters(stored.value_bytes.saturating_sub(FRAMING)).saturating_sub(TAG),
         session_bytes: three_quarters(stored.session_bytes.saturating_sub(entries)),
         entries: stored.entries.saturating_sub(1),
     }

@@ -190,6 +190,7 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
         if !subject.as_str().starts_with(RESERVED_PREFIX) {
             self.require_key().await?;
         }
+
         let name = self.0.cipher.stored_name(subject);
         Ok(self.0.source.ticket(&name).await?.named(subject.clone()))
     }
@@ -202,10 +203,12 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
         self.require_key().await?;
+
         let subject = ticket.subject();
         let ticket = ticket.named(self.0.cipher.stored_name(subject));
         let sealed = self.sealed_new(id, record, Some(subject));
         let outcome = self.0.source.sign_in(&ticket, id, &sealed, limit).await?;
+
         Ok(match outcome {
             SignInOutcome::Admitted { record, ended } => {
                 let opened = self.opened(id, &record);
@@ -218,9 +221,11 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
         self.require_key().await?;
+
         let names = self.names_of(subject);
         let lists = names.iter().map(|name| self.0.source.sessions_of(name));
         let mut listed: Vec<_> = try_join_all(lists).await?.into_iter().flatten().collect();
+
         // Metadata that cannot be read is listed without its entry: a caller that finds sessions by
         // it must know that it has missed some.
         for (id, record) in &mut listed {
@@ -239,17 +244,23 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
     ) -> Result<Vec<SessionId>, StoreError> {
         // Another server may just have begun to use a name that this one does not know.
         self.recheck_keys().await?;
+
         let mut names = self.names_of(subject);
         if self.can_spare_name(subject).await? {
             names.retain(|name| name != subject);
         }
+
         let revokes = names.iter().map(|name| self.0.source.revoke(name, except));
         let outcomes = join_all(revokes).await;
+
         let is_partial = outcomes.len() > 1;
         let mut ended = Vec::new();
         for outcome in outcomes {
-            ended
-                .extend(outcome.map_err(|error| if is_partial { error.unknown() } else { error })?);
+            match outcome {
+                Ok(ids) => ended.extend(ids),
+                Err(error) if is_partial => return Err(error.unknown()),
+                Err(error) => return Err(error),
+            }
         }
         Ok(ended)
     }
