@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
-use subtle::{Choice, ConstantTimeEq};
+use subtle::ConstantTimeEq;
 
 use crate::id::SessionId;
 use crate::{hex_key, random};
@@ -84,12 +84,7 @@ impl SecretHash {
 
 impl PartialEq for SecretHash {
     fn eq(&self, other: &Self) -> bool {
-        let [ours, theirs] = [self, other].map(|hash| hash.0.as_chunks::<16>().0.iter());
-        let is_same = |(ours, theirs): (&[u8; 16], &[u8; 16])| {
-            u128::from_ne_bytes(*ours).ct_eq(&u128::from_ne_bytes(*theirs))
-        };
-        let halves = ours.zip(theirs).map(is_same);
-        halves.fold(Choice::from(1), |all, one| all & one).into()
+        self.0.ct_eq(&other.0).into()
     }
 }
 
