@@ -32,7 +32,6 @@ use crate::session::stored::gate::{Credential, Refusal};
 use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
-use crate::session::stored::reserved;
 use crate::store::record::{REMEMBERED, Record};
 use crate::store::{Ended, ErrorKind, Freshness, StoreError};
 use crate::time::Timestamp;
@@ -63,7 +62,7 @@ impl TokenCheck {
             Loaded::Refused(Refusal::Superseded, record) => {
                 Self::Superseded(token.id, Some(record))
             }
-            Loaded::Refused(Refusal::Outdated | Refusal::Revoked, record) => {
+            Loaded::Refused(Refusal::Reused | Refusal::Revoked, record) => {
                 Self::Reused(token.id, record)
             }
             Loaded::Gone(Some(ended)) => Self::ended(token, &ended, arrived_at),
@@ -244,18 +243,25 @@ impl Sessions {
         presented: &Presented,
         freshness: Freshness,
     ) -> Result<Resolution, SessionError> {
-        let credential = Credential::Bearer(match bearer.kind {
-            BearerKind::Access { generation } => generation.map(Generation),
-            BearerKind::Refresh { number } => Some(Generation::of_refresh_number(number)),
-        });
+        let credential = match bearer.kind {
+            BearerKind::Access { generation } => {
+                Credential::AccessToken(generation.map(Generation))
+            }
+            BearerKind::Refresh { number } => Credential::RefreshToken(number),
+        };
+
+        // Like an outdated cookie, a revoked token can still sign out: a thief may have the
+        // replacement.
         let loaded = self.load_usable(bearer.id, freshness, credential, Some(presented));
         let orphaned = match loaded.await {
             Ok(Loaded::Usable(live)) => return Ok(Resolution::accepted(live)),
-            // Like an old cookie, it can still sign out: a thief may have the replacement.
-            Ok(Loaded::Refused(
-                Refusal::Revoked | Refusal::Superseded | Refusal::Outdated,
-                record,
-            )) => Some((bearer.id, record)),
+            Ok(Loaded::Refused(Refusal::Reused, record)) => {
+                Box::pin(self.reused(bearer.id, &record)).await?;
+                Some((bearer.id, record))
+            }
+            Ok(Loaded::Refused(Refusal::Revoked | Refusal::Superseded, record)) => {
+                Some((bearer.id, record))
+            }
             Ok(Loaded::Refused(Refusal::Unknown, _) | Loaded::Gone(_)) => None,
             Err(error) if self.starts_anew_after(&error) => {
                 self.report(EventKind::Unreadable, Some(bearer.id), None);
@@ -263,16 +269,7 @@ impl Sessions {
             }
             Err(error) => return Err(error.into()),
         };
-        // Otherwise a thief could hide the reuse of a phone's token by revoking it.
-        if let Some((id, record)) = &orphaned
-            && presented.is_refresh_token()
-            && !reserved::has_cookie(record)
-            && record
-                .slots()
-                .all(|slot| slot.issued_at + REMEMBERED <= self.now())
-        {
-            Box::pin(self.reused(*id, record)).await?;
-        }
+
         self.report(EventKind::UnknownToken, Some(bearer.id), None);
         Ok(Resolution {
             orphaned,

@@ -4,13 +4,15 @@
 //! from it. A new reason to refuse is a variant of [`Refusal`], and a new way in one of
 //! [`Credential`].
 //!
-//! Two later steps can only take away what the gate has granted, because they need more than the
-//! record: the proof of a bound session's device, and the application's table of users.
+//! Three later steps can only take away what the gate has granted, because they need more than the
+//! record: the proof of a bound session's device, the application's table of users, and
+//! [`refresh_token::check_number`].
 
 use super::generation::{self, Generation};
 use super::link::{ChildLink, Code};
 use super::live::Live;
 use super::one_time_link::OneTimeLink;
+use super::refresh_token;
 use super::reserved::{self, CODE};
 use super::submission::Submission;
 use crate::id::SessionId;
@@ -22,6 +24,8 @@ use crate::time::Timestamp;
 use crate::token::SessionSecret;
 
 /// The claim with which a session is asked for.
+///
+/// Each variant needs a column in `session-http/tests/gate/table.rs`, whose test reads this enum.
 #[derive(Clone, Copy)]
 pub(crate) enum Credential<'a> {
     /// The secret of a cookie, and the time at which its request arrived.
@@ -29,9 +33,11 @@ pub(crate) enum Credential<'a> {
     /// A cookie that a form has revoked less than a minute ago. It counts only together with the
     /// proof in that form, which the caller has to verify.
     Resubmitted(&'a SessionSecret),
-    /// An access token or a refresh token, whose signature the caller has checked. The access
-    /// tokens of released servers have no generation.
-    Bearer(Option<Generation>),
+    /// An access token, whose signature the caller has checked. Those of released servers have no
+    /// generation.
+    AccessToken(Option<Generation>),
+    /// The number of a refresh token, whose signature the caller has checked.
+    RefreshToken(u32),
     /// The secret of a web view's code.
     Code(&'a SessionSecret),
     /// The secret of a one-time link, and the purpose for which it is presented.
@@ -62,8 +68,8 @@ pub(crate) enum Validity {
 pub(crate) enum Refusal {
     /// A cookie that was replaced less than a minute ago.
     Superseded,
-    /// A cookie that was replaced longer ago. It may have been stolen.
-    Outdated,
+    /// A cookie or a refresh token that was replaced longer ago. It may have been stolen.
+    Reused,
     /// Another credential that the session has withdrawn.
     Revoked,
     /// Nothing shows that the credential ever was the session's.
@@ -87,53 +93,66 @@ impl Sessions {
         {
             return Validity::TimedOut(record);
         }
+
         let mut live = match credential {
             Credential::Cookie(secret, _) | Credential::Resubmitted(secret) => {
                 Live::of_cookie(id, secret, record)
             }
             _ => Live::without_cookie(id, record),
         };
-        let refusal = match credential {
+
+        match self.check_credential(&mut live, credential, request) {
+            Err(refusal) => Validity::Refused(refusal, live.record),
+            Ok(()) if live.link.is_some() => Validity::NeedsParent(live),
+            Ok(()) => Validity::Usable(live),
+        }
+    }
+
+    /// Applies the rule for this kind of credential, and notes in `live` what it has found.
+    fn check_credential(
+        &self,
+        live: &mut Live,
+        credential: Credential<'_>,
+        request: Option<&Presented>,
+    ) -> Result<(), Refusal> {
+        match credential {
             Credential::Cookie(secret, arrived_at) => {
-                let state = check_cookie(&live, secret, arrived_at, request);
-                live.presented = state.ok();
-                state.err()
+                live.presented = Some(check_cookie(live, secret, arrived_at, request)?);
+                Ok(())
             }
             Credential::Resubmitted(secret) => {
                 let is_recent =
-                    check_cookie(&live, secret, self.now(), request) == Err(Refusal::Superseded);
+                    check_cookie(live, secret, self.now(), request) == Err(Refusal::Superseded);
                 let submission = Submission::that_revoked(&live.secret, &live.record);
-                (!is_recent || submission.is_none()).then_some(Refusal::Unknown)
+                require(is_recent && submission.is_some(), Refusal::Unknown)
             }
-            // No tokens are issued to an impersonator.
-            Credential::Bearer(_) if live.actor().is_some() => Some(Refusal::Unknown),
-            Credential::Bearer(Some(generation)) => {
-                let current = live.generation();
-                live.ahead = (generation > current).then_some(generation);
-                (generation < current).then_some(Refusal::Revoked)
+            Credential::AccessToken(generation) => check_token(live, generation),
+            Credential::RefreshToken(number) => {
+                let checked = check_token(live, Some(Generation::of_refresh_number(number)));
+                if checked == Err(Refusal::Revoked)
+                    && refresh_token::is_reuse_after_revocation(&live.record, self.now())
+                {
+                    return Err(Refusal::Reused);
+                }
+                checked
             }
             Credential::Code(secret) => {
                 let code = reserved::read::<Code>(&live.record, CODE);
                 let is_valid = code.is_some_and(|code| code.accepts(secret, self.now()));
-                (!is_valid).then_some(Refusal::Unknown)
+                require(is_valid, Refusal::Unknown)
             }
             Credential::OneTimeLink(secret, purpose) => {
                 let link = OneTimeLink::of(&live.record);
                 let is_valid = link.is_some_and(|link| link.accepts(secret, purpose));
-                (!is_valid).then_some(Refusal::Unknown)
+                require(is_valid, Refusal::Unknown)
             }
             Credential::Admitted(earlier) => {
-                is_revoked(earlier, &live.record).then_some(Refusal::Revoked)
+                require(!is_revoked(earlier, &live.record), Refusal::Revoked)
             }
             Credential::Child(child, link) => {
-                (!link.is_confirmed_by(&live.record, child)).then_some(Refusal::Revoked)
+                require(link.is_confirmed_by(&live.record, child), Refusal::Revoked)
             }
-            Credential::Bearer(None) | Credential::Any => None,
-        };
-        match refusal {
-            Some(refusal) => Validity::Refused(refusal, live.record),
-            None if live.link.is_some() => Validity::NeedsParent(live),
-            None => Validity::Usable(live),
+            Credential::Any => Ok(()),
         }
     }
 
@@ -155,16 +174,30 @@ fn check_cookie(
     if request.is_some_and(|request| !reserved::is_of_cookie(&live.record, request)) {
         return Err(Refusal::Unknown);
     }
+
     match live.record.judge(&live.secret, arrived_at) {
         SecretVerdict::Accepted(state) => Ok(state),
         SecretVerdict::Superseded => Err(Refusal::Superseded),
-        SecretVerdict::Outdated => Err(Refusal::Outdated),
+        SecretVerdict::Outdated => Err(Refusal::Reused),
         // A record keeps four secrets, but its lineage covers all of them.
         SecretVerdict::Unknown if reserved::is_of_lineage(&live.record, secret) => {
-            Err(Refusal::Outdated)
+            Err(Refusal::Reused)
         }
         SecretVerdict::Unknown => Err(Refusal::Unknown),
     }
+}
+
+/// Judges a signed token by the generation in which it was issued.
+fn check_token(live: &mut Live, generation: Option<Generation>) -> Result<(), Refusal> {
+    // No tokens are issued to an impersonator.
+    require(live.actor().is_none(), Refusal::Unknown)?;
+    let Some(generation) = generation else {
+        return Ok(());
+    };
+
+    let current = live.generation();
+    live.ahead = (generation > current).then_some(generation);
+    require(generation >= current, Refusal::Revoked)
 }
 
 /// Returns whether the credential that opened a session `earlier` is revoked in a later record.
@@ -173,10 +206,19 @@ pub(crate) fn is_revoked(earlier: &Live, record: &Record) -> bool {
     if earlier.generation() < Generation::of(record) {
         return true;
     }
-    // A visitor's session has no generations, and released servers begin none.
-    earlier.own.is_some()
-        && match record.slots().any(|slot| slot.hash == earlier.secret) {
-            true => record.was_cut(&earlier.secret),
-            false => !generation::is_unrevoked(&earlier.record, record),
-        }
+    if earlier.own.is_none() {
+        return false;
+    }
+
+    // A cookie can also be revoked without a new generation: a visitor's session has none, and
+    // released servers begin none.
+    if record.slots().any(|slot| slot.hash == earlier.secret) {
+        record.was_cut(&earlier.secret)
+    } else {
+        !generation::is_unrevoked(&earlier.record, record)
+    }
+}
+
+const fn require(condition: bool, otherwise: Refusal) -> Result<(), Refusal> {
+    if condition { Ok(()) } else { Err(otherwise) }
 }

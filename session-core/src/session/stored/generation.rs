@@ -11,6 +11,7 @@
 //! revocations cannot begin the same generation, except on two nodes of a cluster.
 
 use super::identity::Identity;
+use super::refresh_token::Exchange;
 use super::reserved::{self, CODE, CSRF, GENERATION, IMPERSONATION, REFRESH};
 use crate::name::EntryName;
 use crate::session::error::SessionError;
@@ -45,8 +46,8 @@ impl Generation {
     /// The generation after this one, and after that of every refresh token in use: the store may
     /// have lost the revocation that began it.
     pub(crate) fn next(self, record: &Record) -> Self {
-        let exchanges = reserved::read::<(u32, Option<u32>, u64)>(record, REFRESH);
-        let in_use = Self::of_refresh_number(exchanges.unwrap_or_default().0);
+        let last = Exchange::last_of(record).unwrap_or_default();
+        let in_use = Self::of_refresh_number(last.issued);
         Self(self.max(in_use).0.saturating_add(1))
     }
 }
@@ -77,7 +78,7 @@ impl Revocation<'_> {
             && self.record.subject().is_some()
             && self.is_new_generation()
         {
-            change = change.set_reserved(REFRESH, &(number, None::<u32>, 0))?;
+            change = change.set_reserved(REFRESH, &Exchange::beginning_with(number))?;
         }
         Ok(change)
     }

@@ -13,6 +13,7 @@ pub(super) mod link;
 pub(super) mod live;
 pub(super) mod one_time_link;
 pub(super) mod read;
+pub(super) mod refresh_token;
 pub(super) mod reserved;
 pub(super) mod retry;
 pub(super) mod submission;
