@@ -16,7 +16,7 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::observe::log::TARGET;
 use crate::session::presented::Presented;
-use crate::session::request::verdict::{LegacyCookie, Resolution, Status, Verdict};
+use crate::session::request::verdict::{LegacyAction, Resolution, Status, Verdict};
 use crate::session::sessions::{self, Sessions};
 use crate::session::stored::entry::within_size;
 use crate::session::stored::reserved::{self, ADOPTED, BROWSER_SESSION, DEFAULTS};
@@ -76,13 +76,13 @@ impl Sessions {
             {
                 return Ok(own);
             }
-            (Verdict::Accepted, _) => return Ok(with(LegacyCookie::Remove, own)),
+            (Verdict::Accepted, _) => return Ok(with(LegacyAction::Remove, own)),
             (Verdict::None | Verdict::Unknown, Status::Empty) => {}
             // The client may have a good cookie of ours, which a new one would replace.
             _ => return Ok(own),
         }
         let Some(adopted) = self.find_legacy(adoptable).await? else {
-            return Ok(with(LegacyCookie::Remove, own));
+            return Ok(with(LegacyAction::Remove, own));
         };
         self.require_key()?;
         let token = match self.adopt(adopted, &adoptable.adoption, presented).await {
@@ -94,7 +94,7 @@ impl Sessions {
             Err(error) => {
                 let error = &error as &dyn std::error::Error;
                 tracing::error!(target: TARGET, error, "a former session cannot be adopted");
-                return Ok(with(LegacyCookie::Remove, own));
+                return Ok(with(LegacyAction::Remove, own));
             }
         };
         let mut derived = presented.clone();
@@ -105,8 +105,8 @@ impl Sessions {
         Ok(match resolution.verdict {
             // The former cookie has the name of ours, which would replace it.
             Verdict::Accepted if keeps_cookie && presented.is_malformed() => resolution,
-            Verdict::Accepted => with(LegacyCookie::Exchange(Box::new(token)), resolution),
-            Verdict::Unknown => with(LegacyCookie::Remove, resolution),
+            Verdict::Accepted => with(LegacyAction::Exchange(Box::new(token)), resolution),
+            Verdict::Unknown => with(LegacyAction::Remove, resolution),
             _ => resolution,
         })
     }

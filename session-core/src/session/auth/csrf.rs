@@ -8,6 +8,7 @@ use crate::session::observe::event::EventKind;
 use crate::session::observe::log::TARGET;
 use crate::session::presented::RequestOrigin;
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::verdict::DeviceProof;
 use crate::session::stored::csrf_token::{mark, new_token, parts};
 use crate::session::stored::entry::decode;
 use crate::session::stored::live::Live;
@@ -156,15 +157,15 @@ impl SessionHandle {
     /// CSRF token, and a sign-out needs no proof.
     async fn unproven_session(&self) -> Result<Option<Live>, SessionError> {
         match self.load().await {
-            Ok(()) | Err(SessionError::Unproven) => Ok(self.state(|state| {
-                let (id, record) = state
-                    .orphaned
-                    .clone()
-                    .filter(|_| state.lacks_bound_cookie)?;
-                Some(Live::without_cookie(id, record))
-            })),
-            Err(error) => Err(error),
+            Ok(()) | Err(SessionError::Unproven) => {}
+            Err(error) => return Err(error),
         }
+
+        let unproven = self.state(|state| match state.device_proof {
+            DeviceProof::Missing => state.orphaned.clone(),
+            DeviceProof::NotNeeded | DeviceProof::Given(_) => None,
+        });
+        Ok(unproven.map(|(id, record)| Live::without_cookie(id, record)))
     }
 
     /// Refuses to sign in or out in response to a prefetch: nobody has followed the link yet, and

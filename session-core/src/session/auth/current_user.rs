@@ -166,7 +166,7 @@ impl SessionHandle {
     /// Shows the rest of the request the changed user, and returns their stamp.
     pub(super) fn take_changed_user(&self, subject: &Subject, user: User) -> Stamp {
         let stamp = Stamp::new(user.digest.clone());
-        self.state(|state| state.users.insert(subject.clone(), Ok(Some(user))));
+        self.state(|state| state.users.by_id.insert(subject.clone(), Ok(Some(user))));
         stamp
     }
 
@@ -187,8 +187,9 @@ impl SessionHandle {
     pub(crate) async fn reauthenticate(&self) -> Result<(), SessionError> {
         if self.reload_if_loaded().await? {
             self.state(|state| {
-                state.users.clear();
+                state.users.by_id.clear();
                 state
+                    .users
                     .checked
                     .take_if(|(_, checked)| *checked == Checked::Valid);
             });
@@ -198,7 +199,7 @@ impl SessionHandle {
 
     async fn check_once(&self) -> Result<(), SessionError> {
         let _one_at_a_time = self.opened().loading.acquire().await;
-        let (live, known) = self.state(|state| (state.live().cloned(), state.checked));
+        let (live, known) = self.state(|state| (state.live().cloned(), state.users.checked));
         let Some(live) = live.filter(|live| live.subject().is_some()) else {
             return Ok(());
         };
@@ -230,11 +231,10 @@ impl SessionHandle {
         // A user who was loaded before the record must not be compared with it: the session may
         // have changed the password in between.
         let is_due = self.state(|state| {
-            let is_due = state
-                .users_loaded_at
-                .is_none_or(|at| wait::now() - at >= interval);
+            let loaded_at = state.users.loaded_at;
+            let is_due = loaded_at.is_none_or(|at| wait::now() - at >= interval);
             if is_due {
-                state.users.clear();
+                state.users.by_id.clear();
             }
             is_due
         });
@@ -244,7 +244,7 @@ impl SessionHandle {
         let Some(link) = &live.link else {
             return Ok(true);
         };
-        Ok(self.state(|state| !matches!(state.users.get(&link.subject), Some(Ok(None)))))
+        Ok(self.state(|state| !matches!(state.users.by_id.get(&link.subject), Some(Ok(None)))))
     }
 
     /// Checks the owner of a session, and the user whom the owner impersonates.
@@ -305,7 +305,7 @@ impl SessionHandle {
                 };
                 // If it has, that may also have been after the user was loaded.
                 if ![seen, Some(loaded.digest.clone())].contains(&digest_of(&latest)) {
-                    self.state(|state| state.users.remove(&owner));
+                    self.state(|state| state.users.by_id.remove(&owner));
                     user = self.user_of(&owner).await?;
                 }
                 &latest
@@ -335,13 +335,13 @@ impl SessionHandle {
 
     /// Calls the hook, unless this request has done so for this user.
     pub(crate) async fn user_of(&self, id: &Subject) -> Result<Option<User>, SessionError> {
-        if let Some(known) = self.state(|state| state.users.get(id).cloned()) {
+        if let Some(known) = self.state(|state| state.users.by_id.get(id).cloned()) {
             return known;
         }
         let loaded = self.sessions().load_user(id).await;
         self.state(|state| {
-            state.users.insert(id.clone(), loaded.clone());
-            state.users_loaded_at = Some(wait::now());
+            state.users.by_id.insert(id.clone(), loaded.clone());
+            state.users.loaded_at = Some(wait::now());
         });
         loaded
     }

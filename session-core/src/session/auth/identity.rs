@@ -3,6 +3,7 @@
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::verdict::DeviceProof;
 use crate::session::stored::identity::Identity;
 use crate::session::stored::live::Live;
 
@@ -31,7 +32,7 @@ impl SessionHandle {
         Ok(self.state(|state| {
             let live = state.live()?;
             Some(Identity {
-                is_bound: state.proven == Some(live.key_holder()),
+                is_bound: state.device_proof == DeviceProof::Given(live.key_holder()),
                 ..Identity::with_confirmations(&live.record, counts)?
             })
         }))

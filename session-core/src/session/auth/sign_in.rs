@@ -45,7 +45,7 @@ impl SignIn<Verified> {
             let _ = session.load().await;
         }
 
-        session.state(|state| state.users.remove(proof.subject()));
+        session.state(|state| state.users.by_id.remove(proof.subject()));
         options.digest = Some(user.digest);
         Ok((session, SignIn { proof, options }))
     }
@@ -173,7 +173,7 @@ impl SessionHandle {
         if verified.is_none() || sign_in.options.is_pending {
             // The handler may have changed the password since it loaded the user, or may have
             // waited long for an approval.
-            self.state(|state| state.users.remove(subject));
+            self.state(|state| state.users.by_id.remove(subject));
         }
         match self.user_of(subject).await? {
             Some(user) if verified.is_none_or(|it| *it == user.digest) => Ok(Some(user.digest)),

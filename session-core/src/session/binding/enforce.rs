@@ -14,7 +14,7 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::presented::{MAX_PRESENTED, Presented};
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::verdict::{Resolution, Status, Verdict};
+use crate::session::request::verdict::{DeviceProof, Resolution, Status, Verdict};
 use crate::session::sessions::Sessions;
 use crate::session::stored::gate::Credential;
 use crate::session::stored::live::Live;
@@ -147,7 +147,7 @@ impl Sessions {
                 if let Some(noted) = noted.filter(|_| holder == live.id) {
                     live.record = noted;
                 }
-                resolution.proven = Some(holder);
+                resolution.device_proof = DeviceProof::Given(holder);
                 return Ok(resolution);
             }
             (Proof::Unknown, _) | (_, WithoutProof::Retry) => Status::AwaitingProof,
@@ -159,7 +159,9 @@ impl Sessions {
         }
         // As with an outdated cookie, a sign-out ends the session and a sign-in replaces it.
         resolution.orphaned = Some((live.id, live.record.clone()));
-        (resolution.verdict, resolution.status) = (Verdict::Unproven, status);
+        resolution.device_proof = DeviceProof::Missing;
+        resolution.verdict = Verdict::Unproven;
+        resolution.status = status;
         Ok(resolution)
     }
 

@@ -20,6 +20,7 @@ use crate::session::auth::sign_in_options::SignIn;
 use crate::session::error::SessionError;
 use crate::session::observe::log::TARGET;
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::VisitorExpiry;
 use crate::session::request::verdict::{Status, Verdict};
 use crate::session::stored::entry::writable;
 use crate::store::Change;
@@ -369,12 +370,13 @@ impl Mirror {
 
     /// Sets the life of a visitor's session that this request creates.
     fn set_visitor_expiry(&self, expiry: Option<Expiry>) {
-        if let Some(expiry) = expiry {
-            let timeouts = expiry.timeouts(self.session.sessions()).without_renewal();
-            self.session.state(|state| {
-                state.visitor_timeouts = Some(timeouts);
-                state.is_browser_session = !expiry.outlives_browser();
-            });
-        }
+        let Some(expiry) = expiry else { return };
+
+        let expiry = VisitorExpiry {
+            timeouts: expiry.timeouts(self.session.sessions()).without_renewal(),
+            outlives_browser: expiry.outlives_browser(),
+        };
+        self.session
+            .state(|state| state.visitor_expiry = Some(expiry));
     }
 }

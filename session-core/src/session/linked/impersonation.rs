@@ -124,7 +124,7 @@ impl SessionHandle {
         match self.authenticate().await {
             // The check has ended the impersonation, which is what the caller wants.
             Err(SessionError::UnknownUser) => {
-                self.state(|state| state.checked = None);
+                self.state(|state| state.users.checked = None);
                 return Ok(true);
             }
             checked => checked?,

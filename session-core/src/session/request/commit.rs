@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures_util::future::join;
 
 use super::handle::SessionHandle;
-use super::state::{CookieAction, State};
-use super::verdict::Status;
+use super::state::{CookieAction, LegacyCookie, State};
+use super::verdict::{DeviceProof, Status};
 use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::observe::advice;
@@ -253,10 +253,9 @@ impl SessionHandle {
             revision: live.map(|live| live.record.revision()),
             is_signed_in: state.saw_subject,
             has_token: state.has_token,
-            is_unproven: state.lacks_bound_cookie,
+            is_unproven: state.device_proof == DeviceProof::Missing,
             binding_challenge: self.binding_challenge(state),
-            removes_former_cookie: state.removes_legacy_cookie
-                && self.opened().presented.adoptable.is_some(),
+            removes_former_cookie: state.legacy_cookie == LegacyCookie::Removed,
         }
     }
 
@@ -441,9 +440,10 @@ impl SessionHandle {
         let sessions = self.sessions();
         sessions.require_key()?;
         let orphaned = self.state(|state| state.orphaned.as_ref().map(|(id, _)| *id));
-        let timeouts = self.state(|state| state.visitor_timeouts);
-        let timeouts = timeouts.unwrap_or(sessions.shared.visitor_timeouts);
-        if self.state(|state| state.is_browser_session) {
+
+        let expiry = self.state(|state| state.visitor_expiry);
+        let timeouts = expiry.map_or(sessions.shared.visitor_timeouts, |expiry| expiry.timeouts);
+        if expiry.is_some_and(|expiry| !expiry.outlives_browser) {
             entries.push(reserved::entry(reserved::BROWSER_SESSION, &true)?);
         }
         let new = || {

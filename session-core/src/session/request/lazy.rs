@@ -56,7 +56,7 @@ impl Lazy {
             Box::new(Opened {
                 sessions,
                 leaves_idle: AtomicBool::new(presented.leaves_idle),
-                state: Mutex::new(State::new(presented.gets_no_cookie, is_committed)),
+                state: Mutex::new(State::new(&presented, is_committed)),
                 presented,
                 used: AtomicBool::new(false),
                 missed_commit: AtomicBool::new(is_committed),

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::verdict::{LegacyCookie, Resolution, Status, Verdict};
+use super::verdict::{DeviceProof, LegacyAction, Resolution, Status, Verdict};
 use crate::id::SessionId;
 use crate::limits::Timeouts;
 use crate::name::{EntryName, Subject, is_reserved};
 use crate::session::error::SessionError;
+use crate::session::presented::Presented;
 use crate::session::stored::gate::is_revoked;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::outlives_browser;
@@ -54,60 +55,58 @@ impl CookieAction {
     }
 }
 
+/// Everything that a request has learnt about its session, and done to it.
 #[derive(Debug, Default)]
 pub(crate) struct State {
+    // The result of checking the request's credentials:
     pub(crate) status: Status,
     pub(crate) verdict: Verdict,
     /// An orphaned session: one that is live, but for which the client has only a secret that is no
     /// longer accepted. A sign-out ends it, and a sign-in replaces it.
     pub(crate) orphaned: Option<(SessionId, Record)>,
+    pub(crate) device_proof: DeviceProof,
+    pub(crate) users: LoadedUsers,
+    /// `true` if the request has presented the session's CSRF token.
+    pub(crate) showed_csrf_token: bool,
+
+    // Its writes:
     pub(crate) pending: Change,
-    pub(crate) cookie: CookieAction,
-    /// `true` if the client no longer needs the cookie of the former session system.
-    pub(crate) removes_legacy_cookie: bool,
-    /// The session whose bound cookie the request has.
-    pub(crate) proven: Option<SessionId>,
-    /// `true` if the request lacks the bound cookie that its session requires.
-    pub(crate) lacks_bound_cookie: bool,
+    /// Set if a visitor's session that this request creates does not get the usual timeouts.
+    pub(crate) visitor_expiry: Option<VisitorExpiry>,
+    /// `true` if the handler has asked for a change, with or without effect.
+    pub(crate) was_written: bool,
+    /// `true` if entries of an existing session were changed.
+    pub(crate) has_changed: bool,
     /// `true` if this request created its session.
     pub(crate) is_new: bool,
     pub(crate) committed: bool,
-    /// `true` if entries of an existing session were changed.
-    pub(crate) has_changed: bool,
-    /// `true` if the handler has asked for a change, with or without effect.
-    pub(crate) was_written: bool,
-    /// `true` if somebody is signed in, or was at any time during the request.
-    pub(crate) saw_subject: bool,
-    /// `true` if the request has presented the session's CSRF token.
-    pub(crate) showed_csrf_token: bool,
-    /// `true` if the client gets a signed token for the session.
-    pub(crate) has_token: bool,
-    /// `true` if a token has signed out the other devices, and its own copies still work.
-    pub(crate) leaves_tokens_valid: bool,
+
+    // A sign-in or a confirmation in progress:
     /// `true` if this request signs in under a limit that refuses further sign-ins.
     pub(crate) has_refusing_limit: bool,
     /// The kept ticket that the handler has read, until this request itself drops it.
     pub(crate) kept_ticket: Option<Box<Ticket>>,
     pub(crate) confirmed: Option<Box<Confirmed>>,
-    /// The results of the application's hook in this request.
-    pub(crate) users: BTreeMap<Subject, Result<Option<User>, SessionError>>,
-    /// The time of its last call.
-    pub(crate) users_loaded_at: Option<Instant>,
-    /// The session that was checked against these users, and the result.
-    pub(crate) checked: Option<(SessionId, Checked)>,
-    /// The timeouts of a visitor's session that this request creates, if not the usual ones.
-    pub(crate) visitor_timeouts: Option<Timeouts>,
-    /// `true` if the cookie of that session ends with the browser.
-    pub(crate) is_browser_session: bool,
+
+    // Its response:
+    pub(crate) cookie: CookieAction,
+    pub(crate) legacy_cookie: LegacyCookie,
     /// `true` if no cookie can be sent back.
     gets_no_cookie: bool,
+    /// `true` if somebody is signed in, or was at any time during the request.
+    pub(crate) saw_subject: bool,
+    /// `true` if the client gets a signed token for the session.
+    pub(crate) has_token: bool,
+    /// `true` if a token has signed out the other devices, and its own copies still work.
+    pub(crate) leaves_tokens_valid: bool,
 }
 
 impl State {
-    pub(crate) fn new(gets_no_cookie: bool, committed: bool) -> Self {
+    pub(crate) fn new(presented: &Presented, committed: bool) -> Self {
         Self {
             committed,
-            gets_no_cookie,
+            gets_no_cookie: presented.gets_no_cookie,
+            legacy_cookie: LegacyCookie::of(presented),
             ..Self::default()
         }
     }
@@ -117,16 +116,16 @@ impl State {
         self.verdict = resolution.verdict;
         self.status = resolution.status;
         self.orphaned = resolution.orphaned;
-        self.proven = resolution.proven;
-        self.lacks_bound_cookie = resolution.verdict == Verdict::Unproven;
+        self.device_proof = resolution.device_proof;
         self.saw_subject |= self.subject().is_some();
+
         match (resolution.legacy_cookie, self.live()) {
-            (LegacyCookie::Remove, _) => self.removes_legacy_cookie = true,
+            (LegacyAction::Remove, _) => self.legacy_cookie.remove(),
             // A secret that was replaced must not overwrite the cookie that replaced it.
-            (LegacyCookie::Exchange(token), Some(live)) if live.record.slots().count() == 1 => {
+            (LegacyAction::Exchange(token), Some(live)) if live.record.slots().count() == 1 => {
                 self.cookie = CookieAction::set(*token, &live.record);
             }
-            (LegacyCookie::Exchange(_) | LegacyCookie::Keep, _) => {}
+            (LegacyAction::Exchange(_) | LegacyAction::Keep, _) => {}
         }
     }
 
@@ -207,9 +206,13 @@ impl State {
 
     /// Takes a session with a secret that the response has to send.
     pub(crate) fn issue(&mut self, token: SessionToken, record: Record) {
-        let live = Live::of_cookie(token.id, &token.secret, record);
+        // The new cookie takes the place of any that was refused.
         self.orphaned = None;
-        self.lacks_bound_cookie = false;
+        if self.device_proof == DeviceProof::Missing {
+            self.device_proof = DeviceProof::NotNeeded;
+        }
+
+        let live = Live::of_cookie(token.id, &token.secret, record);
         self.saw_subject |= live.subject().is_some();
         self.cookie = CookieAction::set(token, &live.record);
         self.status = Status::Live(live);
@@ -264,9 +267,9 @@ impl State {
     pub(crate) fn mark_checked(&mut self, id: SessionId, checked: Checked) {
         let live = self.live().map(|live| live.id);
         match checked {
-            Checked::Valid => self.checked = Some((id, checked)),
+            Checked::Valid => self.users.checked = Some((id, checked)),
             // The handle may have the impersonator's own session by now.
-            Checked::ImpersonatedUserGone => self.checked = live.map(|id| (id, checked)),
+            Checked::ImpersonatedUserGone => self.users.checked = live.map(|id| (id, checked)),
             Checked::Ended if live == Some(id) => {
                 self.mark_signed_out();
                 // The browser may have a newer cookie by the time of the response.
@@ -280,6 +283,7 @@ impl State {
     /// Records that this request ends the session: a write begins a new one.
     pub(crate) fn mark_signed_out(&mut self) {
         let has_cookie = self.verdict != Verdict::None || !matches!(self.status, Status::Empty);
+
         self.status = if self.gets_no_cookie {
             Status::Transient
         } else {
@@ -287,14 +291,58 @@ impl State {
         };
         self.pending = Change::new();
         self.kept_ticket = None;
-        self.removes_legacy_cookie = true;
+        self.is_new = false;
+
+        self.legacy_cookie.remove();
         self.cookie = if has_cookie {
             CookieAction::Remove
         } else {
             CookieAction::Keep
         };
-        self.is_new = false;
     }
+}
+
+/// The request's cookie of the [legacy system](crate::Adoption).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum LegacyCookie {
+    #[default]
+    Absent,
+    /// The client may still need it.
+    Kept,
+    /// The response removes it.
+    Removed,
+}
+
+impl LegacyCookie {
+    const fn of(presented: &Presented) -> Self {
+        match presented.adoptable {
+            Some(_) => Self::Kept,
+            None => Self::Absent,
+        }
+    }
+
+    fn remove(&mut self) {
+        if *self == Self::Kept {
+            *self = Self::Removed;
+        }
+    }
+}
+
+/// The life of a visitor's session, as a bridge has chosen it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VisitorExpiry {
+    pub(crate) timeouts: Timeouts,
+    pub(crate) outlives_browser: bool,
+}
+
+/// The results of the application's hook, `Users::load`, in one request.
+#[derive(Debug, Default)]
+pub(crate) struct LoadedUsers {
+    pub(crate) by_id: BTreeMap<Subject, Result<Option<User>, SessionError>>,
+    /// The time of the last call.
+    pub(crate) loaded_at: Option<Instant>,
+    /// The session that was checked against these users, and the result.
+    pub(crate) checked: Option<(SessionId, Checked)>,
 }
 
 /// The calls of `confirm` that a request has made. Together they are one form.

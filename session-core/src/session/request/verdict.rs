@@ -39,9 +39,8 @@ pub(crate) struct Resolution {
     pub(crate) status: Status,
     /// A live session for which a secret was presented that is no longer accepted.
     pub(crate) orphaned: Option<(SessionId, Record)>,
-    pub(crate) legacy_cookie: LegacyCookie,
-    /// The session whose bound cookie the request has.
-    pub(crate) proven: Option<SessionId>,
+    pub(crate) legacy_cookie: LegacyAction,
+    pub(crate) device_proof: DeviceProof,
 }
 
 impl Resolution {
@@ -50,8 +49,8 @@ impl Resolution {
             verdict,
             status,
             orphaned: None,
-            legacy_cookie: LegacyCookie::Keep,
-            proven: None,
+            legacy_cookie: LegacyAction::Keep,
+            device_proof: DeviceProof::NotNeeded,
         }
     }
 
@@ -108,12 +107,24 @@ impl Status {
     }
 }
 
-/// The response's change to the cookie of the former session system.
-pub(crate) enum LegacyCookie {
+/// A request's proof that it comes from the device to which its session is bound.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum DeviceProof {
+    /// There is no session, or it requires no bound cookie.
+    #[default]
+    NotNeeded,
+    /// The request has the bound cookie of this session.
+    Given(SessionId),
+    /// The request lacks the bound cookie that its session requires.
+    Missing,
+}
+
+/// The response's change to the legacy cookie.
+pub(crate) enum LegacyAction {
     /// There is none, or it may still be needed.
     Keep,
     /// It has opened the session, so the client is sent this token.
     Exchange(Box<SessionToken>),
-    /// Ours has come back, or it opens nothing.
+    /// The client has presented our own cookie, or the legacy one opens nothing.
     Remove,
 }
