@@ -14,6 +14,8 @@ mod no_room;
 mod scene;
 mod table;
 
+use std::collections::BTreeSet;
+
 use scene::Scene;
 use table::{Credential, Ending, works};
 
@@ -48,6 +50,24 @@ async fn each_credential_works_as_the_table_says_and_no_success_is_made_up() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// The gate's enum is private to `session-core`, so this reads its source.
+#[test]
+fn each_credential_of_the_gate_has_a_column() {
+    let gate = include_str!("../../../session-core/src/session/stored/gate.rs");
+    let variants: BTreeSet<_> = gate
+        .lines()
+        .skip_while(|line| !line.contains("enum Credential"))
+        .take_while(|line| *line != "}")
+        .filter_map(|line| line.strip_prefix("    ")?.split(['(', ',', ' ']).next())
+        .filter(|word| word.starts_with(char::is_uppercase))
+        .collect();
+
+    // No client can present `Any`.
+    let mut tested = BTreeSet::from(["Any"]);
+    tested.extend(Credential::ALL.iter().map(|(column, _)| column.at_gate()));
+    assert_eq!(variants, tested, "each variant needs a column in table.rs");
 }
 
 #[test]

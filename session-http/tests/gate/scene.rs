@@ -41,6 +41,7 @@ enum Held {
     Code(String),
     Link(String),
     PendingSignIn(Client),
+    RepeatedForm(Client),
     Stream(SessionHandle),
 }
 
@@ -119,6 +120,10 @@ async fn sign_in(credential: Credential, server: &Server) -> Client {
 pub(crate) async fn bridge(session: &SessionHandle) -> Result<Mirror, SessionError> {
     let settings = Settings::new(Expiry::OnInactivity(MINUTE));
     Mirror::open(session.clone(), Arc::new(settings)).await
+}
+
+async fn confirm(session: &SessionHandle) -> Result<(), SessionError> {
+    session.confirm(&User::new("alice"), "pwd").await
 }
 
 impl Scene {
@@ -238,6 +243,11 @@ impl Scene {
                 self.owner.user(&self.server).await?;
                 Held::PendingSignIn(self.owner.clone())
             }
+            Credential::RepeatedForm => {
+                self.owner.post(server, confirm).await?;
+                self.owner.user(server).await?;
+                Held::RepeatedForm(copy)
+            }
             Credential::Stream => {
                 let open = async |session: &SessionHandle| {
                     session.subject().await.map(|_| session.clone())
@@ -287,6 +297,10 @@ impl Scene {
                     session.sign_in_as(&user).await
                 };
                 client.post(server, sign_in).await?;
+            }
+            Held::RepeatedForm(browser) => {
+                client = browser.clone();
+                client.post(server, confirm).await?;
             }
             Held::PendingSignIn(browser) => {
                 client = browser.clone();

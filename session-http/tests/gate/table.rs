@@ -19,6 +19,7 @@ listed!(Credential {
     LegacyCookie => "former system's cookie",
     BoundCookie => "bound cookie",
     PendingSignIn => "pending sign-in",
+    RepeatedForm => "repeated form",
     AccessToken => "access token",
     RefreshToken => "refresh token",
     Stream => "stream",
@@ -27,6 +28,23 @@ listed!(Credential {
     WebView => "web view",
     Link => "one-time link",
 });
+
+impl Credential {
+    /// The variant of the gate's own `Credential` that this column puts to the test.
+    pub(crate) const fn at_gate(self) -> &'static str {
+        match self {
+            Self::Cookie | Self::RenamedCookie | Self::Bridge | Self::LegacyCookie => "Cookie",
+            Self::BoundCookie | Self::PendingSignIn => "Cookie",
+            Self::RepeatedForm => "Resubmitted",
+            Self::AccessToken => "AccessToken",
+            Self::RefreshToken => "RefreshToken",
+            Self::Stream => "Admitted",
+            Self::Code => "Code",
+            Self::Impersonation | Self::WebView => "Child",
+            Self::Link => "OneTimeLink",
+        }
+    }
+}
 
 listed!(Ending {
     Nothing => "nothing",
@@ -71,14 +89,15 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
     match ending {
         E::Nothing => true,
         E::ElevenMinutes => match credential {
-            C::BoundCookie | C::PendingSignIn | C::AccessToken | C::Code | C::Link => false,
+            C::BoundCookie | C::PendingSignIn | C::RepeatedForm => false,
+            C::AccessToken | C::Code | C::Link => false,
             C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
             C::RefreshToken | C::Stream | C::Impersonation | C::WebView => true,
         },
         E::AutomaticRenewal => match credential {
             C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => false,
             C::BoundCookie | C::PendingSignIn => false,
-            C::AccessToken | C::RefreshToken | C::Stream => true,
+            C::RepeatedForm | C::AccessToken | C::RefreshToken | C::Stream => true,
             C::Code | C::Impersonation | C::WebView | C::Link => true,
         },
         E::Renew | E::Confirm | E::FirstFactor | E::StopImpersonation => match credential {
@@ -86,7 +105,7 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
             C::WebView | C::Link => true,
             C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => false,
             C::BoundCookie | C::PendingSignIn | C::Code | C::Impersonation => false,
-            C::AccessToken | C::RefreshToken | C::Stream => false,
+            C::RepeatedForm | C::AccessToken | C::RefreshToken | C::Stream => false,
         },
         // The response carries no replacements.
         E::SignOutOthersByToken | E::ChangePasswordByToken | E::ChangePasswordInWebView => {
@@ -94,7 +113,7 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
                 C::PendingSignIn | C::Code | C::Impersonation | C::WebView => false,
                 C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
                 C::BoundCookie | C::AccessToken | C::RefreshToken | C::Stream => true,
-                C::Link => matches!(ending, E::SignOutOthersByToken),
+                C::RepeatedForm | C::Link => matches!(ending, E::SignOutOthersByToken),
             }
         }
         // No provider knows an adopted session.
