@@ -88,6 +88,7 @@ impl Sharding {
         if let Some(shard) = shard_of_alias(subject) {
             return shard;
         }
+
         let [high, low, ..] = self.digest(b"shard", subject.as_str().as_bytes());
         Shard(u16::from_be_bytes([high, low]))
     }
@@ -95,6 +96,7 @@ impl Sharding {
     /// An id in the shard of `subject` that no session has: that of the subject itself.
     pub(crate) fn id_of(&self, subject: &Subject) -> SessionId {
         let [_, _, rest @ ..] = self.digest(b"subject", subject.as_str().as_bytes());
+
         let mut bytes = [0; 16];
         let (shard, random) = bytes.split_at_mut(2);
         shard.copy_from_slice(&self.shard_of(subject).number().to_be_bytes());
@@ -111,11 +113,13 @@ impl Sharding {
     }
 
     fn digest(&self, purpose: &[u8], data: &[u8]) -> [u8; 32] {
-        match self
+        let mac = self
             .key
             .as_ref()
-            .map(|key| Hmac::<Sha256>::new_from_slice(key))
-        {
+            .map(|key| Hmac::<Sha256>::new_from_slice(key));
+
+        // HMAC takes a key of any length, so it never fails.
+        match mac {
             Some(Ok(mac)) => mac
                 .chain_update(purpose)
                 .chain_update(data)
@@ -136,9 +140,10 @@ const ALIAS: &str = "~user:";
 
 fn shard_of_alias(subject: &Subject) -> Option<Shard> {
     let (shard, text) = subject.as_str().strip_prefix(ALIAS)?.split_once(':')?;
-    let is_alias = shard.len() == 4 && text.len() == 32;
-    let number = u16::from_str_radix(shard, 16).ok().filter(|_| is_alias);
-    number.map(Shard)
+    if shard.len() != 4 || text.len() != 32 {
+        return None;
+    }
+    u16::from_str_radix(shard, 16).ok().map(Shard)
 }
 
 impl fmt::Debug for Sharding {
@@ -218,6 +223,7 @@ impl FromStr for SessionId {
         if text.len() != 32 || !text.bytes().all(is_digit) {
             return Err(InvalidSessionId);
         }
+
         let number = u128::from_str_radix(text, 16).map_err(|_| InvalidSessionId)?;
         Ok(Self(number.to_be_bytes()))
     }

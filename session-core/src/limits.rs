@@ -112,8 +112,8 @@ impl Timeouts {
         self.renewal
     }
 
-    /// Returns `true` if sessions are meant to last for days, but the default idle timeout ends
-    /// them in their first night.
+    /// Returns `true` if sessions are meant to last for more than a day, but still have the default
+    /// idle timeout of 30 minutes.
     pub(crate) fn is_idle_overlooked(&self) -> bool {
         self.absolute > DAY && !self.idle.is_chosen
     }

@@ -32,6 +32,7 @@ pub(crate) fn number() -> u64 {
     thread_local! {
         static NUMBERS: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
     }
+
     NUMBERS.with_borrow_mut(|numbers| {
         numbers.pop().unwrap_or_else(|| {
             let block = bytes::<{ BLOCK * 8 }>();

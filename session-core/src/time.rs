@@ -98,25 +98,39 @@ impl fmt::Display for Timestamp {
     /// The date and time in UTC, to the second, as in `2026-12-17T13:09:00Z` (RFC 3339).
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = self.0 / 1_000;
-        let (days, second) = (seconds / 86_400, seconds % 86_400);
-        // Years that begin in March, in eras of 400 years: the leap day is the last of its year.
-        let days = days + 719_468;
-        let (era, day) = (days / 146_097, days % 146_097);
-        let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-        let day = day - (365 * year + year / 4 - year / 100);
-        let month = (5 * day + 2) / 153;
-        let day = day - (153 * month + 2) / 5 + 1;
-        let (month, next) = if month < 10 {
-            (month + 3, 0)
-        } else {
-            (month - 9, 1)
-        };
-        let year = era * 400 + year + next;
-        let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
+        let (year, month, day) = civil_date(seconds / 86_400);
+        let hour = seconds / 3_600 % 24;
+        let minute = seconds / 60 % 60;
+        let second = seconds % 60;
+
         write!(
             f,
             "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z"
         )
+    }
+}
+
+/// Returns the year, the month and the day of the month, `days` after the Unix epoch.
+const fn civil_date(days: u64) -> (u64, u64, u64) {
+    // Years are counted from March of the year 0, so that a leap day is the last day of its year.
+    // The calendar repeats after an era of 400 years.
+    let days = days + 719_468;
+    let era = days / 146_097;
+    let day_of_era = days % 146_097;
+
+    let year_of_era =
+        (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+
+    // From March on, every five months have 153 days.
+    let months_since_march = (5 * day_of_year + 2) / 153;
+    let day = day_of_year - (153 * months_since_march + 2) / 5 + 1;
+
+    let year = era * 400 + year_of_era;
+    if months_since_march < 10 {
+        (year, months_since_march + 3, day)
+    } else {
+        (year + 1, months_since_march - 9, day)
     }
 }
 

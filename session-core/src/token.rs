@@ -45,8 +45,10 @@ impl SessionSecret {
     /// present it has had a cookie of the session.
     pub(crate) fn lineage(&self) -> String {
         let lineage = self.0.get(..LINEAGE).unwrap_or_default();
-        let digest = Sha256::new().chain_update(b"lineage").chain_update(lineage);
-        let digest = digest.finalize();
+        let digest = Sha256::new()
+            .chain_update(b"lineage")
+            .chain_update(lineage)
+            .finalize();
         URL_SAFE_NO_PAD.encode(digest.get(..12).unwrap_or_default())
     }
 
@@ -138,7 +140,7 @@ pub struct TokenFormat {
     plain: Plain,
 }
 
-/// The place of tokens without a MAC in a format that has keys.
+/// The treatment of tokens without a MAC in a format that has keys.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Plain {
     #[default]
@@ -221,7 +223,7 @@ impl TokenFormat {
     /// accept before any server uses it.
     #[must_use]
     pub fn accept_mac(mut self, key: &[u8; 32]) -> Self {
-        // Laxer than for a text, because these bytes may be 32 random digits.
+        // Laxer than `parse`, because the caller may pass 32 random hexadecimal digits as bytes.
         if hex_key::distinct_bytes(key) < 8 {
             tracing::warn!("{}", InvalidCookieKey::Weak);
         }

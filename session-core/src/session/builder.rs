@@ -365,11 +365,13 @@ impl SessionsBuilder {
             clock: Arc::clone(&self.shared.clock),
         });
         self.shared.first_request = FirstRequest::new(self.shared.cleanup_interval);
+
         let sessions = Sessions {
             shared: Arc::new(self.shared),
             client: Client::default(),
             request: None,
         };
+
         // If there is no runtime yet, the first request starts it.
         sessions.start_cleanup();
         sessions

@@ -75,6 +75,7 @@ impl Sessions {
         let Some(interval) = self.shared.cleanup_interval else {
             return;
         };
+
         let cleanup = self.shared.cleanup.get_or_init(|| {
             let shared = Arc::downgrade(&self.shared);
             let home = self.shared.home.clone();
@@ -100,15 +101,18 @@ impl Sessions {
     /// Does one round of cleanup. `purge_failed` says how the last one ended, and the result how
     /// this one did.
     async fn clean_up(&self, purge_failed: bool) -> bool {
-        // A store that is not ready yet says so itself, and calls that it refuses are no outage.
-        let obstacles = self.status().await.ok().and_then(|it| it.obstacles);
-        let is_ready = obstacles.is_none_or(|it| it.is_empty());
+        // A store that is not ready yet logs that itself, so its failures are no outage.
+        let obstacles = self.status().await.ok().and_then(|status| status.obstacles);
+        let is_ready = obstacles.is_none_or(|obstacles| obstacles.is_empty());
         self.check_store().await;
+
         // A notice that cannot be read must not prevent the removal of expired sessions.
         if is_ready && let Err(error) = self.notify_at_home(self.take_notices()).await {
             tracing::debug!(%error, "administrators' notices could not be read; trying again");
         }
-        let (outages, now) = (&self.shared.outages, || self.now());
+
+        let outages = &self.shared.outages;
+        let now = || self.now();
         match self.purge_in_background().await {
             Err(error) if is_ready => {
                 let report = outages.failed(Operation::Change, &error, now);
@@ -133,13 +137,13 @@ impl Sessions {
 /// Removes expired sessions every `interval`, as long as there are [`Sessions`].
 async fn clean_up_every(interval: Duration, first_request: FirstRequest, shared: Weak<Shared>) {
     let sessions = || {
-        let (shared, client) = (shared.upgrade()?, Client::default());
         Some(Sessions {
-            shared,
-            client,
+            shared: shared.upgrade()?,
+            client: Client::default(),
             request: None,
         })
     };
+
     if let Some(sessions) = sessions() {
         sessions.check_store().await;
     }

@@ -62,6 +62,7 @@ impl Client {
             str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::from)
         };
         let browser = user_agent.map(text);
+
         Self {
             // A dual-stack socket reports an IPv4 address as an IPv6 one.
             address: address.map(|address| address.to_canonical()),
@@ -121,14 +122,25 @@ pub(crate) fn one_line(text: &str, max: usize) -> Cow<'_, str> {
     if text.len() <= max && text.bytes().fold(true, is_plain) {
         return text.into();
     }
-    let is_harmless = |letter: &char| {
-        !letter.is_control()
-            && !matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
-    let letters = text.chars().take(max);
-    letters
-        .map(|letter| Some(letter).filter(is_harmless).unwrap_or('\u{fffd}'))
+
+    text.chars()
+        .take(max)
+        .map(|letter| {
+            if is_harmless(letter) {
+                letter
+            } else {
+                char::REPLACEMENT_CHARACTER
+            }
+        })
         .collect()
+}
+
+fn is_harmless(letter: char) -> bool {
+    let changes_line_or_direction = matches!(
+    letter,
+    '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+    );
+    !letter.is_control() && !changes_line_or_direction
 }
 
 #[cfg(test)]

@@ -48,7 +48,7 @@ pub(crate) struct StoreClock {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Arrival {
     At(Timestamp),
-    /// The estimate of the server's time may yet be corrected.
+    /// An instant of this machine, because the estimate of the server's time may yet be corrected.
     Since(Instant),
 }
 
@@ -82,8 +82,10 @@ impl StoreClock {
         let round_trip = wait::now() - sent;
         self.server
             .observe(server_time, round_trip, self.wall.now());
+
         let lag = (server_time + round_trip).since(self.now()) + ROUNDING;
         self.lag.store(whole_millis(lag), Ordering::Relaxed);
+
         let problem = self.problem();
         let was_skewed = self.is_skewed.swap(problem.is_some(), Ordering::Relaxed);
         match problem {
@@ -100,11 +102,14 @@ impl StoreClock {
 
     /// Describes the skew between this machine's clock and the server's, if it is large.
     pub(crate) fn problem(&self) -> Option<String> {
-        let (server, wall) = (self.server.now()?, self.wall.now());
-        let (skew, side) = match wall > server {
-            true => (wall.since(server), "ahead of"),
-            false => (server.since(wall), "behind"),
+        let server = self.server.now()?;
+        let wall = self.wall.now();
+        let (skew, side) = if wall > server {
+            (wall.since(server), "ahead of")
+        } else {
+            (server.since(wall), "behind")
         };
+
         (skew >= MAX_SKEW).then(|| {
             format!(
                 "this machine's clock is {:.0} s {side} the store's, by which sessions and tokens \
@@ -129,9 +134,10 @@ impl Clock for StoreClock {
 impl Sessions {
     /// Notes that a request arrives.
     pub(crate) fn arrival(&self) -> Arrival {
-        match self.shared.clock.follows(self.uninstrumented()) {
-            true => Arrival::Since(wait::now()),
-            false => Arrival::At(self.now()),
+        if self.shared.clock.follows(self.uninstrumented()) {
+            Arrival::Since(wait::now())
+        } else {
+            Arrival::At(self.now())
         }
     }
 
@@ -162,10 +168,12 @@ impl Sessions {
 
     /// Queries the store's time. If it does not reply, the last estimate stays.
     pub(crate) async fn sync_clock(&self) {
-        let (clock, store) = (&self.shared.clock, self.uninstrumented());
+        let clock = &self.shared.clock;
+        let store = self.uninstrumented();
         if !clock.follows(store) {
             return;
         }
+
         let sent = wait::now();
         let ticket = Deadline::after(TIMEOUT).within(metadata::ticket(store, "session:clock"));
         match ticket.await {

@@ -28,11 +28,11 @@ pub const MAX_PRESENTED: usize = 8;
 pub struct Presented {
     pub(crate) tokens: Vec<SessionToken>,
     pub(crate) bearer: Option<Box<Bearer>>,
-    /// Tokens under a former name of the cookie. They count only if none of `tokens` is accepted.
+    /// Tokens under an earlier name of the cookie. They count only if none of `tokens` is accepted.
     pub(crate) renamed: Vec<SessionToken>,
     /// The names of the cookie that the tokens belong to, the current one first.
     pub(crate) cookies: Arc<[Box<str>]>,
-    /// The cookies of the system that the application used before.
+    /// The legacy cookies: those of the system that the application used before.
     pub(crate) adoptable: Option<Box<Adoptable>>,
     /// Set if sessions are bound to their devices.
     pub(crate) bound: Option<Box<BoundCookies>>,
@@ -159,8 +159,8 @@ impl Presented {
         format: &TokenFormat,
         texts: impl IntoIterator<Item = &'a [u8]>,
     ) -> Self {
-        let (former, malformed) = decode(format, texts);
-        self.renamed = former;
+        let (renamed, malformed) = decode(format, texts);
+        self.renamed = renamed;
         self.malformed |= malformed;
         self
     }
@@ -287,18 +287,24 @@ fn decode<'a>(
     format: &TokenFormat,
     texts: impl IntoIterator<Item = &'a [u8]>,
 ) -> (Vec<SessionToken>, bool) {
-    let (mut tokens, mut malformed) = (Vec::new(), false);
-    let mut taken = [b"".as_slice(); MAX_PRESENTED];
+    let mut tokens = Vec::new();
+    let mut malformed = false;
+    // The text of each of `tokens`.
+    let mut seen = [None; MAX_PRESENTED];
+
     for text in texts {
-        match (format.decode(text), taken.get_mut(tokens.len())) {
-            (Some(token), Some(free)) => {
-                *free = text;
-                if !taken.iter().take(tokens.len()).any(|taken| *taken == text) {
-                    tokens.push(token);
-                }
-            }
-            (Some(_), None) => {}
-            (None, _) => malformed = true,
+        let Some(token) = format.decode(text) else {
+            malformed = true;
+            continue;
+        };
+
+        let is_repeated = seen
+            .iter()
+            .take(tokens.len())
+            .any(|seen| *seen == Some(text));
+        if !is_repeated && let Some(free) = seen.get_mut(tokens.len()) {
+            *free = Some(text);
+            tokens.push(token);
         }
     }
     (tokens, malformed)

@@ -53,7 +53,7 @@ pub(crate) struct Shared {
     pub(crate) timeouts: Option<Timeouts>,
     /// The name of the tokens that are issued for these sessions.
     pub(crate) tokens: OnceLock<String>,
-    /// The lifetime of the former system's sessions in milliseconds, or 0 if none are adopted.
+    /// The lifetime of the legacy system's sessions in milliseconds, or 0 if none are adopted.
     pub(crate) legacy_lifetime: AtomicU64,
     pub(crate) users: Option<Box<dyn AnyUsers>>,
     pub(crate) visitor_timeouts: Timeouts,
@@ -330,7 +330,10 @@ impl Sessions {
 
     fn event(&self, kind: EventKind, id: Option<SessionId>, record: Option<&Record>) -> Event {
         let identity = record.and_then(Identity::of);
-        let (subject, actor) = identity.map(|of| (of.subject, of.actor)).unzip();
+        let (subject, actor) = identity
+            .map(|identity| (identity.subject, identity.actor))
+            .unzip();
+
         Event {
             at: self.now(),
             kind,
@@ -356,8 +359,8 @@ impl Sessions {
 /// Takes the id that an application has for a user as a subject.
 pub(crate) fn user(id: impl fmt::Display) -> Result<Subject, SessionError> {
     let subject = Subject::new(id.to_string()).map_err(|_| InvalidName::User)?;
-    match is_reserved(subject.as_str()) {
-        true => Err(SessionError::Reserved(subject.to_string())),
-        false => Ok(subject),
+    if is_reserved(subject.as_str()) {
+        return Err(SessionError::Reserved(subject.to_string()));
     }
+    Ok(subject)
 }

@@ -21,6 +21,8 @@ impl Sessions {
         if has_none.load(Ordering::Relaxed) {
             return None;
         }
+
+        // Tokio has no way to ask whether a runtime has timers: it panics if there are none.
         let timer = catch_unwind(|| tokio::time::sleep(after));
         has_none.store(timer.is_err(), Ordering::Relaxed);
         timer.ok()
@@ -39,6 +41,7 @@ impl Sessions {
         let Some(timer) = self.timer(limit) else {
             return Some(call.await);
         };
+
         match select(pin!(call), pin!(timer)).await {
             Either::Left((result, _)) => Some(result),
             Either::Right(_) => None,

@@ -47,17 +47,18 @@ impl Sessions {
         );
 
         let output = poll_fn(|context| {
+            // Taking the pings shows the standby task that the caller is still being polled.
             while pings.poll_recv(context) == Poll::Ready(Some(())) {}
+
             work.lock()
                 .take_if(|work| work.poll_unpin(context).is_ready());
             Pin::new(&mut finished).poll(context)
         });
-        Some(
-            output
-                .await
-                .ok()?
-                .unwrap_or_else(|panic| resume_unwind(panic)),
-        )
+
+        match output.await.ok()? {
+            Ok(output) => Some(output),
+            Err(panic) => resume_unwind(panic),
+        }
     }
 
     async fn stand_by(self, work: Work, ping: mpsc::Sender<()>) {

@@ -45,10 +45,10 @@ impl Serializer for Check {
     }
 
     fn serialize_f64(self, number: f64) -> Result<(), Error> {
-        match number.is_finite() {
-            true => Ok(()),
-            false => Err(Error::custom("JSON has no number that is infinite or NaN")),
+        if !number.is_finite() {
+            return Err(Error::custom("JSON has no number that is infinite or NaN"));
         }
+        Ok(())
     }
 
     accept! { () => ():

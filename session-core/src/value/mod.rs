@@ -78,8 +78,11 @@ impl JsonText {
 
 /// The depth of nested arrays and objects in `text`, which must be JSON.
 fn depth(text: &str) -> usize {
-    let (mut depth, mut deepest) = (0_usize, 0);
-    let (mut in_string, mut escaped) = (false, false);
+    let mut depth = 0_usize;
+    let mut deepest = 0;
+    let mut in_string = false;
+    let mut escaped = false;
+
     for byte in text.bytes() {
         match byte {
             _ if escaped => escaped = false,

@@ -1,16 +1,17 @@
-//! Turning a session of the former system into one of ours.
+//! Turning a session of the legacy system into one of ours.
 //!
-//! The former cookie stands for a token that every server derives alike. The first request creates
+//! The legacy cookie stands for a token that every server derives alike. The first request creates
 //! the session of that token. From then on the token is judged like any other, so whatever ends the
-//! session or revokes its secret also makes the former cookie worthless.
+//! session or revokes its secret also makes the legacy cookie worthless.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::adopted::Adopted;
 use super::notes::Note;
 use super::{Adoptable, Adoption};
 use crate::limits::{LimitPolicy, SignInLimit, Timeouts};
-use crate::name::Subject;
+use crate::name::{EntryName, Subject};
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
@@ -25,10 +26,11 @@ use crate::session::users::BoxError;
 use crate::store::record::{NewRecord, Record};
 use crate::store::{CreateOutcome, ErrorKind, SignInOutcome, StoreError};
 use crate::token::SessionToken;
+use crate::value::JsonText;
 
 /// The timeout of the application's hook.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of former cookies of one request that the hook is asked about.
+/// The maximum number of legacy cookies of one request that the hook is asked about.
 const MAX_COOKIES: usize = 3;
 /// The maximum number of entries that are adopted: every store has room for ours beside them.
 const MAX_ENTRIES: usize = 1_000;
@@ -38,7 +40,7 @@ const SHORT_ID: SessionError = SessionError::Usage {
 };
 
 impl Presented {
-    /// Adds the values of the former system's cookie. The first three are tried, if no token is
+    /// Adds the values of the legacy system's cookie. The first three are tried, if no token is
     /// accepted. The `Sessions` must [know of the hook](Sessions::note_adoption).
     #[must_use]
     pub fn with_adoptable<'a>(
@@ -46,8 +48,13 @@ impl Presented {
         adoption: &Adoption,
         texts: impl IntoIterator<Item = &'a [u8]>,
     ) -> Self {
-        let texts = texts.into_iter().filter_map(|it| str::from_utf8(it).ok());
-        let cookies: Vec<_> = texts.take(MAX_COOKIES).map(str::to_owned).collect();
+        let cookies: Vec<_> = texts
+            .into_iter()
+            .filter_map(|text| str::from_utf8(text).ok())
+            .take(MAX_COOKIES)
+            .map(str::to_owned)
+            .collect();
+
         self.adoptable = (!cookies.is_empty()).then(|| {
             let adoption = adoption.clone();
             Box::new(Adoptable { adoption, cookies })
@@ -57,7 +64,7 @@ impl Presented {
 }
 
 impl Sessions {
-    /// Judges the former system's cookie, after the request's own tokens got the resolution `own`.
+    /// Judges the legacy system's cookie, after the request's own tokens got the resolution `own`.
     pub(crate) async fn resolve_adoptable(
         &self,
         adoptable: &Adoptable,
@@ -69,6 +76,7 @@ impl Sessions {
             legacy_cookie,
             ..resolution
         };
+
         let keeps_cookie = adoptable.adoption.keeps_cookie;
         match (own.verdict, &own.status) {
             (Verdict::Accepted, Status::Live(live))
@@ -81,9 +89,11 @@ impl Sessions {
             // The client may have a good cookie of ours, which a new one would replace.
             _ => return Ok(own),
         }
+
         let Some(adopted) = self.find_legacy(adoptable).await? else {
             return Ok(with(LegacyAction::Remove, own));
         };
+
         self.require_key()?;
         let token = match self.adopt(adopted, &adoptable.adoption, presented).await {
             Ok(token) => token,
@@ -97,13 +107,16 @@ impl Sessions {
                 return Ok(with(LegacyAction::Remove, own));
             }
         };
+
+        // From here on, the request is judged as if it had presented the derived token.
         let mut derived = presented.clone();
         derived.tokens = vec![token.clone()];
         derived.renamed.clear();
         let mut resolution = self.resolve_tokens(&derived, arrival).await?;
         resolution.orphaned = resolution.orphaned.or(own.orphaned);
+
         Ok(match resolution.verdict {
-            // The former cookie has the name of ours, which would replace it.
+            // The legacy cookie has the name of ours, which would replace it.
             Verdict::Accepted if keeps_cookie && presented.is_malformed() => resolution,
             Verdict::Accepted => with(LegacyAction::Exchange(Box::new(token)), resolution),
             Verdict::Unknown => with(LegacyAction::Remove, resolution),
@@ -122,6 +135,7 @@ impl Sessions {
             }
             Ok(None)
         };
+
         let found = self.timeout(TIMEOUT, find).await;
         let found = found.unwrap_or_else(|| Err("no result within the timeout".into()));
         let found = found.map_err(|source: BoxError| {
@@ -129,17 +143,8 @@ impl Sessions {
             tracing::error!(target: TARGET, error, "the former session system failed");
             StoreError::new("former session system", ErrorKind::Unavailable).because(source)
         })?;
-        Ok(found.filter(|adopted| match adopted.expires_in {
-            Some(left) if left > adoption.lifetime => {
-                tracing::warn!(
-                    target: TARGET,
-                    "a former session was not adopted, because it would outlast the note of a \
-                     sign-out: give `Adoption::new` a longer lifetime"
-                );
-                false
-            }
-            left => left != Some(Duration::ZERO),
-        }))
+
+        Ok(found.filter(|adopted| has_adoptable_expiry(adopted, adoption)))
     }
 
     /// Creates the session, unless that was done before or is no longer allowed. Returns its token
@@ -154,22 +159,27 @@ impl Sessions {
         let sharding = &self.store().facts().sharding;
         let token = adopted.token(user.as_ref().map(|user| sharding.shard_of(user)));
         let token = token.ok_or(SHORT_ID)?;
-        // Without the shard, so that the note holds whoever the hook says the user is.
+
+        // The id is derived without the user's shard, so that the note still applies if the hook
+        // names another user later.
         let moved = Note::Session(adopted.token(None).ok_or(SHORT_ID)?.id);
         if self.is_noted(&moved).await? {
             return Ok(token);
         }
+
         let record = self.new_record(adopted, user.as_ref(), &token, adoption, presented)?;
         if let Some(record) = self.create_once(&token, user.as_ref(), &record).await? {
             self.report_for_record(EventKind::Adopted, token.id, &record);
         }
+
         // `end --all` writes its note and then scans. If its scan has missed the session, the note
         // is seen here.
         if self.is_noted(&Note::Everybody).await? {
             self.end(token.id, EndCause::Staff, None).await?;
         }
-        // After the session, so that a failure between the two signs nobody out; and before it is
-        // served, so that its client cannot sign out while the note is missing.
+
+        // The note comes after the session, so that a failure between the two signs nobody out. It
+        // comes before the session is served, so that its client cannot sign out without it.
         self.write_note(&moved, adoption.lifetime).await?;
         Ok(token)
     }
@@ -192,27 +202,27 @@ impl Sessions {
                 CreateOutcome::Exists => None,
             });
         };
+
         // A sign-out writes its note and then revokes: it is either seen here, or voids the ticket.
         let ticket = store.ticket(user).await?;
         if self.is_noted(&Note::User(user)).await? {
             return Ok(None);
         }
+
         // This sign-in is older than all others, so it evicts none of them.
         let limit = self.shared.limit.map(|limit| SignInLimit {
             policy: LimitPolicy::Refuse,
             ..limit
         });
-        Ok(
-            match store.sign_in(&ticket, token.id, record, limit).await? {
-                SignInOutcome::Admitted { record, ended } => {
-                    self.report_ends(EndCause::Limit, &ended, user);
-                    Some(record)
-                }
-                SignInOutcome::Exists | SignInOutcome::Revoked | SignInOutcome::LimitReached => {
-                    None
-                }
-            },
-        )
+        match store.sign_in(&ticket, token.id, record, limit).await? {
+            SignInOutcome::Admitted { record, ended } => {
+                self.report_ends(EndCause::Limit, &ended, user);
+                Ok(Some(record))
+            }
+            SignInOutcome::Exists | SignInOutcome::Revoked | SignInOutcome::LimitReached => {
+                Ok(None)
+            }
+        }
     }
 
     fn new_record(
@@ -228,13 +238,16 @@ impl Sessions {
             None => (self.shared.visitor_timeouts, self.shared.visitor_bytes),
         };
         if adoption.keeps_cookie {
-            // The old cookie outlives the browser if it did before, and a renewal would revoke it.
+            // The legacy cookie outlives the browser if it did before, so ours need not. A renewal
+            // would revoke it.
             adopted.timeouts = Some(adopted.timeouts.unwrap_or(usual).without_renewal());
             adopted.outlives_browser = Some(false);
         }
+
         let remembered = Timeouts::new(adoption.lifetime).without_idle();
         let is_remembered = adopted.outlives_browser == Some(true);
-        let chosen = (adopted.timeouts).or(is_remembered.then_some(remembered));
+        let chosen = adopted.timeouts.or(is_remembered.then_some(remembered));
+
         let mut own = match user {
             Some(user) => {
                 let labels = [("device".to_owned(), self.client().device())].into();
@@ -255,24 +268,57 @@ impl Sessions {
         };
         own.push(reserved::entry(ADOPTED, &true)?);
 
-        let offered = adopted.entries.len() + adopted.invalid;
-        let entries = within_size(adopted.entries.into_iter().take(MAX_ENTRIES).collect(), max);
-        if let left_out @ 1.. = offered - entries.len() {
-            tracing::warn!(
-                target: TARGET,
-                left_out,
-                "a former session has entries that are too large, or whose names are not allowed"
-            );
-        }
         let limits = chosen.unwrap_or(usual);
-        let life = (limits.absolute()).min(adopted.expires_in.unwrap_or(Duration::MAX));
+        let life = limits
+            .absolute()
+            .min(adopted.expires_in.unwrap_or(Duration::MAX));
         let timeouts = timeouts(life, limits.idle(), limits.renewal());
+
+        let entries = entries_that_fit(adopted.entries, adopted.invalid, max);
         let record = NewRecord::new(token.secret.hash(), timeouts);
         Ok(record.with_entries(entries).with_entries(own))
     }
 }
 
-/// Returns `true` if a session still has the secret that its former cookie stands for.
+/// Returns `false` for a legacy session that has expired, or that lasts longer than our notes.
+fn has_adoptable_expiry(adopted: &Adopted, adoption: &Adoption) -> bool {
+    let Some(left) = adopted.expires_in else {
+        return true;
+    };
+
+    if left > adoption.lifetime {
+        tracing::warn!(
+            target: TARGET,
+            "a former session was not adopted, because it would outlast the note of a \
+             sign-out: give `Adoption::new` a longer lifetime"
+        );
+        return false;
+    }
+    !left.is_zero()
+}
+
+/// Selects the entries for a session of `max` bytes. Warns of the others, and of the number that
+/// were `invalid` in the first place.
+fn entries_that_fit(
+    entries: BTreeMap<EntryName, JsonText>,
+    invalid: usize,
+    max: usize,
+) -> Vec<(EntryName, JsonText)> {
+    let offered = entries.len() + invalid;
+    let entries = within_size(entries.into_iter().take(MAX_ENTRIES).collect(), max);
+
+    let left_out = offered - entries.len();
+    if left_out > 0 {
+        tracing::warn!(
+            target: TARGET,
+            left_out,
+            "a former session has entries that are too large, or whose names are not allowed"
+        );
+    }
+    entries
+}
+
+/// Returns `true` if a session still has the secret that its legacy cookie stands for.
 fn is_as_adopted(record: &Record) -> bool {
     record.get(ADOPTED).is_some() && record.slots().count() == 1
 }

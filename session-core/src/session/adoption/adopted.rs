@@ -1,4 +1,4 @@
-//! A session of the former system, as the application's hook describes it.
+//! A session of the legacy system, as the application's hook describes it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,7 +17,7 @@ use crate::value::JsonText;
 /// The length of the shortest id that can be a secret.
 const MIN_ID: usize = 16;
 
-/// A live session of the former system: the result of an [`Adoption`](crate::Adoption).
+/// A live session of the legacy system: the result of an [`Adoption`](crate::Adoption).
 ///
 /// It becomes a session with the application's usual timeouts. Its sign-in never counts as recent.
 ///
@@ -34,7 +34,7 @@ const MIN_ID: usize = 16;
 #[derive(Clone)]
 #[must_use]
 pub struct Adopted {
-    /// The digest of the former id; `None` if that is too short.
+    /// The digest of the legacy id; `None` if that is too short.
     seed: Option<[u8; 32]>,
     pub(super) user: Option<String>,
     pub(super) entries: BTreeMap<EntryName, JsonText>,
@@ -42,16 +42,16 @@ pub struct Adopted {
     pub(crate) invalid: usize,
     pub(super) expires_in: Option<Duration>,
     pub(crate) timeouts: Option<Timeouts>,
-    /// `None` for the default: only a visitor's cookie does.
+    /// `None` for the default, by which only a visitor's cookie outlives the browser.
     pub(crate) outlives_browser: Option<bool>,
 }
 
 impl Adopted {
     /// Describes a visitor's session without entries.
     ///
-    /// `id` is the session's random key in the former system, after verification: at least 16
+    /// `id` is the session's random key in the legacy system, after verification: at least 16
     /// bytes, the same for every spelling of the cookie. **The new cookie is derived from it,** so
-    /// that concurrent requests reach one session. If the former cookie is signed because the key
+    /// that concurrent requests reach one session. If the legacy cookie is signed because the key
     /// alone is no secret, append the signing key.
     pub fn new(id: impl AsRef<[u8]>) -> Self {
         let id = id.as_ref();
@@ -82,7 +82,7 @@ impl Adopted {
         self
     }
 
-    /// Sets the time until the former session's deadline, which the new one does not outlast. Leave
+    /// Sets the time until the legacy session's deadline, which the new one does not outlast. Leave
     /// it out if every use would have moved that deadline.
     pub const fn expires_in(mut self, left: Duration) -> Self {
         self.expires_in = Some(left);
@@ -108,10 +108,12 @@ impl Adopted {
     pub(super) fn token(&self, shard: Option<Shard>) -> Option<SessionToken> {
         let seed = self.seed?;
         let derive = |purpose: &str| Sha256::new().chain_update(purpose).chain_update(seed);
+
         let mut id: [u8; 16] = *derive("adopted id").finalize().first_chunk()?;
         if let Some(shard) = shard {
             [id[0], id[1]] = shard.number().to_be_bytes();
         }
+
         Some(SessionToken {
             id: SessionId::from_bytes(id),
             secret: SessionSecret::from_digest(&derive("adopted secret").finalize())?,

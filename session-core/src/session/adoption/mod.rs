@@ -2,7 +2,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `adopted` | a session of the former system, as the application's hook describes it |
+//! | `adopted` | a session of the legacy system, as the application's hook describes it |
 //! | `adopt` | turning it into one of ours |
 //! | `notes` | the metadata that keeps a sign-out final |
 
@@ -26,20 +26,20 @@ type Find = dyn Fn(String) -> BoxFuture<'static, Result<Option<Adopted>, BoxErro
 /// The hook through which sessions move in from the system that the application used before, so
 /// that nobody is signed out. Give it to the middleware's `with_adoption`.
 ///
-/// It is called when a request uses its session, and has the former system's cookie but none of
-/// ours that is accepted. Each former session is adopted once, and never after its user was signed
+/// It is called when a request uses its session, and has the legacy system's cookie but none of
+/// ours that is accepted. Each legacy session is adopted once, and never after its user was signed
 /// out everywhere.
 ///
 /// ```
 /// use session_core::{Adopted, Adoption};
 /// # use std::time::Duration;
 /// # struct Row { key: String, user_id: u64, cart: Vec<u32> }
-/// # async fn old_session(_: &str) -> Result<Option<Row>, std::io::Error> { Ok(None) }
+/// # async fn legacy_session(_: &str) -> Result<Option<Row>, std::io::Error> { Ok(None) }
 ///
 /// const TWO_WEEKS: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 ///
 /// let adoption = Adoption::new(TWO_WEEKS, async |cookie| {
-///     let Some(row) = old_session(&cookie).await? else { return Ok(None) };
+///     let Some(row) = legacy_session(&cookie).await? else { return Ok(None) };
 ///     Ok(Some(Adopted::new(row.key).user(row.user_id).entry("cart", &row.cart)))
 /// });
 /// ```
@@ -48,12 +48,12 @@ type Find = dyn Fn(String) -> BoxFuture<'static, Result<Option<Adopted>, BoxErro
 pub struct Adoption {
     find: Arc<Find>,
     lifetime: Duration,
-    /// `true` if browsers keep the former cookie for as long as it opens the session.
+    /// `true` if browsers keep the legacy cookie for as long as it opens the session.
     keeps_cookie: bool,
 }
 
 impl Adoption {
-    /// Creates the hook. `lifetime` is the longest that a session lasts in the former system
+    /// Creates the hook. `lifetime` is the longest that a session lasts in the legacy system
     /// without being used there, "remember me" included: sign-outs are remembered for that long.
     ///
     /// `find` gets the cookie's value as the browser sent it, and must verify it. It returns `None`
@@ -70,8 +70,8 @@ impl Adoption {
         }
     }
 
-    /// Lets browsers keep the former cookie, so that a session outlives the browser exactly as long
-    /// as it would have. Set this if the former system does not record "remember me".
+    /// Lets browsers keep the legacy cookie, so that a session outlives the browser exactly as long
+    /// as it would have. Set this if the legacy system does not record "remember me".
     ///
     /// Adopted sessions then ignore [`Adopted::remember`], and get no automatic renewal, which
     /// would revoke that cookie.
@@ -105,7 +105,7 @@ impl fmt::Debug for Adoption {
     }
 }
 
-/// The former system's cookies in a request, and the hook that can verify them.
+/// The legacy system's cookies in a request, and the hook that can verify them.
 #[derive(Clone)]
 pub(crate) struct Adoptable {
     adoption: Adoption,

@@ -1,6 +1,6 @@
-//! The [metadata] that keeps a sign-out final while the former system still has the session.
+//! The [metadata] that keeps a sign-out final while the legacy system still has the session.
 //!
-//! A note says that something must not be adopted (again), and outlives every former session. The
+//! A note says that something must not be adopted (again), and outlives every legacy session. The
 //! application also announces in the store that it adopts sessions, so that a process without the
 //! hook, such as the command `sessions`, writes notes too.
 
@@ -24,7 +24,8 @@ const ANNOUNCEMENTS: &str = "session:adoption";
 /// The time after which the announcement is written again.
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Only its expiry counts, which a process without the encryption key can read, too.
+/// Says that the application adopts sessions. It has no content: its expiry gives their lifetime,
+/// and a process without the encryption key can read that, too.
 #[derive(Serialize, Deserialize)]
 struct Announcement;
 
@@ -32,7 +33,7 @@ impl Metadata for Announcement {
     const ENTRY: &str = "session:adoption";
 }
 
-/// The former sessions that a note excludes from adoption.
+/// The legacy sessions that a note excludes from adoption.
 #[derive(Debug)]
 pub(super) enum Note<'a> {
     Session(SessionId),
@@ -55,15 +56,19 @@ impl Sessions {
     #[doc(hidden)]
     pub fn note_adoption(&self, adoption: &Adoption) {
         let lifetime = whole_millis(adoption.lifetime);
-        (self.shared.legacy_lifetime).fetch_max(lifetime, Ordering::Relaxed);
-        // The cleanup repeats this, but its first round may be over.
+        self.shared
+            .legacy_lifetime
+            .fetch_max(lifetime, Ordering::Relaxed);
+
+        // The cleanup announces the adoption, too, but it may have begun before this call.
         if Handle::try_current().is_ok() {
-            let (sessions, runtime) = (self.clone(), self.shared.spawner.runtime());
+            let sessions = self.clone();
+            let runtime = self.shared.spawner.runtime();
             runtime.spawn(async move { sessions.announce_adoption().await });
         }
     }
 
-    /// Refuses to adopt the former sessions of a user, or with `None` those of everybody. Returns
+    /// Refuses to adopt the legacy sessions of a user, or with `None` those of everybody. Returns
     /// `false` if the application adopts none. For `session-admin`.
     ///
     /// # Errors
@@ -74,11 +79,12 @@ impl Sessions {
         let Some(lifetime) = self.legacy_lifetime().await? else {
             return Ok(false);
         };
+
         let note = user.map_or(Note::Everybody, Note::User);
         self.write_note(&note, lifetime).await.map(|()| true)
     }
 
-    /// Refuses to adopt the former sessions of a user who is signed out everywhere, for their
+    /// Refuses to adopt the legacy sessions of a user who is signed out everywhere, for their
     /// [lifetime](Self::legacy_lifetime).
     pub(crate) async fn refuse_adoption_of(
         &self,
@@ -96,10 +102,9 @@ impl Sessions {
         let Some(lifetime) = self.own_legacy_lifetime() else {
             return;
         };
-        let (store, life) = (
-            self.uninstrumented(),
-            (lifetime + DAY).min(Timeouts::MAX_ABSOLUTE),
-        );
+
+        let store = self.uninstrumented();
+        let life = (lifetime + DAY).min(Timeouts::MAX_ABSOLUTE);
         let announce = async {
             if self.announced().await? >= Some(life - DAY) {
                 return Ok(());
@@ -107,13 +112,16 @@ impl Sessions {
             let ticket = metadata::ticket(store, ANNOUNCEMENTS).await?;
             metadata::insert(store, &ticket, &Announcement, life).await
         };
+
         if let Err(error) = announce.await {
             tracing::debug!(%error, "the adoption could not be announced; trying again");
         }
     }
 
     pub(super) async fn is_noted(&self, note: &Note<'_>) -> Result<bool, SessionError> {
-        let subject = Subject::new(self.subject_and_id_of(&note.text()).0)?;
+        let (name, _) = self.subject_and_id_of(&note.text());
+        let subject = Subject::new(name)?;
+
         // Unlike a load, a list also has the notes that a process without the key has written.
         Ok(!self.store().sessions_of(&subject).await?.is_empty())
     }
@@ -126,7 +134,7 @@ impl Sessions {
         self.insert_use(&note.text(), life).await.map(drop)
     }
 
-    /// The time after which no former session is left; `None` if none are adopted.
+    /// The time after which no legacy session is left; `None` if none are adopted.
     pub(crate) async fn legacy_lifetime(&self) -> Result<Option<Duration>, StoreError> {
         match self.own_legacy_lifetime() {
             None => self.announced().await,

@@ -64,8 +64,10 @@ impl Sessions {
     pub async fn ids_of(&self, user: impl fmt::Display) -> Result<Vec<SessionId>, SessionError> {
         let subject = Subject::new(user.to_string())?;
         self.require_visible(Hidden::Users).await?;
+
         let mut listed = self.list_usable(&subject, None).await?;
         listed.sort_by_key(|(id, record)| Reverse((record.created_at(), *id)));
+
         let mut ids = Vec::new();
         for (id, record) in listed {
             ids.push(id);
@@ -169,6 +171,7 @@ impl Sessions {
     /// The store's failure: calling again is safe.
     pub async fn end_session(&self, id: SessionId) -> Result<bool, SessionError> {
         let own = self.own_session().await;
+
         let ended = match self.load_unchecked(id).await {
             Ok(LoadOutcome::Live(record)) => self.end_chain(id, &record, EndCause::Staff).await,
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(false),
@@ -177,6 +180,7 @@ impl Sessions {
             }
             Err(error) => Err(error),
         }?;
+
         own.leave_if_among(&[id]);
         Ok(ended)
     }

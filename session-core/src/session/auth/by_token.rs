@@ -66,11 +66,11 @@ impl SessionHandle {
         change: Change,
     ) -> Result<(), SessionError> {
         let ended = self.plan_and_end_others(subject, live).await.map(drop);
-        // The handler has made the right call, whatever comes of it.
+        // No warning is due, even after a failure: the handler has used the call for tokens.
         self.state(|state| state.leaves_tokens_valid = false);
 
         match &ended {
-            // A retry would find the store as full, and the copies must not wait for room.
+            // A retry would find the store just as full, and stolen tokens must be revoked now.
             Err(SessionError::Store(error)) if error.kind() == ErrorKind::Full => {}
             Err(_) => return ended,
             Ok(()) => {}

@@ -52,6 +52,8 @@ impl SessionHandle {
     ) -> Result<(), SessionError> {
         let verified = self.sessions().user_from_row(user)?;
         self.check_csrf().await?;
+
+        // These refusals may mean that the form was sent twice.
         let refusal = match self.confirm_once(&verified, factor).await {
             Err(
                 refusal
@@ -60,7 +62,8 @@ impl SessionHandle {
             confirmed => return confirmed,
         };
 
-        // The first request may be between two factors, and revoke the secret once more.
+        // The first request of the form may still be confirming its factors, and each of them
+        // replaces the secret.
         for _ in 0..TRIES {
             match self.confirm_again(&verified, factor).await {
                 Err(SessionError::Ended | SessionError::Conflict) => {}
@@ -93,6 +96,7 @@ impl SessionHandle {
         if let Some(user) = self.user().await? {
             return Ok(user);
         }
+
         let resubmitted = self.resubmitted_confirmation().await?;
         let (_, user, _) = resubmitted.ok_or(SessionError::NotSignedIn)?;
         user.row()
@@ -153,10 +157,8 @@ impl SessionHandle {
         };
 
         let subject = Subject::new(live.subject().ok_or(SessionError::NotSignedIn)?)?;
-        Ok(self
-            .user_of(&subject)
-            .await?
-            .map(|user| (factors, user, live)))
+        let user = self.user_of(&subject).await?;
+        Ok(user.map(|user| (factors, user, live)))
     }
 
     async fn confirm_once(
@@ -172,10 +174,14 @@ impl SessionHandle {
         if current.digest != verified.digest {
             return Err(SessionError::AnotherUser);
         }
+
         self.run_uncancellable(move |session| async move {
-            let (sessions, (_, live)) = (session.sessions(), session.signed_in_as_self()?);
+            let sessions = session.sessions();
+            let (_, live) = session.signed_in_as_self()?;
+
+            // Each confirmation gets a later time than all before it, because a token names the
+            // last one that it was issued with by its time.
             let mut confirmed = factors_in(&live.record, CONFIRMED);
-            // Later than every other one, so that the time tells which of them a token has.
             let after = confirmed.values().map(|at| *at + Duration::from_millis(1));
             confirmed.insert(factor.to_owned(), after.fold(sessions.now(), Ord::max));
             let change = Change::new().set_reserved(CONFIRMED, &confirmed)?;

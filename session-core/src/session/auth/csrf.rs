@@ -35,6 +35,7 @@ impl SessionHandle {
         if let Some(text) = self.text(CSRF).await? {
             return decode(CSRF, &text);
         }
+
         let token = new_token(self.stored_subject().await?.as_deref());
         let (name, text) = reserved::entry(CSRF, &token)?;
         self.edit(|pending| pending.set(name, text)).await?;
@@ -65,6 +66,7 @@ impl SessionHandle {
         let Some(text) = text else {
             return Ok(false);
         };
+
         let expected: String = decode(CSRF, &text)?;
         let is_token = expected.as_bytes().ct_eq(token.as_bytes()).into();
         self.state(|state| state.showed_csrf_token |= is_token);
@@ -119,13 +121,15 @@ impl SessionHandle {
         {
             return Err(SessionError::AnotherUser);
         }
+
         if let (RequestOrigin::Unproven, Some(token)) = (self.request_origin(), csrf_token) {
-            // The session remembers the result.
+            // The right token changes what `request_origin` returns.
             self.is_csrf_token(token).await?;
         }
         if self.request_origin() == RequestOrigin::Own {
             return Ok(());
         }
+
         let detail = self.opened().presented.origin_detail;
         self.sessions()
             .report(EventKind::CrossOriginRefused, None, None);
@@ -174,6 +178,7 @@ impl SessionHandle {
         if !self.opened().presented.prefetch {
             return Ok(());
         }
+
         let detail = "it is a prefetch or a `HEAD`, which nobody has asked for yet. Sign in and \
                       out by a form with `POST`";
         tracing::warn!(
@@ -204,6 +209,7 @@ impl SessionHandle {
         let Some((random, of_page)) = parts(csrf_token) else {
             return Ok(false);
         };
+
         let subject = match self.unproven_session().await? {
             Some(unproven) => unproven.subject().map(str::to_owned),
             None => self.stored_subject().await?,

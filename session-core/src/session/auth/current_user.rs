@@ -47,6 +47,11 @@ impl Stamp {
         }
     }
 
+    /// Returns the digest that a session is bound to.
+    fn digest_of(record: &Record) -> Option<Digest> {
+        reserved::read::<Self>(record, STAMP).map(|stamp| stamp.digest)
+    }
+
     /// Returns `true` if a session is bound to another stamp than the current one.
     pub(crate) fn is_outdated(record: &Record, current: &Digest, now: Timestamp) -> bool {
         reserved::read::<Self>(record, STAMP).is_some_and(|stamp| {
@@ -110,6 +115,7 @@ impl SessionHandle {
     ) -> Result<(), SessionError> {
         let before = self.user_before_change::<U>().await?;
         let (subject, live) = self.signed_in_as_self()?;
+
         self.run_uncancellable(|session| async move { session.renew_with(Change::new()).await })
             .await?;
         let after = self.save_password(before, save).await?;
@@ -140,7 +146,8 @@ impl SessionHandle {
         save: impl Future<Output = Result<U, E>>,
     ) -> Result<User, SessionError> {
         let sessions = self.sessions();
-        let owner = self.signed_in_as_self()?.1.device_id();
+        let (_, live) = self.signed_in_as_self()?;
+        let owner = live.device_id();
 
         // Announced first, so that a concurrent request does not end the session for its new stamp.
         let changing = Stamp {
@@ -203,6 +210,7 @@ impl SessionHandle {
         let Some(live) = live.filter(|live| live.subject().is_some()) else {
             return Ok(());
         };
+
         let checked = match known {
             Some((id, checked)) if id == live.id => checked,
             _ => {
@@ -214,6 +222,7 @@ impl SessionHandle {
                 checked
             }
         };
+
         match checked {
             Checked::Valid | Checked::Ended => Ok(()),
             // The request was meant for that user, and must not run as the impersonator.
@@ -221,7 +230,7 @@ impl SessionHandle {
         }
     }
 
-    /// Checks the people of a long-lived request again, with newly loaded users, unless those were
+    /// Checks the owner and any impersonated user of a long-lived request again, unless they were
     /// loaded less than `interval` ago. Returns `false` if the session is no longer valid.
     pub(crate) async fn recheck(
         &self,
@@ -238,9 +247,12 @@ impl SessionHandle {
             }
             is_due
         });
+
         if is_due {
             return Ok(self.check_users(live).await? == Checked::Valid);
         }
+
+        // An earlier check may have found that the impersonated user is gone.
         let Some(link) = &live.link else {
             return Ok(true);
         };
@@ -253,6 +265,7 @@ impl SessionHandle {
         if sessions.shared.users.is_none() {
             return Ok(Checked::Valid);
         }
+
         let owner = match &live.link {
             None => live.record.clone(),
             Some(link) => match sessions.load_parent(live.id, link, Freshness::Any).await? {
@@ -263,6 +276,7 @@ impl SessionHandle {
         if !self.has_valid_owner(live.device_id(), &owner).await? {
             return Ok(Checked::Ended);
         }
+
         match &live.link {
             Some(link) if self.user_of(&link.subject).await?.is_none() => {
                 Ok(Checked::ImpersonatedUserGone)
@@ -278,50 +292,73 @@ impl SessionHandle {
         id: SessionId,
         record: &Record,
     ) -> Result<bool, SessionError> {
-        let sessions = self.sessions();
-        let (Some(owner), Some(_)) = (record.subject(), &sessions.shared.users) else {
+        let (Some(owner), Some(_)) = (record.subject(), &self.sessions().shared.users) else {
             return Ok(true);
         };
+
         let owner = Subject::new(owner)?;
-        let digest_of =
-            |record: &Record| reserved::read::<Stamp>(record, STAMP).map(|stamp| stamp.digest);
-        let mut user = self.user_of(&owner).await?;
-        let latest;
-        let record = match (&user, digest_of(record)) {
-            (None, _) => record,
-            (Some(user), Some(digest)) if digest == user.digest => return Ok(true),
-            (Some(user), None) => {
-                // If this fails, the next request tries again.
+        let Some(user) = self.user_of(&owner).await? else {
+            return self.end_invalid(id, record, EndCause::UserGone).await;
+        };
+
+        match Stamp::digest_of(record) {
+            Some(stored) if stored == user.digest => Ok(true),
+            Some(stored) => self.check_changed_stamp(id, &owner, stored, user).await,
+            None => {
+                // The session takes its first stamp. If that fails, the next request tries again.
                 let unchanged = Change::new().guarded_by(record.revision());
-                let stamp = Stamp::new(user.digest.clone());
+                let stamp = Stamp::new(user.digest);
                 let _ = self.set_stamp(id, record, unchanged, &stamp).await;
-                return Ok(true);
+                Ok(true)
             }
-            // The session itself may have changed the password since it was loaded.
-            (Some(loaded), seen) => {
-                latest = match sessions.load_unchecked(id).await? {
-                    LoadOutcome::Live(latest) => latest,
-                    LoadOutcome::Ended(_) | LoadOutcome::Absent => return Ok(false),
-                };
-                // If it has, that may also have been after the user was loaded.
-                if ![seen, Some(loaded.digest.clone())].contains(&digest_of(&latest)) {
-                    self.state(|state| state.users.by_id.remove(&owner));
-                    user = self.user_of(&owner).await?;
-                }
-                &latest
-            }
+        }
+    }
+
+    /// Like [`has_valid_owner`](Self::has_valid_owner), for a session that was `seen` with another
+    /// stamp than its user has.
+    async fn check_changed_stamp(
+        &self,
+        id: SessionId,
+        owner: &Subject,
+        seen: Digest,
+        mut user: User,
+    ) -> Result<bool, SessionError> {
+        // The session itself may have changed the password since it was loaded.
+        let sessions = self.sessions();
+        let LoadOutcome::Live(record) = sessions.load_unchecked(id).await? else {
+            return Ok(false);
         };
-        let cause = match user.map(|user| user.digest) {
-            None => EndCause::UserGone,
-            Some(it) if Stamp::is_outdated(record, &it, sessions.now()) => EndCause::StampChanged,
-            current if current == digest_of(record) => return Ok(true),
-            Some(_) => {
-                let busy = BoxError::from("the user's password is being changed");
-                return Err(SessionError::Users(busy.into()));
-            }
-        };
-        // A failure is the request's, or a sign-out would be confirmed for a session that lives.
-        sessions.end_chain(id, record, cause).await?;
+        let latest = Stamp::digest_of(&record);
+
+        // If it has, that may also have been after the user was loaded.
+        if latest != Some(seen) && latest.as_ref() != Some(&user.digest) {
+            self.state(|state| state.users.by_id.remove(owner));
+            user = match self.user_of(owner).await? {
+                Some(user) => user,
+                None => return self.end_invalid(id, &record, EndCause::UserGone).await,
+            };
+        }
+
+        if Stamp::is_outdated(&record, &user.digest, sessions.now()) {
+            return self.end_invalid(id, &record, EndCause::StampChanged).await;
+        }
+        if latest != Some(user.digest) {
+            let busy = BoxError::from("the user's password is being changed");
+            return Err(SessionError::Users(busy.into()));
+        }
+        Ok(true)
+    }
+
+    /// Ends a session whose owner is not valid, and returns `false`. A failure has to fail the
+    /// request, which might otherwise report a sign-out although the session lives on.
+    async fn end_invalid(
+        &self,
+        id: SessionId,
+        record: &Record,
+        cause: EndCause,
+    ) -> Result<bool, SessionError> {
+        // Boxed, because it is rare, and would make the future of every check larger.
+        Box::pin(self.sessions().end_chain(id, record, cause)).await?;
         Ok(false)
     }
 
@@ -338,6 +375,7 @@ impl SessionHandle {
         if let Some(known) = self.state(|state| state.users.by_id.get(id).cloned()) {
             return known;
         }
+
         let loaded = self.sessions().load_user(id).await;
         self.state(|state| {
             state.users.by_id.insert(id.clone(), loaded.clone());

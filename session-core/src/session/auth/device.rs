@@ -69,6 +69,7 @@ impl Device {
             ("last_seen_at", self.last_seen_at),
             ("expires_at", self.expires_at),
         ];
+
         if let Some(fields) = device.as_object_mut() {
             fields.extend(times.map(|(name, time)| (name.to_owned(), time.to_string().into())));
         }
@@ -87,12 +88,10 @@ impl Sessions {
         digest: Option<&Digest>,
     ) -> Result<Vec<Device>, StoreError> {
         let mut listed = self.list_usable(subject, Some(presented)).await?;
-        // The sessions of another cookie have timeouts of their own.
-        let is_ours = |record: &Record| self.timeouts_apply_to(record, presented);
-
         let now = self.now();
         listed.retain(|(id, record)| {
-            Some(*id) == current || !digest.is_some_and(|it| Stamp::is_outdated(record, it, now))
+            Some(*id) == current
+                || !digest.is_some_and(|digest| Stamp::is_outdated(record, digest, now))
         });
 
         let is_unused = |id: SessionId, record: &Record| {
@@ -101,7 +100,8 @@ impl Sessions {
         let seems_lost = |id: SessionId, record: &Record| {
             is_unused(id, record) && now >= record.created_at() + UNPRESENTED_GRACE
         };
-        // A remembered cookie works for weeks, so an intruder could wait with it.
+        // A sign-in whose response seems lost is hidden, unless it is remembered: that cookie works
+        // for weeks, so an intruder could keep it for later.
         listed.retain(|(id, record)| !seems_lost(*id, record) || reserved::is_remembered(record));
 
         // After a lost response, the browser goes on with the predecessor.
@@ -111,31 +111,41 @@ impl Sessions {
             .filter_map(|(_, record)| record.predecessor())
             .collect();
         listed.retain(|(id, _)| !replaced.contains(id) || Some(*id) == current);
+
         listed.sort_by_key(|(id, record)| std::cmp::Reverse((record.created_at(), *id)));
         let mut devices = Vec::new();
         for (id, record) in listed {
-            let mut impersonation = impersonation_of(&record);
-            if let Some(child) = &impersonation
-                && self.still_live(vec![child.session]).await?.is_empty()
-            {
-                impersonation = None;
-            }
+            let acting_as = self.impersonated_user(&record).await?;
+            // The sessions of another cookie have timeouts of their own.
+            let expires_at = if self.timeouts_apply_to(&record, presented) {
+                self.expires_at(&record)
+            } else {
+                record.expires_at()
+            };
+
             devices.push(Device {
                 id,
                 current: Some(id) == current,
                 created_at: record.created_at(),
                 last_seen_at: record.last_seen_at(),
-                expires_at: match is_ours(&record) {
-                    true => self.expires_at(&record),
-                    false => record.expires_at(),
-                },
+                expires_at,
                 labels: reserved::labels(&record),
                 is_bound: record.get(reserved::BOUND_FROM).is_some(),
                 is_unused: is_unused(id, &record),
-                acting_as: impersonation.map(|impersonation| impersonation.subject),
+                acting_as,
             });
         }
         Ok(devices)
+    }
+
+    /// Returns the user whom the owner of a session is impersonating.
+    async fn impersonated_user(&self, record: &Record) -> Result<Option<Subject>, StoreError> {
+        let Some(impersonation) = impersonation_of(record) else {
+            return Ok(None);
+        };
+
+        let live = self.still_live(vec![impersonation.session]).await?;
+        Ok((!live.is_empty()).then_some(impersonation.subject))
     }
 }
 
@@ -166,9 +176,14 @@ impl SessionHandle {
         self.authenticate().await?;
         let (subject, live) = self.signed_in()?;
         let digest = self.current_user().await?.map(|user| user.digest);
-        let (current, presented) = (Some(live.device_id()), &self.opened().presented);
-        let devices = (self.sessions()).devices(&subject, current, presented, digest.as_ref());
-        Ok(devices.await?)
+
+        let current = Some(live.device_id());
+        let presented = &self.opened().presented;
+        let devices = self
+            .sessions()
+            .devices(&subject, current, presented, digest.as_ref())
+            .await?;
+        Ok(devices)
     }
 
     /// Keeps a new session in the list of devices, even if its client does not come back within a
@@ -193,12 +208,14 @@ impl SessionHandle {
     #[doc(hidden)]
     pub async fn keep_listed(&self) -> Result<(), SessionError> {
         self.authenticate().await?;
+
         self.run_uncancellable(|session| async move {
             let (_, live) = session.signed_in_as_self()?;
-            // A cookie that has come back is recorded by the commit.
+            // The commit records a cookie that the client has presented.
             if live.presented.is_some() || live.record.was_presented() {
                 return Ok(());
             }
+
             let may_lock_out = live.record.predecessor().is_some()
                 || session.state(|state| state.has_refusing_limit);
             let change = if may_lock_out {
@@ -206,6 +223,7 @@ impl SessionHandle {
             } else {
                 Change::new().promote(live.secret)
             };
+
             let applied = session.apply(&live, change).await.map(drop);
             applied.map_err(|error| session.record_refusal(error, Some(live.id)))
         })
@@ -231,6 +249,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
         self.authenticate_for_sign_out().await?;
+
         self.run_uncancellable(move |session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             let loaded = session.sessions().load_unchecked(id).await?;
@@ -240,16 +259,19 @@ impl SessionHandle {
             if record.subject() != Some(subject.as_str()) {
                 return Ok(false);
             }
+
             let sessions = session.sessions();
             let own = sessions.own_session().await;
 
             // A browser whose sign-in got no response finds that session listed beside its own.
+            // Ending the whole chain would sign this browser out.
             let cause = EndCause::SignOutOthers;
             let ended = if record.predecessor() == Some(live.id) && !record.was_presented() {
                 sessions.end(id, cause, Some(&record)).await?
             } else {
                 sessions.end_chain(id, &record, cause).await?
             };
+
             own.leave_if_among(&[id]);
             Ok(ended)
         })

@@ -25,10 +25,12 @@ impl SessionHandle {
     /// [`SessionError::UnknownUser`] if the impersonated user is gone.
     pub async fn identity(&self) -> Result<Option<Identity>, SessionError> {
         self.authenticate().await?;
+
         // A confirmation on a released server revokes no tokens. So a token has only the
         // confirmations from before it was issued.
         let bearer = self.opened().presented.bearer.as_ref();
         let counts = |at| bearer.is_none_or(|bearer| Some(at) <= bearer.confirmed_at);
+
         Ok(self.state(|state| {
             let live = state.live()?;
             Some(Identity {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::name::EntryName;
-use crate::session::data::flash::{LEGACY_FLASHES, is_flash};
+use crate::session::data::flash::{FLASH_LIST, is_flash};
 use crate::value::JsonText;
 
 /// The entries that a sign-in or a sign-out copies from the previous session. Reserved entries and
@@ -27,7 +27,7 @@ impl Keep {
             Self::All => true,
             Self::Keys(keys) => {
                 let name = if is_flash(name) {
-                    LEGACY_FLASHES.name()
+                    FLASH_LIST.name()
                 } else {
                     name
                 };
@@ -35,8 +35,11 @@ impl Keep {
             }
             Self::None => false,
         };
-        let kept = entries.into_iter().filter(|(name, _)| is_kept(name));
-        kept.filter_map(|(name, text)| Some((EntryName::new(name).ok()?, JsonText::kept(text))))
+
+        entries
+            .into_iter()
+            .filter(|(name, _)| is_kept(name))
+            .filter_map(|(name, text)| Some((EntryName::new(name).ok()?, JsonText::kept(text))))
             .collect()
     }
 }

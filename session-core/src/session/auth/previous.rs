@@ -13,6 +13,7 @@ use crate::store::{Change, LoadOutcome};
 use crate::value::JsonText;
 
 impl SessionHandle {
+    /// Describes the request's session for a sign-in, and takes its pending edits.
     pub(super) fn before(&self, sign_in: &SignIn) -> Previous {
         let subject = sign_in.proof.subject().as_str();
         self.state(|state| {
@@ -27,20 +28,23 @@ impl SessionHandle {
                     is_of_another: false,
                 };
             };
+
             let impersonation = live.link.as_ref().filter(|link| link.actor.is_some());
             let own = impersonation.map(|link| link.parent);
             let owner = live.subject();
             let is_of_another = own.is_some() || owner.is_some_and(|owner| owner != subject);
-            let before = live.record.predecessor();
+            let predecessor = live.record.predecessor();
+
             let ends = [
                 is_of_another.then_some(live.id),
                 // The browser has lost the cookie of the impersonator's own session.
                 own,
                 // The client has presented the cookie that replaced this session.
-                before.filter(|_| live.presented.is_some()),
+                predecessor.filter(|_| live.presented.is_some()),
                 reserved::orphaned(&live.record),
                 orphaned,
             ];
+
             Previous {
                 replaces: Some(live.id),
                 ends: ends.into_iter().flatten().collect(),
@@ -62,10 +66,12 @@ impl SessionHandle {
         let Some(source) = &before.source else {
             return Ok(live.record.clone());
         };
+
         let mut loaded = self.sessions().load_unchecked(source.id).await;
         if loaded.is_err() {
             loaded = self.sessions().load_unchecked(source.id).await;
         }
+
         let present = match loaded {
             Ok(LoadOutcome::Live(present))
                 if present.entries_block() == source.record.entries_block() =>
@@ -79,10 +85,12 @@ impl SessionHandle {
             Ok(LoadOutcome::Live(present)) => Some(present),
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) | Err(_) => None,
         };
-        let set = |change: Change, (name, text)| change.set(name, text);
-        let entries = before.entries(sign_in, present.as_ref()).into_iter();
-        self.apply(live, entries.fold(Change::new().clear(), set))
-            .await
+
+        let mut change = Change::new().clear();
+        for (name, text) in before.entries(sign_in, present.as_ref()) {
+            change = change.set(name, text);
+        }
+        self.apply(live, change).await
     }
 }
 

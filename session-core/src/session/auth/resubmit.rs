@@ -15,18 +15,18 @@ use crate::session::stored::retry;
 use crate::session::stored::submission::{Form, Submission};
 use crate::store::record::Renewal;
 use crate::store::{Change, ErrorKind, Freshness};
-use crate::token::SessionSecret;
 
 impl SessionHandle {
     /// Returns the form that has just revoked the request's cookie, and its session.
     pub(super) async fn resubmitted(&self) -> Result<Option<(Form, Live)>, SessionError> {
-        let (sessions, presented) = (self.sessions(), &self.opened().presented);
-        if !matches!(
-            self.state(|state| state.verdict),
-            Verdict::Accepted | Verdict::Superseded
-        ) {
+        let verdict = self.state(|state| state.verdict);
+        if !matches!(verdict, Verdict::Accepted | Verdict::Superseded) {
             return Ok(None);
         }
+
+        let sessions = self.sessions();
+        let presented = &self.opened().presented;
+
         for token in [&presented.tokens[..], &presented.renamed].concat() {
             let credential = Credential::Resubmitted(&token.secret);
             let loaded =
@@ -34,12 +34,14 @@ impl SessionHandle {
             let Some(live) = loaded.await?.usable() else {
                 continue;
             };
+
             let mut resolution = Resolution::accepted(live);
             if let Some(cookies) = &presented.bound {
                 resolution = sessions
                     .enforce_binding(cookies, resolution, presented, sessions.arrival())
                     .await?;
             }
+
             if let Status::Live(live) = resolution.status
                 && self.check_users(&live).await? == Checked::Valid
             {
@@ -61,6 +63,7 @@ impl SessionHandle {
             Ok(_) => return Ok(false),
             Err(error) => Err(error),
         };
+
         // After an outage, the next attempt gets the session and its entries back. Any other
         // failure may last, and an old cookie must not prevent a sign-in.
         let is_outage = |error: &SessionError| match error {
@@ -77,10 +80,9 @@ impl SessionHandle {
     /// step with `change`.
     pub(super) async fn recover(&self, live: &Live, change: Change) -> Result<(), SessionError> {
         self.require_uncommitted()?;
-        let secret = live.own.as_ref().map(SessionSecret::next);
-        let (secret, newest) = secret
-            .zip(live.record.slots().last())
-            .ok_or(SessionError::Ended)?;
+        let secret = live.cookie.as_ref().ok_or(SessionError::Ended)?.next();
+        let newest = live.record.slots().last().ok_or(SessionError::Ended)?;
+
         let renewal = Renewal {
             issue: secret.hash(),
             replaces: newest.hash,
@@ -90,13 +92,15 @@ impl SessionHandle {
             .ok_or(SessionError::Ended)?
             .with_reissued(&secret.hash());
 
-        // Without the promotion, the store would wait for that secret instead of adding another.
+        // The store declines a soft renewal while the newest secret has yet to be presented, so
+        // that one is promoted.
         let change = change
             .set_reserved(SUBMISSION, &submission)?
             .presenting(newest.hash)
             .promote(newest.hash)
             .renew(renewal);
         let record = retry::apply_or_fail(self.sessions(), live.id, &change, &live.record).await?;
+
         if !self.take_renewal(live.id, secret, &record) {
             return Err(SessionError::Conflict);
         }

@@ -98,10 +98,12 @@ impl SignIn<Verified> {
         check_limit(Size::Value, return_to.len(), MAX_RETURN_TO)?;
         let (session, sign_in) = self.with_ticket().await?;
         session.check_signing_in(&sign_in).await?;
+
         let pending = Pending::new(sign_in, return_to, session.sessions().now());
-        // Like a sign-in, this may replace a cookie that the browser has withheld.
         let entry = reserved::entry(PENDING, &pending)?;
         let form = Form::FirstFactor(pending.ticket.subject().clone());
+
+        // Like a sign-in, this may replace a cookie that the browser has withheld.
         session.keep_under_new_secret(entry, Some(form), true).await
     }
 }
@@ -159,7 +161,8 @@ impl SessionHandle {
         self.sessions().require_users::<U>()?;
         self.check_csrf().await?;
         self.load().await?;
-        // Before the attempt is spent, so that an outage of the database costs none.
+
+        // The user is loaded first, so that an outage of their database costs no attempt.
         let sign_in = match self.pending() {
             Err(SessionError::SignInExpired) => return Err(self.why_none_is_pending().await?),
             pending => pending?.sign_in(),
@@ -215,7 +218,9 @@ impl SessionHandle {
     /// As [`SessionHandle::save`].
     pub async fn cancel_sign_in(&self) -> Result<(), SessionError> {
         self.state(|state| state.kept_ticket = None);
-        let (pending, ticket) = (EntryName::new(PENDING)?, EntryName::new(TICKET)?);
+
+        let pending = EntryName::new(PENDING)?;
+        let ticket = EntryName::new(TICKET)?;
         self.edit(|change| change.remove(pending).remove(ticket))
             .await?;
         self.save().await
@@ -245,6 +250,7 @@ impl SessionHandle {
         // A session whose user is gone must end now, and not later with the entry. One that cannot
         // be loaded must not prevent a sign-in.
         let _ = retry::once_more(|| self.authenticate()).await;
+
         self.run_uncancellable(move |session| async move {
             let keep = |change: Change| change.set(name.clone(), text.clone());
             match session.renew_for(form.clone(), keep(Change::new())).await {
@@ -258,6 +264,7 @@ impl SessionHandle {
                 }
                 Err(error) => return Err(error),
             }
+
             if let Some(form) = form
                 && session
                     .recover_first_factor(&form, keep(Change::new()))
@@ -265,6 +272,8 @@ impl SessionHandle {
             {
                 return Ok(());
             }
+
+            // The old session is left behind, and ends when the sign-in is complete.
             session.state(|state| {
                 let live = state.live().map(|live| (live.id, live.record.clone()));
                 state.orphaned = live.or(state.orphaned.take());
@@ -287,35 +296,42 @@ impl SessionHandle {
     pub async fn kept_ticket(&self) -> Result<Option<Ticket>, SessionError> {
         let text = self.text(TICKET).await?;
         let ticket = text.map(|text| decode(TICKET, &text)).transpose()?;
-        // A token sees what it may have kept itself, but not what a cookie keeps for somebody else.
+
+        // A request with a token must not see the ticket that a browser keeps for another user.
+        // Keeping that one has begun a new generation.
         let is_hidden = |ticket: &Ticket, live: &Live| {
-            live.own.is_none()
+            live.cookie.is_none()
                 && live.generation() != Generation::FIRST
                 && live.subject() != Some(ticket.subject().as_str())
         };
+
         let live = self.live();
         let ticket = ticket.filter(|ticket| {
             self.sessions().now() < self.expiry_of(ticket)
                 && !live.as_ref().is_some_and(|live| is_hidden(ticket, live))
         });
+
         self.state(|state| state.kept_ticket = live.and(ticket.clone()).map(Box::new));
         Ok(ticket)
     }
 
-    /// Refuses the last step of a sign-in that has stopped waiting in the session since this
-    /// request loaded it. Any other sign-in does not depend on the previous session.
+    /// Refuses the last step of a sign-in that was cancelled or replaced since this request loaded
+    /// the session. A sign-in in one step does not depend on the previous session.
     pub(super) async fn require_still_pending(&self, sign_in: &SignIn) -> Result<(), SessionError> {
         let was_kept = self.state(|state| state.kept_ticket.as_deref() == Some(&sign_in.proof));
         if !was_kept && !sign_in.options.is_pending {
             return Ok(());
         }
+
         let has_ticket = |live: &Live| {
-            let ticket = match sign_in.options.is_pending {
-                true => reserved::read(&live.record, PENDING).map(|entry: Pending| entry.ticket),
-                false => reserved::read(&live.record, TICKET),
+            let ticket = if sign_in.options.is_pending {
+                reserved::read(&live.record, PENDING).map(|entry: Pending| entry.ticket)
+            } else {
+                reserved::read(&live.record, TICKET)
             };
             ticket.as_ref() == Some(&sign_in.proof)
         };
+
         let live = self.loaded().map_err(|_| SessionError::SignInExpired)?;
         match self.load_again(&live).await? {
             Loaded::Usable(current) if has_ticket(&current) => Ok(()),
@@ -332,11 +348,13 @@ impl SessionHandle {
     /// Returns the pending sign-in of the loaded session, if it can be attempted.
     fn pending(&self) -> Result<Pending, SessionError> {
         let pending = self.state(|state| {
-            // A token is the previous user's, who may have left the browser to somebody else.
-            let live = state.live().filter(|live| live.own.is_some())?;
+            // Only the cookie counts. A token belongs to the previous user, who may have left the
+            // browser to somebody else.
+            let live = state.live().filter(|live| live.cookie.is_some())?;
             reserved::read::<Pending>(&live.record, PENDING)
         });
-        match pending.filter(|it| self.sessions().now() < self.expiry_of(&it.ticket)) {
+
+        match pending.filter(|pending| self.sessions().now() < self.expiry_of(&pending.ticket)) {
             Some(pending) if pending.attempts_left > 0 => Ok(pending),
             Some(_) => Err(SessionError::TooManyAttempts),
             None => Err(SessionError::SignInExpired),
@@ -349,7 +367,7 @@ impl SessionHandle {
         Ok(self.state(|state| match &state.status {
             // The first step of another sign-in would have begun a generation.
             Status::Live(live)
-                if live.own.is_some()
+                if live.cookie.is_some()
                     && live.record.get(FACTORS).is_some()
                     && live.record.get(PENDING).is_none()
                     && live.generation() == Generation::FIRST =>
@@ -388,8 +406,13 @@ struct Pending {
 
 impl Pending {
     fn new(SignIn { proof, options }: SignIn, return_to: &str, now: Timestamp) -> Self {
-        let limit = |it: SignInLimit| (it.max.get(), it.policy == LimitPolicy::Refuse);
-        let timeouts = |it: Timeouts| (it.absolute(), it.idle(), it.renewal());
+        let stored_limit = |limit: Option<SignInLimit>| match limit {
+            Some(limit) => (limit.max.get(), limit.policy == LimitPolicy::Refuse),
+            None => (0, false),
+        };
+        let stored_timeouts =
+            |timeouts: Timeouts| (timeouts.absolute(), timeouts.idle(), timeouts.renewal());
+
         Self {
             ticket: proof,
             attempts_left: ATTEMPTS,
@@ -404,37 +427,42 @@ impl Pending {
                 Keep::Keys(names) => Some(names),
                 Keep::None => Some(Vec::new()),
             },
-            limit: options.limit.map(|it| it.map_or((0, false), limit)),
-            timeouts: options.timeouts.map(timeouts),
+            limit: options.limit.map(stored_limit),
+            timeouts: options.timeouts.map(stored_timeouts),
         }
     }
 
     fn sign_in(&self) -> SignIn {
         let limit = |(max, refuses)| {
-            let policy = match refuses {
-                true => LimitPolicy::Refuse,
-                false => LimitPolicy::EndOldest,
+            let policy = if refuses {
+                LimitPolicy::Refuse
+            } else {
+                LimitPolicy::EndOldest
             };
             NonZeroUsize::new(max).map(|max| SignInLimit { max, policy })
         };
-        let factors = self.factors.iter();
+
         let options = Options {
             keep: self.keep.clone().map_or(Keep::All, Keep::Keys),
             limit: self.limit.map(limit),
-            timeouts: (self.timeouts).map(|(life, idle, renewal)| timeouts(life, idle, renewal)),
+            timeouts: self
+                .timeouts
+                .map(|(life, idle, renewal)| timeouts(life, idle, renewal)),
             labels: self.labels.clone(),
             any_origin: false,
             is_remembered: self.is_remembered,
             provider: self.provider.clone(),
-            factors: factors
+            factors: self
+                .factors
+                .iter()
                 .map(|(name, at)| (name.clone(), Some(*at)))
                 .collect(),
             digest: self.digest.clone(),
-
             // The last factor is given now, and the earlier ones have their times.
             authenticated_at: None,
             is_pending: true,
         };
+
         let proof = self.ticket.clone();
         SignIn { proof, options }
     }

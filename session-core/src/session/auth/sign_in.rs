@@ -35,9 +35,11 @@ impl SignIn<Verified> {
     /// password that was changed before shows in the stamp, and a later sign-out voids the ticket.
     /// Meanwhile it tries to load the previous session.
     pub(crate) async fn with_ticket(self) -> Result<(SessionHandle, SignIn), SessionError> {
-        let (Verified { session, user }, mut options) = (self.proof, self.options);
+        let Verified { session, user } = self.proof;
+        let mut options = self.options;
         let user = user?;
         session.check_request(&options).await?;
+
         let (proof, loaded) =
             join(session.sessions().begin_sign_in(&user.id), session.load()).await;
         let proof = proof?;
@@ -139,13 +141,16 @@ impl SessionHandle {
     async fn sign_in_after_load(&self, mut sign_in: SignIn) -> Result<(), SessionError> {
         let subject = sign_in.proof.subject().clone();
         sign_in.options.digest = self.check_signing_in(&sign_in).await?;
-        // A session whose password has changed passes nothing on. Another user's ends anyway.
-        if self
+
+        // If the user's password has changed, this ends their previous session before its entries
+        // are copied. Another user's session passes nothing on anyway.
+        let is_same_user = self
             .signed_in_as_self()
-            .is_ok_and(|(owner, _)| owner == subject)
-        {
+            .is_ok_and(|(owner, _)| owner == subject);
+        if is_same_user {
             self.authenticate().await?;
         }
+
         self.run_uncancellable(|session| async move {
             let signed_in = session.sign_in_now(session.inheriting(sign_in)).await;
             signed_in.map_err(|error| session.refusal(error, &subject))
@@ -154,9 +159,10 @@ impl SessionHandle {
     }
 
     async fn check_request(&self, options: &Options) -> Result<(), SessionError> {
-        match options.any_origin {
-            true => self.refuse_prefetch(),
-            false => self.check_csrf().await,
+        if options.any_origin {
+            self.refuse_prefetch()
+        } else {
+            self.check_csrf().await
         }
     }
 
@@ -166,17 +172,22 @@ impl SessionHandle {
         &self,
         sign_in: &SignIn,
     ) -> Result<Option<Digest>, SessionError> {
-        let (subject, verified) = (sign_in.proof.subject(), sign_in.options.digest.as_ref());
+        let subject = sign_in.proof.subject();
+        let verified = sign_in.options.digest.as_ref();
         if self.sessions().shared.users.is_none() {
             return Ok(None);
         }
+
         if verified.is_none() || sign_in.options.is_pending {
             // The handler may have changed the password since it loaded the user, or may have
             // waited long for an approval.
             self.state(|state| state.users.by_id.remove(subject));
         }
+
         match self.user_of(subject).await? {
-            Some(user) if verified.is_none_or(|it| *it == user.digest) => Ok(Some(user.digest)),
+            Some(user) if verified.is_none_or(|digest| *digest == user.digest) => {
+                Ok(Some(user.digest))
+            }
             _ => Err(self.refusal(SessionError::Revoked, subject)),
         }
     }
@@ -197,10 +208,12 @@ impl SessionHandle {
         let Some(record) = record.filter(|record| record.subject() == subject) else {
             return sign_in;
         };
+
         let options = &mut sign_in.options;
         for (name, value) in reserved::labels(&record) {
             options.labels.entry(name).or_insert(value);
         }
+
         if options.timeouts.is_none() && reserved::is_remembered(&record) {
             let lifetime = self.sessions().lifetime(&record);
             options.timeouts = Some(lifetime.timeouts_from(record.created_at()));
@@ -212,62 +225,96 @@ impl SessionHandle {
     async fn sign_in_now(&self, sign_in: SignIn) -> Result<(), SessionError> {
         self.require_uncommitted()?;
         let sessions = self.sessions();
-        // Before the session exists, so that the provider can end it from its first moment on.
-        let (ticket, mut logouts) = (&sign_in.proof, Vec::new());
-        if let Some(names) = &sign_in.options.provider {
-            logouts = sessions.check_logouts(names, ticket, None).await?;
-            let life = sign_in
-                .options
-                .timeouts
-                .unwrap_or(sessions.timeouts())
-                .absolute();
-            sessions.index(names, ticket.subject(), life).await?;
-        }
+        let logouts = self.register_with_provider(&sign_in).await?;
         self.require_still_pending(&sign_in).await?;
+
         let mut before = self.before(&sign_in);
-        let mut admitted = self.admit(&sign_in, &before).await;
-        if matches!(admitted, Err(SessionError::LimitReached)) && self.end_stale(&sign_in).await {
-            admitted = self.admit(&sign_in, &before).await;
-        }
-        if let Err(SessionError::Store(error)) = &admitted
-            && error.is_capacity_error()
-            && (before.source.is_some() || before.pending.has_edits())
-        {
-            // Entries of the previous session, perhaps planted, must not prevent a sign-in.
-            before.source = None;
-            before.pending = Change::new();
-            admitted = self.admit(&sign_in, &before).await;
-        }
+        let admitted = self.admit_with_fallbacks(&sign_in, &mut before).await;
         let (token, record) = admitted.inspect_err(|_| {
+            // The request goes on with its previous session, and gets its edits back.
             self.state(|state| {
                 state.pending = before.pending.clone().followed_by(&state.pending);
             });
         })?;
+
+        // The previous session, or the provider's, may have ended in the meantime.
         let live = Live::of_cookie(token.id, &token.secret, record);
         let kept = self.with_current_entries(&sign_in, &before, &live).await;
         let valid = match &sign_in.options.provider {
-            Some(names) => sessions.check_logouts(names, ticket, Some(&logouts)).await,
+            Some(names) => {
+                sessions
+                    .check_logouts(names, &sign_in.proof, Some(&logouts))
+                    .await
+            }
             None => Ok(Vec::new()),
         };
         let record = match valid.and(kept) {
             Ok(record) => record,
             Err(error) => {
                 // Nobody has the secret of the new session, so it would only be in the way.
-                let _ = self.sessions().end(live.id, EndCause::Replaced, None).await;
+                let _ = sessions.end(live.id, EndCause::Replaced, None).await;
                 return Err(match error {
                     SessionError::Ended => SessionError::Revoked,
                     error => error,
                 });
             }
         };
-        self.sessions()
-            .report_for_record(EventKind::SignedIn, live.id, &record);
+
+        sessions.report_for_record(EventKind::SignedIn, live.id, &record);
         self.state(|state| state.begin(token, record));
+
         for id in before.ends {
             // If this fails, the next request ends the sessions that are left.
-            let _ = self.sessions().end_replaced(id).await;
+            let _ = sessions.end_replaced(id).await;
         }
         Ok(())
+    }
+
+    /// Indexes a sign-in through an identity provider before its session exists, so that the
+    /// provider can end it from its first moment on. Returns the logouts that came too early to
+    /// matter.
+    async fn register_with_provider(
+        &self,
+        sign_in: &SignIn,
+    ) -> Result<Vec<SessionId>, SessionError> {
+        let Some(names) = &sign_in.options.provider else {
+            return Ok(Vec::new());
+        };
+
+        let sessions = self.sessions();
+        let ticket = &sign_in.proof;
+        let logouts = sessions.check_logouts(names, ticket, None).await?;
+
+        let timeouts = sign_in.options.timeouts.unwrap_or(sessions.timeouts());
+        sessions
+            .index(names, ticket.subject(), timeouts.absolute())
+            .await?;
+        Ok(logouts)
+    }
+
+    /// Like [`admit`](Self::admit), but tries again after removing what is in the way: stale
+    /// sessions at the limit, or entries that do not fit.
+    async fn admit_with_fallbacks(
+        &self,
+        sign_in: &SignIn,
+        before: &mut Previous,
+    ) -> Result<(SessionToken, Record), SessionError> {
+        let mut admitted = self.admit(sign_in, before).await;
+
+        if matches!(admitted, Err(SessionError::LimitReached)) && self.end_stale(sign_in).await {
+            admitted = self.admit(sign_in, before).await;
+        }
+
+        // Entries of the previous session, perhaps planted, must not prevent a sign-in.
+        if let Err(SessionError::Store(error)) = &admitted
+            && error.is_capacity_error()
+            && (before.source.is_some() || before.pending.has_edits())
+        {
+            before.source = None;
+            before.pending = Change::new();
+            admitted = self.admit(sign_in, before).await;
+        }
+        admitted
     }
 
     /// Asks the store to admit a new session. If the outcome of an attempt is unknown, the next one
@@ -282,11 +329,14 @@ impl SessionHandle {
         let limit = sign_in.options.limit.unwrap_or(sessions.shared.limit);
         let refuses = limit.is_some_and(|limit| limit.policy == LimitPolicy::Refuse);
         self.state(|state| state.has_refusing_limit = refuses);
+
         let kept = before.entries(sign_in, before.source.as_ref().map(|live| &live.record));
         let of_options = self.entries_of(&sign_in.options)?;
+
         let store = sessions.store();
         let subject = sign_in.proof.subject();
         let shard = store.facts().sharding.shard_of(subject);
+
         let mut ticket = sign_in.proof.clone();
         let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
         let mut attempts = Attempts::new(store.facts());
@@ -307,6 +357,7 @@ impl SessionHandle {
                 )?)
                 .with_entries(of_options.iter().cloned())
                 .with_predecessor(before.replaces);
+
             match attempts
                 .call(store.sign_in(&ticket, token.id, &record, limit))
                 .await
@@ -325,6 +376,7 @@ impl SessionHandle {
                 }
                 Err(error) => return Err(error.into()),
             }
+
             if !attempts.again() {
                 return Err(failure.into());
             }
@@ -335,6 +387,7 @@ impl SessionHandle {
     fn entries_of(&self, options: &Options) -> Result<Vec<(EntryName, JsonText)>, SessionError> {
         let sessions = self.sessions();
         let mut entries = Vec::new();
+
         if let Some(names) = &options.provider {
             entries.push(reserved::entry(PROVIDER, names)?);
 
@@ -343,6 +396,7 @@ impl SessionHandle {
                 advice::auth_time_is_missing();
             }
         }
+
         if options.timeouts.is_none() {
             let defaults = sessions.defaults(&self.opened().presented);
             entries.push(reserved::entry(DEFAULTS, &defaults)?);
@@ -354,10 +408,8 @@ impl SessionHandle {
             entries.push(reserved::entry(AUTHENTICATED, at)?);
         }
         if !options.factors.is_empty() {
-            entries.push(reserved::entry(
-                FACTORS,
-                &options.factors_at(sessions.now()),
-            )?);
+            let factors = options.factors_at(sessions.now());
+            entries.push(reserved::entry(FACTORS, &factors)?);
         }
         Ok(entries)
     }
@@ -366,14 +418,18 @@ impl SessionHandle {
     /// them: their timeouts were shortened, or their stamp is outdated. Returns whether there were
     /// any.
     async fn end_stale(&self, sign_in: &SignIn) -> bool {
-        let (sessions, user) = (self.sessions(), sign_in.proof.subject());
+        let sessions = self.sessions();
+        let user = sign_in.proof.subject();
+        let request = Some(&self.opened().presented);
+
         let mut has_ended_any = false;
         for (id, record) in sessions.store().sessions_of(user).await.unwrap_or_default() {
             let is_outdated = |digest| Stamp::is_outdated(&record, digest, sessions.now());
-            let (any, request) = (Credential::Any, Some(&self.opened().presented));
-            if let Validity::TimedOut(_) = sessions.check(id, record.clone(), any, request) {
+            let validity = sessions.check(id, record.clone(), Credential::Any, request);
+
+            if let Validity::TimedOut(_) = validity {
                 // A load ends it, unless it has been used since.
-                let loaded = sessions.load_usable(id, Freshness::Source, any, request);
+                let loaded = sessions.load_usable(id, Freshness::Source, Credential::Any, request);
                 has_ended_any |= matches!(loaded.await, Ok(Loaded::Gone(_)));
             } else if sign_in.options.digest.as_ref().is_some_and(is_outdated) {
                 let ended = sessions

@@ -182,9 +182,10 @@ impl<P> SignIn<P> {
     /// # Ok(()) });
     /// ```
     pub fn remember_if(self, is_wanted: bool) -> Self {
-        match is_wanted {
-            true => self.remember(Duration::from_secs(30 * 24 * 60 * 60)),
-            false => self,
+        if is_wanted {
+            self.remember(Duration::from_secs(30 * 24 * 60 * 60))
+        } else {
+            self
         }
     }
 
@@ -196,7 +197,8 @@ impl<P> SignIn<P> {
     /// # test_example::visitor(async |session| {
     /// # let user = test_example::User::new("alice");
     /// session.sign_in_as(&user).factor("pwd").factor("otp").await?;
-    /// assert!(session.identity().await?.is_some_and(|it| it.factors.contains_key("otp")));
+    /// let identity = session.identity().await?.ok_or("nobody is signed in")?;
+    /// assert!(identity.factors.contains_key("otp"));
     /// # Ok(()) });
     /// ```
     #[doc(alias = "amr")]

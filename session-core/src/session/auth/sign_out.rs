@@ -3,6 +3,7 @@
 use futures_util::future::join;
 
 use super::keep::Keep;
+use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
@@ -14,7 +15,7 @@ use crate::session::stored::link::ChildLink;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, PARENT};
 use crate::store::Change;
-use crate::store::record::{SecretState, SecretVerdict};
+use crate::store::record::{Record, SecretState, SecretVerdict};
 
 /// # Sign out
 impl SessionHandle {
@@ -79,44 +80,72 @@ impl SessionHandle {
             Err(SessionError::Unproven) => Ok(()),
             loaded => loaded,
         };
+
         self.run_uncancellable(|session| async move {
-            let max = session.sessions().shared.visitor_bytes;
-            // Somebody who signs out during an impersonation may leave the browser to others: both
-            // sessions end.
-            let is_impersonating = session.live().is_some_and(|it| it.actor().is_some());
-            let known = session.state(|state| {
-                let live = state.live().map(|live| (live.id, live.record.clone()));
-                let keep = if is_impersonating { Keep::None } else { keep };
-                let kept = within_size(keep.of(state.entries()), max);
-                state.orphaned = live.or(state.orphaned.take());
-                state.mark_signed_out();
-                let set = |change: Change, (name, text)| change.set(name, text);
-                state.pending = kept.into_iter().fold(Change::new(), set);
-                state.orphaned.clone()
-            });
+            let is_impersonating = session.live().is_some_and(|live| live.actor().is_some());
+            let keep = if is_impersonating { Keep::None } else { keep };
+
+            // The client loses its cookie even if the session could not be loaded.
+            let known = session.leave_session(&keep);
             loaded?;
+
             if let Some((id, record)) = known {
-                let sessions = session.sessions();
-                let ended = sessions.end_chain(id, &record, EndCause::SignOut).await;
-                // An old cookie does that too: the response with the new one may have been lost.
-                if let Some(link) = reserved::read::<ChildLink>(&record, PARENT)
-                    && link.actor.is_some()
-                    && let Some(own) = sessions.find_unchecked(link.parent).await?
-                    && (is_impersonating || link.is_confirmed_by(&own, id))
-                {
-                    sessions
-                        .end_chain(link.parent, &own, EndCause::SignOut)
-                        .await?;
-                }
-                ended?;
+                session
+                    .end_with_impersonator(id, &record, is_impersonating)
+                    .await?;
                 session.state(|state| state.orphaned = None);
             }
+
             if session.state(|state| state.committed) {
                 return Ok(());
             }
             session.store_pending().await
         })
         .await
+    }
+
+    /// Signs the request out, with the entries to `keep` as its pending edits. Returns the session
+    /// that is yet to be ended in the store.
+    fn leave_session(&self, keep: &Keep) -> Option<(SessionId, Record)> {
+        let max = self.sessions().shared.visitor_bytes;
+        self.state(|state| {
+            let live = state.live().map(|live| (live.id, live.record.clone()));
+            let kept = within_size(keep.of(state.entries()), max);
+
+            state.orphaned = live.or(state.orphaned.take());
+            state.mark_signed_out();
+            state.pending = kept
+                .into_iter()
+                .fold(Change::new(), |change, (name, text)| change.set(name, text));
+            state.orphaned.clone()
+        })
+    }
+
+    /// Ends a session. If it is an impersonation, the impersonator's own session ends too: whoever
+    /// signs out may leave the browser to others.
+    async fn end_with_impersonator(
+        &self,
+        id: SessionId,
+        record: &Record,
+        is_impersonating: bool,
+    ) -> Result<(), SessionError> {
+        let sessions = self.sessions();
+        let ended = sessions.end_chain(id, record, EndCause::SignOut).await;
+
+        // An outdated cookie of the impersonation counts as well, because the response with the
+        // new one may have been lost.
+        if let Some(link) = reserved::read::<ChildLink>(record, PARENT)
+            && link.actor.is_some()
+            && let Some(own) = sessions.find_unchecked(link.parent).await?
+            && (is_impersonating || link.is_confirmed_by(&own, id))
+        {
+            sessions
+                .end_chain(link.parent, &own, EndCause::SignOut)
+                .await?;
+        }
+
+        ended?;
+        Ok(())
     }
 
     /// Ends all other sessions of the subject immediately, and gives this session a new secret, so
@@ -147,10 +176,12 @@ impl SessionHandle {
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
         self.authenticate_for_sign_out().await?;
+
         self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
-            // First, because this refuses a cookie that was replaced: its holder must not sign out
-            // the owner.
+
+            // The renewal comes first, because it refuses a cookie that was replaced: its holder
+            // must not sign out the owner.
             let renewal = session.renew_with(Change::new());
             let (renewed, plan) = join(renewal, session.sessions().plan_revoke(&subject)).await;
             let renewed = match renewed {
@@ -162,6 +193,7 @@ impl SessionHandle {
                 }
                 Err(error) => return Err(error),
             };
+
             let ended = session.end_others(plan?, &live).await?;
             renewed.map(|()| ended)
         })
@@ -184,11 +216,14 @@ impl SessionHandle {
         plan: RevokePlan<'_>,
         live: &Live,
     ) -> Result<usize, SessionError> {
-        let (sessions, own) = (self.sessions(), live.device_id());
+        let sessions = self.sessions();
+        let own = live.device_id();
+
         let devices = sessions.revoke_planned(plan, Some(own));
         let (devices, children) = join(devices, sessions.end_other_children(own, live.id)).await;
+
         let count = devices?.len();
-        self.state(|state| state.leaves_tokens_valid = live.own.is_none());
+        self.state(|state| state.leaves_tokens_valid = live.cookie.is_none());
         children.map(|()| count)
     }
 
@@ -198,6 +233,7 @@ impl SessionHandle {
         let Ok(Some(record)) = sessions.find_unchecked(live.id).await else {
             return false;
         };
+
         matches!(
             record.judge(&live.secret, sessions.now()),
             SecretVerdict::Accepted(SecretState::Unpresented | SecretState::Current)
@@ -221,11 +257,13 @@ impl SessionHandle {
     pub async fn sign_out_everywhere(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
         self.authenticate_for_sign_out().await?;
+
         self.run_uncancellable(|session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             let sessions = session.sessions();
             let ended = sessions.revoke(&subject, None).await?;
             session.state(State::mark_signed_out);
+
             if let Some(id) = live.record.predecessor()
                 && let Some(record) = sessions.find_unchecked(id).await?
             {

@@ -37,13 +37,22 @@ impl BoundCookies {
         let Some(binding) = reserved::read::<Binding>(record, BOUND) else {
             return Proof::NotNeeded;
         };
-        let unexpired = || self.texts.iter().filter(|it| expiry_of(it) > Some(at));
+
+        let unexpired = || {
+            self.texts
+                .iter()
+                .filter(|cookie| expiry_of(cookie) > Some(at))
+        };
         let is_required = reserved::read(record, BOUND_FROM).is_some_and(|from| at >= from);
-        match unexpired().any(|cookie| binding.has_issued(cookie)) {
-            true => Proof::Valid,
-            false if !is_required => Proof::NotNeeded,
-            false if unexpired().next().is_some() => Proof::Unknown,
-            false => Proof::Missing,
+
+        if unexpired().any(|cookie| binding.has_issued(cookie)) {
+            Proof::Valid
+        } else if !is_required {
+            Proof::NotNeeded
+        } else if unexpired().next().is_some() {
+            Proof::Unknown
+        } else {
+            Proof::Missing
         }
     }
 }
@@ -58,8 +67,13 @@ impl Presented {
         texts: impl IntoIterator<Item = &'a [u8]>,
         without_proof: WithoutProof,
     ) -> Self {
-        let texts = texts.into_iter().filter_map(|it| str::from_utf8(it).ok());
-        let texts = texts.take(MAX_PRESENTED).map(str::to_owned).collect();
+        let texts = texts
+            .into_iter()
+            .filter_map(|text| str::from_utf8(text).ok())
+            .take(MAX_PRESENTED)
+            .map(str::to_owned)
+            .collect();
+
         self.bound = Some(Box::new(BoundCookies {
             texts,
             without_proof,
@@ -113,22 +127,10 @@ impl Sessions {
         let Status::Live(live) = &mut resolution.status else {
             return Ok(resolution);
         };
-        let (holder, at) = (live.key_holder(), self.time_of(arrival).await);
-        let load = async |freshness| {
-            let loaded = self.load_usable(holder, freshness, Credential::Any, None);
-            Ok::<_, SessionError>(loaded.await?.usable().map(|holder| holder.record))
-        };
-        let copy = match holder == live.id {
-            true => Some(live.record.clone()),
-            false => load(Freshness::Any).await?,
-        };
-        // A cached copy may be older than the cookie, or than the key.
-        let record = match copy.as_ref().map(|copy| cookies.proof_for(copy, at)) {
-            Some(Proof::Valid) => copy,
-            Some(Proof::NotNeeded) if cookies.texts.is_empty() => copy,
-            _ => load(Freshness::Source).await?,
-        };
-        let Some(record) = record else {
+
+        let holder = live.key_holder();
+        let at = self.time_of(arrival).await;
+        let Some(record) = self.load_key_holder(live, cookies, at).await? else {
             return Ok(Resolution::none(
                 Verdict::Unknown,
                 Some(Status::Ended),
@@ -136,9 +138,10 @@ impl Sessions {
             ));
         };
 
-        let without_proof = match cookies.skipped.contains(&holder) {
-            true => WithoutProof::Retry,
-            false => cookies.without_proof,
+        let without_proof = if cookies.skipped.contains(&holder) {
+            WithoutProof::Retry
+        } else {
+            cookies.without_proof
         };
         let status = match (cookies.proof_for(&record, at), without_proof) {
             (Proof::NotNeeded, _) => return Ok(resolution),
@@ -154,9 +157,11 @@ impl Sessions {
             (_, WithoutProof::Anonymous) if !presented.gets_no_cookie => Status::Empty,
             _ => Status::Transient,
         };
+
         if !matches!(status, Status::AwaitingProof) {
             self.report_for_record(EventKind::Unproven, live.id, &live.record);
         }
+
         // As with an outdated cookie, a sign-out ends the session and a sign-in replaces it.
         resolution.orphaned = Some((live.id, live.record.clone()));
         resolution.device_proof = DeviceProof::Missing;
@@ -165,16 +170,48 @@ impl Sessions {
         Ok(resolution)
     }
 
-    /// Begins to enforce a binding when its cookie first comes back: before that, the response to
+    /// Returns the record against which to judge the bound cookies of a request that arrived `at`
+    /// that time; `None` if its session has ended.
+    async fn load_key_holder(
+        &self,
+        live: &Live,
+        cookies: &BoundCookies,
+        at: Timestamp,
+    ) -> Result<Option<Record>, SessionError> {
+        let holder = live.key_holder();
+        let load = async |freshness| {
+            let loaded = self
+                .load_usable(holder, freshness, Credential::Any, None)
+                .await?;
+            Ok::<_, SessionError>(loaded.usable().map(|holder| holder.record))
+        };
+
+        let copy = if holder == live.id {
+            Some(live.record.clone())
+        } else {
+            load(Freshness::Any).await?
+        };
+
+        // A cached copy may be older than the cookie, or than the key.
+        match copy.as_ref().map(|copy| cookies.proof_for(copy, at)) {
+            Some(Proof::Valid) => Ok(copy),
+            Some(Proof::NotNeeded) if cookies.texts.is_empty() => Ok(copy),
+            _ => load(Freshness::Source).await,
+        }
+    }
+
+    /// Begins to enforce a binding when its cookie is first presented: before that, the response to
     /// the registration may have been lost. Returns the new record. After a failure, the next
     /// request tries again.
     async fn require_proof_soon(&self, id: SessionId, record: &Record) -> Option<Record> {
         if record.get(BOUND_FROM).is_some() {
             return None;
         }
+
         let (name, text) = reserved::entry(BOUND_FROM, &(self.now() + TRANSIT)).ok()?;
-        // Guarded, so that a stale copy does not open the window again.
+        // Guarded, so that a stale copy does not postpone an enforcement that has begun.
         let change = Change::new().set(name, text).guarded_by(record.revision());
+
         match self.store().apply(id, &change, Some(record)).await.ok()? {
             ApplyOutcome::Applied { record, .. } => Some(record),
             ApplyOutcome::Conflict | ApplyOutcome::Absent => None,

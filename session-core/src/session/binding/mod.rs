@@ -26,7 +26,7 @@ use crate::random;
 use crate::time::Timestamp;
 
 /// The time for which a request may be on its way: a cookie is accepted for this long after the
-/// browser has dropped it, and not required for this long after it first came back.
+/// browser has dropped it, and not required for this long after it was first presented.
 const TRANSIT: Duration = Duration::from_secs(30);
 /// The number of bound cookies that are valid at once: more than Chromium can ask for in the life
 /// of one, so lost responses never push out the cookie that it has.
@@ -50,6 +50,7 @@ impl Binding {
         let secret = URL_SAFE_NO_PAD.encode(random::bytes::<18>());
         let cookie = format!("{}.{secret}", until.as_millis());
         self.nonce = URL_SAFE_NO_PAD.encode(random::bytes::<18>());
+
         self.cookies.retain(|(_, until)| now < *until);
         self.cookies.push((digest(&[cookie.as_bytes()]), until));
         self.cookies

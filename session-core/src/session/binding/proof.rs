@@ -84,6 +84,7 @@ impl Sessions {
         else {
             return Ok(Proved::Refused);
         };
+
         let register = |record: &Record| {
             let mut offers = record.slots().map(|slot| offer(id, &slot.hash));
             let is_offered = offers.any(|offer| is_same(&offer, challenge))
@@ -94,12 +95,14 @@ impl Sessions {
             if !is_offered || record.get(BOUND).is_some() {
                 return Err(Proved::Refused);
             }
+
             Ok(Binding {
                 key: key.to_owned(),
                 nonce: String::new(),
                 cookies: Vec::new(),
             })
         };
+
         self.issue_bound_cookie(id, life, register).await
     }
 
@@ -119,8 +122,9 @@ impl Sessions {
     ) -> Result<Proved, StoreError> {
         let check = |record: &Record| {
             let binding: Binding = reserved::read(record, BOUND).ok_or(Proved::Ended)?;
-            let [current, previous] =
-                [self.now(), self.now() - MINUTE].map(|at| binding.challenge(at));
+            let current = binding.challenge(self.now());
+            let previous = binding.challenge(self.now() - MINUTE);
+
             match verify.as_ref().map(|verify| verify(&binding.key)) {
                 Some(Some(signed)) if signed == current || signed == previous => Ok(binding),
                 Some(None) => {
@@ -131,6 +135,7 @@ impl Sessions {
                 _ => Err(Proved::Challenge(current)),
             }
         };
+
         self.issue_bound_cookie(id, life, check).await
     }
 
@@ -144,6 +149,7 @@ impl Sessions {
         self.require_key()?;
         // Challenges and expiries go by the store's clock, which this reads if it is due.
         self.time_of(self.arrival()).await;
+
         let failed = || StoreError::new(self.store().facts().name, ErrorKind::Unavailable);
         for attempt in 0..TRIES {
             // A bound cookie opens nothing alone: the gate judges the cookie that comes with it.
@@ -154,6 +160,7 @@ impl Sessions {
                 Ok(binding) => binding,
                 Err(reply) => return Ok(reply),
             };
+
             let cookie = binding.issue(self.now(), life);
             let change = storing(&binding, &record, self.now());
             let change = change.map_err(|error| failed().because(error))?;
@@ -163,6 +170,7 @@ impl Sessions {
                 ApplyOutcome::Conflict => back_off(attempt).await,
             }
         }
+
         Err(failed()
             .contention()
             .because("other requests kept changing the session"))
@@ -172,10 +180,13 @@ impl Sessions {
 /// Returns the change that stores a binding in `record`. Only a browser that got the response to
 /// its registration sends a proof, so the first proof makes the bound cookie required.
 fn storing(binding: &Binding, record: &Record, now: Timestamp) -> Result<Change, SessionError> {
-    let change = Change::new().set_reserved(BOUND, binding)?;
-    let change = change.guarded_by(record.revision());
-    if record.get(BOUND).is_none() || record.get(BOUND_FROM).is_some() {
-        return Ok(change);
+    let change = Change::new()
+        .set_reserved(BOUND, binding)?
+        .guarded_by(record.revision());
+
+    let is_first_proof = record.get(BOUND).is_some() && record.get(BOUND_FROM).is_none();
+    if is_first_proof {
+        return change.set_reserved(BOUND_FROM, &(now + TRANSIT));
     }
-    change.set_reserved(BOUND_FROM, &(now + TRANSIT))
+    Ok(change)
 }

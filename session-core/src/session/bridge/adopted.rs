@@ -17,7 +17,7 @@ use crate::session::sessions::Sessions;
 use crate::session::users::BoxError;
 use crate::time::Timestamp;
 
-/// The most by which the clock that dated an old session is taken to be ahead of ours.
+/// The most by which the clock that dated a legacy session is taken to be ahead of ours.
 const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
 
 /// A session in the peer's store.
@@ -38,12 +38,12 @@ impl fmt::Debug for OldSession {
     }
 }
 
-type TokenCheck = Result<Option<OldSession>, BoxError>;
+type Found = Result<Option<OldSession>, BoxError>;
 
 /// The peer's store, as a function from its cookie to the session.
 #[derive(Clone)]
 pub struct OldStore {
-    find: Arc<dyn Fn(String) -> BoxFuture<'static, TokenCheck> + Send + Sync>,
+    find: Arc<dyn Fn(String) -> BoxFuture<'static, Found> + Send + Sync>,
     lifetime: Duration,
 }
 
@@ -57,7 +57,7 @@ impl OldStore {
     /// Takes the arguments of [`Adoption::new`].
     pub fn new<F>(lifetime: Duration, find: impl Fn(String) -> F + Send + Sync + 'static) -> Self
     where
-        F: Future<Output = TokenCheck> + Send + 'static,
+        F: Future<Output = Found> + Send + 'static,
     {
         Self {
             find: Arc::new(move |cookie| find(cookie).boxed()),
@@ -73,20 +73,20 @@ impl OldStore {
             let shared = Arc::clone(&shared);
             async move {
                 let (store, sessions, settings) = &*shared;
-                let old = (store.find)(cookie).await?;
-                Ok(old.and_then(|old| store.adopted(&old, sessions, settings)))
+                let legacy = (store.find)(cookie).await?;
+                Ok(legacy.and_then(|legacy| store.adopted(&legacy, sessions, settings)))
             }
         })
     }
 
     fn adopted(
         &self,
-        old: &OldSession,
+        legacy: &OldSession,
         sessions: &Sessions,
         settings: &Settings,
     ) -> Option<Adopted> {
-        let mut adopted = Adopted::new(&old.id);
-        for (name, text) in &old.entries {
+        let mut adopted = Adopted::new(&legacy.id);
+        for (name, text) in &legacy.entries {
             // What a peer cannot load as a `Value` would fail every request of the session.
             let value = serde_json::from_str::<Value>(text);
             match value.and_then(|_| serde_json::from_str::<&RawValue>(text)) {
@@ -95,22 +95,23 @@ impl OldStore {
             }
         }
 
-        let mut expiry = match settings.user_of(&old.entries) {
+        let mut expiry = match settings.user_of(&legacy.entries) {
             Some(user) => {
                 adopted = adopted.user(user);
                 settings.sign_in_expiry(sessions)
             }
             // Two visitors would end up in one session.
-            None if old.is_id_shared => return None,
+            None if legacy.is_id_shared => return None,
             None => settings.expiry,
         };
 
-        if let Some(deadline) = old.expires_at {
+        if let Some(deadline) = legacy.expires_at {
             let left = deadline.since(sessions.now());
             if left.is_zero() || left > self.lifetime {
                 // The adoption refuses both, and logs the second.
                 return Some(adopted.expires_in(left));
             }
+
             // The handler has chosen a longer life than the usual one: "remember me".
             let usual = expiry.map(|expiry| expiry.life(sessions.now()));
             if usual.is_some_and(|usual| usual.saturating_add(CLOCK_SKEW) < left) {

@@ -19,6 +19,7 @@ pub(super) fn difference<'a>(
     let changed = after
         .iter()
         .filter(|(name, text)| before.get(*name).is_none_or(|old| !is_same(old, text)));
+
     gone.map(|name| (name.as_str(), None))
         .chain(changed.map(|(name, text)| (name.as_str(), Some(text.as_str()))))
 }
@@ -28,7 +29,7 @@ pub(super) fn difference<'a>(
 fn is_same(old: &str, new: &str) -> bool {
     let value = |text| serde_json::from_str::<Value>(text).ok();
     let may_be_rounded = || {
-        let mut numbers = new.split(|it: char| !it.is_ascii_digit());
+        let mut numbers = new.split(|letter: char| !letter.is_ascii_digit());
         numbers.any(|digits| digits.len() >= ROUNDED_DIGITS)
     };
     old == new || (!may_be_rounded() && value(old).is_some_and(|old| Some(old) == value(new)))

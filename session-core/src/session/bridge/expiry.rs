@@ -21,8 +21,10 @@ impl SessionHandle {
         let Some(live) = self.live() else {
             return Ok(());
         };
+
         let now = self.sessions().now();
-        let (life, left) = (expiry.life(now), live.record.deadline().since(now));
+        let life = expiry.life(now);
+        let left = live.record.deadline().since(now);
         if life > live.record.idle().map_or(left, |idle| idle.min(left)) {
             tracing::warn!(
                 target: TARGET,
@@ -30,6 +32,7 @@ impl SessionHandle {
                  it in the request that signs in, and give the bridge `user_at`"
             );
         }
+
         let idle = (!matches!(expiry, Expiry::At(_))).then_some(life);
         self.run_uncancellable(move |session| async move {
             session.set_idle(&live, idle).await?;
@@ -38,10 +41,11 @@ impl SessionHandle {
                 .await
         })
         .await?;
-        match idle.is_none() && life < left {
-            true => self.expire_in(life).await,
-            false => Ok(()),
+
+        if idle.is_none() && life < left {
+            self.expire_in(life).await?;
         }
+        Ok(())
     }
 
     async fn set_idle(&self, live: &Live, idle: Option<Duration>) -> Result<(), SessionError> {
@@ -51,25 +55,29 @@ impl SessionHandle {
             Some(millis) => Change::new().set_reserved(IDLE, &millis)?,
             None => Change::new().remove(EntryName::new(IDLE)?),
         };
+
         // The last recorded use may be older than the new timeout.
         let change = self.with_use(change, live).touch();
         self.apply(live, change).await.map(drop)
     }
 
-    /// Only a new secret is ever sent, so this renews the cookie: softly, which spares the client's
-    /// other requests.
+    /// Sets whether the cookie outlives the browser. A cookie is only ever sent with a new secret,
+    /// so this renews it: softly, so that the client's other requests are not refused.
     async fn set_persistence(&self, live: &Live, is_wanted: bool) -> Result<(), SessionError> {
         let is_due = reserved::outlives_browser(&live.record) != is_wanted && live.link.is_none();
-        let Some(own) = live.own.as_ref().filter(|_| is_due) else {
+        let Some(own) = live.cookie.as_ref().filter(|_| is_due) else {
             return Ok(());
         };
+
         let mut change = reserved::persistence(&live.record, is_wanted)?;
         let secret = own.next();
         if self.state(|state| matches!(state.cookie, CookieAction::Keep)) {
             change = self.with_soft_renewal(change, live, &secret)?;
         }
+
         let record = self.apply(live, self.with_use(change, live)).await?;
         self.take_renewal(live.id, secret, &record);
+
         self.state(|state| {
             if let CookieAction::Set {
                 outlives_browser, ..

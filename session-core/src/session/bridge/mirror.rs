@@ -70,11 +70,13 @@ impl Mirror {
                  `Timeouts::without_renewal`"
             );
         }
+
         let mirror = Self {
             session,
             settings,
             peer: Mutex::default(),
         };
+
         if mirror.id().is_none() {
             // A peer without an id loads nothing, whatever others write during the request.
             mirror.peer.lock().snapshot = Some(Arc::default());
@@ -104,7 +106,8 @@ impl Mirror {
     #[must_use]
     pub fn expires_at(&self) -> Option<Timestamp> {
         let sessions = self.session.sessions();
-        (self.session).state(|state| Some(sessions.expires_at(&state.live()?.record)))
+        self.session
+            .state(|state| Some(sessions.expires_at(&state.live()?.record)))
     }
 
     /// Returns the entries that the peer knows. The first call takes them from the session.
@@ -133,6 +136,7 @@ impl Mirror {
                 None => session.state(|state| state.mark_ended(live.id)),
             }
         }
+
         let snapshot = self.id().is_none().then(Arc::default);
         self.peer.lock().snapshot = snapshot;
         Ok(self.snapshot())
@@ -177,11 +181,13 @@ impl Mirror {
     ///
     /// As [`SessionHandle::insert`], and those of a sign-in, a sign-out and a renewal.
     pub async fn write(&self, after: Entries, expiry: Option<Expiry>) -> Result<(), SessionError> {
-        let (session, before) = (&self.session, self.snapshot());
+        let session = &self.session;
+        let before = self.snapshot();
         let is_renewed = self.noted() == Some(Ending::Renew);
         if !is_renewed && expiry.is_none() && *before == after {
             return Ok(());
         }
+
         let now = session.sessions().now();
         let is_over = |expiry: Expiry| expiry.life(now).is_zero();
         if expiry.or(self.settings.expiry).is_some_and(is_over)
@@ -198,11 +204,10 @@ impl Mirror {
         }
 
         self.set_visitor_expiry(expiry);
-        match (
-            self.settings.user_of(&before),
-            self.settings.user_of(&after),
-        ) {
-            (old, Some(user)) if old.as_ref() != Some(&user) => {
+        let user_before = self.settings.user_of(&before);
+        let user_after = self.settings.user_of(&after);
+        match (user_before, user_after) {
+            (previous, Some(user)) if previous.as_ref() != Some(&user) => {
                 Box::pin(self.sign_in(&user, &before, &after, expiry)).await?;
             }
             (Some(_), None) => {
@@ -212,32 +217,48 @@ impl Mirror {
                 Box::pin(session.destroy_keeping(keep)).await.and(edited)?;
             }
             _ => {
-                let is_superseded =
-                    session.state(|state| matches!(state.status, Status::Superseded));
-                if is_superseded && difference(&before, &after).next().is_some() {
-                    return Err(SessionError::Superseded);
-                }
-                if is_renewed {
-                    self.peer.lock().ending = None;
-                    Box::pin(session.renew()).await?;
-                }
-                self.edit(&before, &after)?;
-                if let Some(expiry) = expiry {
-                    Box::pin(session.change_expiry(expiry)).await?;
-                }
-                if session.state(|state| matches!(state.status, Status::Transient)) {
-                    tracing::warn!(
-                        target: TARGET,
-                        "a write was dropped, because a new cookie could replace the client's: \
-                         for requests from other sites, set `CookieOptions::with_cross_site_writes`"
-                    );
-                }
+                self.write_for_same_user(&before, &after, expiry, is_renewed)
+                    .await?;
             }
         }
+
         *self.peer.lock() = Peer {
             snapshot: Some(after.into()),
             ending: None,
         };
+        Ok(())
+    }
+
+    /// The part of [`write`](Self::write) for entries that sign nobody in or out.
+    async fn write_for_same_user(
+        &self,
+        before: &Entries,
+        after: &Entries,
+        expiry: Option<Expiry>,
+        is_renewed: bool,
+    ) -> Result<(), SessionError> {
+        let session = &self.session;
+        let is_superseded = session.state(|state| matches!(state.status, Status::Superseded));
+        if is_superseded && difference(before, after).next().is_some() {
+            return Err(SessionError::Superseded);
+        }
+
+        if is_renewed {
+            self.peer.lock().ending = None;
+            Box::pin(session.renew()).await?;
+        }
+        self.edit(before, after)?;
+        if let Some(expiry) = expiry {
+            Box::pin(session.change_expiry(expiry)).await?;
+        }
+
+        if session.state(|state| matches!(state.status, Status::Transient)) {
+            tracing::warn!(
+                target: TARGET,
+                "a write was dropped, because a new cookie could replace the client's: \
+                 for requests from other sites, set `CookieOptions::with_cross_site_writes`"
+            );
+        }
         Ok(())
     }
 
@@ -251,10 +272,11 @@ impl Mirror {
         let is_too_late = self.session.state(|state| {
             state.committed && matches!(state.status, Status::Empty) && state.pending.has_edits()
         });
-        match is_too_late {
-            true => Err(SessionError::Committed),
-            false => self.session.save().await,
+        if is_too_late {
+            return Err(SessionError::Committed);
         }
+
+        self.session.save().await
     }
 
     /// Drops the edits of a request whose response is replaced by an error.
@@ -268,12 +290,14 @@ impl Mirror {
         let Some(ending) = self.peer.lock().ending.take() else {
             return;
         };
+
         let work = async {
             match ending {
                 Ending::Renew => self.session.renew().await,
                 Ending::SignOut => self.session.sign_out().await,
             }
         };
+
         // There is no runtime if the request is dropped with it.
         if tokio::runtime::Handle::try_current().is_ok() {
             // The session is loaded, so the first poll reaches the part that cannot be cancelled.
@@ -289,6 +313,7 @@ impl Mirror {
             let entries: Entries = state.entries().into_iter().map(owned).collect();
             (entries, state.subject().map(str::to_owned))
         });
+
         let user = self.settings.user_of(&entries);
         if let Some(entry) = self.settings.user_entry()
             && user.is_some()
@@ -303,12 +328,14 @@ impl Mirror {
     fn edit(&self, before: &Entries, after: &Entries) -> Result<(), SessionError> {
         let session = &self.session;
         let pending = session.state(|state| state.pending.clone());
+
         let edited = difference(before, after).try_for_each(|(name, text)| {
             let name = writable(name)?;
             let Some(text) = text else {
                 session.state(|state| state.edit(|change| change.remove(name)));
                 return Ok(());
             };
+
             let text = JsonText::parse(text).map_err(|source| SessionError::Encode {
                 name: name.as_str().to_owned(),
                 source: Arc::new(source),
@@ -317,6 +344,7 @@ impl Mirror {
             session.state(|state| state.edit(|change| change.set(name, text)));
             Ok(())
         });
+
         edited.inspect_err(|_| session.state(|state| state.pending = pending))
     }
 
@@ -327,11 +355,13 @@ impl Mirror {
         after: &Entries,
         expiry: Option<Expiry>,
     ) -> Result<(), SessionError> {
-        let (session, settings) = (&self.session, &self.settings);
+        let session = &self.session;
+        let settings = &self.settings;
         let sessions = session.sessions();
         if settings.checks_origin {
             session.check_csrf().await?;
         }
+
         let mut sign_in = SignIn::new(sessions.begin_sign_in(user).await?)
             .from_any_origin()
             .label("device", sessions.client().device());
@@ -342,8 +372,9 @@ impl Mirror {
 
         // A sign-in copies nothing from another user, but the peer's handler has chosen what stays.
         let is_of_another = session.state(|state| {
-            let live = state.live();
-            live.is_some_and(|it| it.actor().is_some() || it.subject().is_some_and(|it| it != user))
+            state.live().is_some_and(|live| {
+                live.actor().is_some() || live.subject().is_some_and(|subject| subject != user)
+            })
         });
         if is_of_another {
             session.destroy_keeping(Keep::All).await?;
@@ -355,8 +386,12 @@ impl Mirror {
         let signed_in = session.sign_in(sign_in).await;
         signed_in.inspect_err(|_| session.state(|state| state.pending = pending))?;
 
-        // A sign-in leaves all entries behind if the store has no room for them.
-        match (settings.user_entry()).and_then(|name| after.get_key_value(name)) {
+        // A sign-in drops all entries if the store has no room for them, but the peer needs the one
+        // that names the user.
+        let user_entry = settings
+            .user_entry()
+            .and_then(|name| after.get_key_value(name));
+        match user_entry {
             Some((name, text)) => session.insert_text(name, JsonText::kept(text)).await,
             None => Ok(()),
         }

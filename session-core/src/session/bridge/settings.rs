@@ -55,6 +55,7 @@ impl Expiry {
             }
             Self::At(deadline) => (deadline.since(sessions.now()), None),
         };
+
         crate::session::stored::timeouts::timeouts(life, idle, sessions.timeouts().renewal())
     }
 }
@@ -89,6 +90,7 @@ impl Settings {
         if let Some(earlier) = self.user_entry().filter(|earlier| *earlier != entry) {
             tracing::warn!(target: TARGET, "`user_at` replaces `{earlier}` by `{entry}`");
         }
+
         let is_complete = pointer.is_empty() || pointer.starts_with('/');
         let slash = if is_complete { "" } else { "/" };
         self.user = Some((entry, format!("{slash}{pointer}")));
@@ -97,7 +99,8 @@ impl Settings {
     /// Returns the life of a sign-in; `None` if the timeouts of the `Sessions` apply.
     pub(super) fn sign_in_expiry(&self, sessions: &Sessions) -> Option<Expiry> {
         let has_timeouts = sessions.shared.timeouts.is_some();
-        (self.expiry).or((!has_timeouts).then_some(self.default_expiry))
+        self.expiry
+            .or((!has_timeouts).then_some(self.default_expiry))
     }
 
     /// Returns the name of the entry that names the user.
@@ -128,10 +131,12 @@ impl Settings {
             Value::String(id) => id,
             id => id.to_string(),
         };
+
         // Nobody may pass for another user by choosing their hash as an id.
         if sessions::user(&id).is_ok() && !id.starts_with(HASHED) {
             return Some(id);
         }
+
         let digest = Sha256::digest(id).into_iter();
         Some(digest.fold(HASHED.to_owned(), |text, byte| format!("{text}{byte:02x}")))
     }

@@ -131,9 +131,12 @@ impl SessionHandle {
     pub async fn insert_text(&self, name: &str, value: JsonText) -> Result<(), SessionError> {
         let name = writable(name)?;
         self.load().await?;
+
+        // An unchanged value needs no edit, but is refused wherever an edit would be.
         if self.state(|state| state.text(name.as_str()) == Some(value.as_str())) {
             return self.state(|state| state.try_edit(|pending| pending));
         }
+
         self.check_size(&name, &value)?;
         self.state(|state| state.try_edit(|pending| pending.set(name, value)))
     }
@@ -159,6 +162,7 @@ impl SessionHandle {
     ) -> Result<Option<T>, SessionError> {
         let name = writable(key.name())?;
         let before = self.text(name.as_str()).await?;
+
         self.state(|state| state.was_written = true);
         if before.is_some() {
             self.edit(|pending| pending.remove(name)).await?;
@@ -192,18 +196,20 @@ impl SessionHandle {
         text: Option<&str>,
     ) -> Result<Option<T>, SessionError> {
         let Some(text) = text else { return Ok(None) };
+
         match decode(key.name(), text) {
             Ok(value) => Ok(Some(value)),
             Err(error) if key.is_strict() => Err(error),
             Err(_) => {
                 let id = self.state(|state| state.live().map(|live| live.id));
                 self.sessions().report(EventKind::UnreadableEntry, id, None);
+
                 // The decoder's error is not logged: it can quote the value of the entry.
                 tracing::warn!(
                     entry = key.name(),
                     expected = std::any::type_name::<T>(),
-                    "a session's entry holds another type than expected, and is treated as absent: the application \
-                     may have changed the type since the entry was stored"
+                    "a session's entry holds another type than expected, and is treated as absent: \
+                     the application may have changed the type since the entry was stored"
                 );
                 Ok(None)
             }

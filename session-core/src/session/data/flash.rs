@@ -8,6 +8,7 @@ use super::key::Key;
 use crate::random;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
+use crate::time::Timestamp;
 
 /// The beginning of the names of all messages. They are ordinary entries, so a sign-in keeps them.
 /// Each has an entry of its own, so that requests at the same time do not overwrite each other's.
@@ -15,7 +16,7 @@ use crate::session::request::handle::SessionHandle;
 const PREFIX: &str = "flashes:";
 
 /// The entry in which earlier versions kept all messages together.
-pub(crate) const LEGACY_FLASHES: Key<Vec<String>> = Key::new("flashes");
+pub(crate) const FLASH_LIST: Key<Vec<String>> = Key::new("flashes");
 
 /// The maximum number of waiting messages; the oldest are dropped first.
 const MAX_FLASHES: usize = 16;
@@ -102,17 +103,9 @@ impl SessionHandle {
         message: impl Into<String>,
     ) -> Result<(), SessionError> {
         let waiting = self.waiting().await?;
-        // Names sort in the order of the messages: each begins with the time in milliseconds, or
-        // with one more than the name before it.
-        let newest = waiting
-            .last()
-            .and_then(|name| name.get(PREFIX.len()..)?.get(..14));
-        let newest = newest.and_then(|digits| u64::from_str_radix(digits, 16).ok());
-        let number = newest.map_or(0, |newest| newest.saturating_add(1));
-        let number = number.max(self.sessions().now().as_millis());
-        let random = u32::from_be_bytes(random::bytes());
-        let name = format!("{PREFIX}{number:014x}{random:08x}:{level}");
+        let name = next_name(waiting.last(), self.sessions().now(), level);
         self.insert(name.as_str(), &message.into()).await?;
+
         let surplus = (waiting.len() + 1).saturating_sub(MAX_FLASHES);
         for name in waiting.iter().take(surplus) {
             self.remove::<String>(name.as_str()).await?;
@@ -148,18 +141,21 @@ impl SessionHandle {
         if self.opened().presented.prefetch {
             return Ok(Vec::new());
         }
+
         let mut messages = Vec::new();
-        // Finding no message is no write.
-        if self.text(LEGACY_FLASHES.name()).await?.is_some() {
+        // Read first, because `remove` counts as a write even if there is nothing to remove.
+        if self.text(FLASH_LIST.name()).await?.is_some() {
             let level = FlashLevel::Info;
-            let texts = self.remove(LEGACY_FLASHES).await?.unwrap_or_default();
+            let texts = self.remove(FLASH_LIST).await?.unwrap_or_default();
             messages.extend(texts.into_iter().map(|text| FlashMessage { level, text }));
         }
+
         for name in self.waiting().await? {
             let level = FlashLevel::of_entry(&name);
             let text = self.remove::<String>(name.as_str()).await?;
             messages.extend(text.map(|text| FlashMessage { level, text }));
         }
+
         let surplus = messages.len().saturating_sub(MAX_FLASHES);
         messages.drain(..surplus);
         Ok(messages)
@@ -171,4 +167,17 @@ impl SessionHandle {
         names.retain(|name| is_flash(name));
         Ok(names)
     }
+}
+
+/// Returns the name for a message that follows the `newest` one. Names sort in the order of the
+/// messages: each begins with the time in milliseconds, or with one more than the name before it.
+fn next_name(newest: Option<&String>, now: Timestamp, level: FlashLevel) -> String {
+    let number = newest
+        .and_then(|name| name.get(PREFIX.len()..)?.get(..14))
+        .and_then(|digits| u64::from_str_radix(digits, 16).ok())
+        .map_or(0, |newest| newest.saturating_add(1))
+        .max(now.as_millis());
+
+    let random = u32::from_be_bytes(random::bytes());
+    format!("{PREFIX}{number:014x}{random:08x}:{level}")
 }

@@ -34,11 +34,11 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The life of a lease: the refresh, and the writes before and after it.
 const LEASE_LIFE: Duration = Duration::from_secs(15);
 /// The longest wait for a lease, and for the store to take the result.
-const PATIENCE: Duration = Duration::from_secs(20);
+const MAX_WAIT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Serialize, Deserialize)]
-struct RefreshLock {
+struct Lease {
     holder: u64,
     until: Timestamp,
 }
@@ -111,6 +111,7 @@ impl SessionHandle {
             Some(held) if is_due(&held) => {}
             held => return Ok(held),
         }
+
         self.save().await?;
         let mut attempt = Attempt::new(self.clone(), name)?;
         let work = Box::pin(async move {
@@ -121,12 +122,14 @@ impl SessionHandle {
                 Ok(Turn::Done(value)) => Ok(value),
                 Err(error) => Err(error.into()),
             };
+
             // The request does not wait for this: the store may be down.
             if attempt.may_hold_lease {
                 tokio::spawn(async move { attempt.release("", None).await });
             }
             result
         });
+
         let result = self.sessions().run_to_completion(work).await;
         result.unwrap_or_else(|| Err(SessionError::NotRefreshed.into()))
     }
@@ -137,6 +140,7 @@ impl Attempt {
         // A digest, because the entry's own name may be as long as a name can be.
         let digest = Sha256::digest(name.as_str());
         let digest = URL_SAFE_NO_PAD.encode(digest.get(..9).unwrap_or_default());
+
         Ok(Self {
             id: session.loaded()?.id,
             may_hold_lease: false,
@@ -151,9 +155,10 @@ impl Attempt {
         &mut self,
         is_due: impl Fn(&T) -> bool,
     ) -> Result<Turn<T>, SessionError> {
-        let deadline = Deadline::after(PATIENCE);
+        let deadline = Deadline::after(MAX_WAIT);
         // The text that another call was seen refreshing.
         let mut awaited = None::<String>;
+
         for attempt in (0..).take_while(|_| !deadline.has_passed()) {
             // From the source, and tested again: somebody may have refreshed it already.
             let live = self.session.reload().await?;
@@ -161,23 +166,26 @@ impl Attempt {
                 return Ok(Turn::Done(None));
             };
             let held = decode(self.name.as_str(), text)?;
-            if awaited.as_ref().is_some_and(|it| it != text) || !is_due(&held) {
+            if awaited.as_ref().is_some_and(|awaited| awaited != text) || !is_due(&held) {
                 return Ok(Turn::Done(Some(held)));
             }
+
             let now = self.session.sessions().now();
             match self.lease_in(&live) {
-                Some(it) if it.holder == self.holder && it.until > now + TIMEOUT => {
+                Some(lease) if lease.holder == self.holder && lease.until > now + TIMEOUT => {
                     return Ok(Turn::Ours(held, text.to_owned()));
                 }
-                Some(it) if it.holder != self.holder && it.until > now => {
+                Some(lease) if lease.holder != self.holder && lease.until > now => {
                     awaited = Some(text.to_owned());
                     sleep(POLL_INTERVAL).await;
                 }
-                // Its holder has failed. The provider is not asked once for each waiting request.
+                // The lease was released without a new value, so the refresh has failed. The
+                // waiting requests fail too, instead of calling the provider one after the other.
                 None if awaited.is_some() => break,
                 _ => self.claim(&live, now, attempt).await?,
             }
         }
+
         Err(SessionError::NotRefreshed)
     }
 
@@ -188,12 +196,17 @@ impl Attempt {
         now: Timestamp,
         attempt: u32,
     ) -> Result<(), SessionError> {
-        let (holder, until) = (self.holder, now + LEASE_LIFE);
-        let lease = encode(LEASE, &RefreshLock { holder, until })?;
-        let change = Change::new().set(self.lease.clone(), lease);
-        let change = change.guarded_by(live.record.revision());
+        let lease = Lease {
+            holder: self.holder,
+            until: now + LEASE_LIFE,
+        };
+        let change = Change::new()
+            .set(self.lease.clone(), encode(LEASE, &lease)?)
+            .guarded_by(live.record.revision());
+
         let applied = self.session.apply(live, change).await;
         self.may_hold_lease |= !matches!(applied, Err(SessionError::Conflict));
+
         match applied {
             Err(SessionError::Conflict) => back_off(attempt).await,
             Err(SessionError::Store(error)) if error.applied() == Applied::Unknown => {
@@ -219,12 +232,14 @@ impl Attempt {
                 .map_err(SessionError::from)?;
             Ok::<_, E>(text)
         });
-        let text = result
-            .as_ref()
-            .ok()
-            .and_then(|it| it.as_ref().ok())
-            .cloned();
+
+        let text = match &result {
+            Ok(Ok(text)) => Some(text.clone()),
+            Ok(Err(_)) | Err(_) => None,
+        };
         let stored = self.release(before, text).await;
+
+        // A panic or an error of the refresh comes before a failure to release the lease.
         result.unwrap_or_else(|panic| resume_unwind(panic))?;
         let value = stored?.map(|text| decode(self.name.as_str(), &text));
         Ok(value.transpose()?)
@@ -237,21 +252,25 @@ impl Attempt {
         before: &str,
         after: Option<JsonText>,
     ) -> Result<Option<String>, SessionError> {
-        let (deadline, mut attempt) = (Deadline::after(PATIENCE), 0);
+        let deadline = Deadline::after(MAX_WAIT);
+        let mut attempt = 0;
+
         loop {
             let error = match self.release_once(before, after.as_ref()).await {
                 Ok(record) => return Ok(record.get(self.name.as_str()).map(str::to_owned)),
                 Err(error) => error,
             };
-            let may_pass = match &error {
-                SessionError::Store(it) => {
-                    it.kind().is_outage() || it.kind() == ErrorKind::Uncertain
+
+            let is_transient = match &error {
+                SessionError::Store(error) => {
+                    error.kind().is_outage() || error.kind() == ErrorKind::Uncertain
                 }
                 other => matches!(other, SessionError::Conflict),
             };
-            if !may_pass || deadline.has_passed() {
+            if !is_transient || deadline.has_passed() {
                 return Err(error);
             }
+
             match error {
                 SessionError::Conflict => back_off(attempt).await,
                 _ => sleep(POLL_INTERVAL * 4).await,
@@ -269,22 +288,24 @@ impl Attempt {
         let request = Some(&self.session.opened().presented);
         let loaded = sessions.load_usable(self.id, Freshness::Source, Credential::Any, request);
         let live = loaded.await?.usable().ok_or(SessionError::Ended)?;
+
         let mut change = Change::new();
-        if self
-            .lease_in(&live)
-            .is_some_and(|it| it.holder == self.holder)
-        {
+        let lease = self.lease_in(&live);
+        if lease.is_some_and(|lease| lease.holder == self.holder) {
             change = change.remove(self.lease.clone());
         }
         // If the application has replaced the entry, its value wins.
         if let Some(after) = after.filter(|_| live.record.get(self.name.as_str()) == Some(before)) {
             change = change.set(self.name.clone(), after.clone());
         }
+
         let change = change.guarded_by(live.record.revision());
-        let record = match change.has_edits() {
-            false => live.record,
-            true => retry::apply_or_fail(sessions, self.id, &change, &live.record).await?,
+        let record = if change.has_edits() {
+            retry::apply_or_fail(sessions, self.id, &change, &live.record).await?
+        } else {
+            live.record
         };
+
         self.session.state(|state| {
             state.has_changed |= change.has_edits();
             state.refresh_unless_revoked(self.id, &record);
@@ -292,7 +313,7 @@ impl Attempt {
         Ok(record)
     }
 
-    fn lease_in(&self, live: &Live) -> Option<RefreshLock> {
+    fn lease_in(&self, live: &Live) -> Option<Lease> {
         reserved::read(&live.record, self.lease.as_str())
     }
 }

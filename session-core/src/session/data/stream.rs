@@ -34,10 +34,12 @@ impl SessionHandle {
     /// [revoked](Self::renew); the store's failure.
     pub async fn touch(&self) -> Result<(), SessionError> {
         self.load().await?;
+
         self.run_uncancellable(|session| async move {
             let Some(live) = session.live_unless_ended()? else {
                 return Ok(());
             };
+
             let mut change = Change::new().touch();
             change.set_presented(live.presented_secret());
             // A touch would revive a session that has run out of shortened timeouts.
@@ -75,6 +77,7 @@ impl SessionHandle {
         let Some(live) = self.live() else {
             return;
         };
+
         let concerns = |changed| changed == live.id || changed == live.device_id();
         let sessions = self.sessions();
         // Subscribed before the store is asked, so that no end between the two is missed.
@@ -83,6 +86,7 @@ impl SessionHandle {
             .abilities()
             .watch
             .map(|watch| watch.watch());
+
         loop {
             let wait = match self.fresh_record(&live).await {
                 Ok(Some(record)) => sessions.expires_at(&record).since(sessions.now()),
@@ -90,6 +94,7 @@ impl SessionHandle {
                 // An outage is not an end.
                 Err(_) => POLL_INTERVAL,
             };
+
             let notification = async {
                 while let Some(feed) = &mut feed
                     && let Some(item) = feed.next().await
@@ -102,9 +107,9 @@ impl SessionHandle {
                 }
                 std::future::pending::<()>().await;
             };
+
+            // A notification and a timeout are both only a reason to ask the store again.
             let wait = wait.clamp(Duration::from_millis(1), POLL_INTERVAL);
-            // Neither the notification nor the time decides anything: in every case, the store
-            // knows the current state.
             let _ = tokio::time::timeout(wait, notification).await;
         }
     }

@@ -92,10 +92,11 @@ impl SessionHandle {
         {
             return Ok(value);
         }
+
         self.save().await?;
         let Some(id) = self.id().await? else {
-            // Nobody else can change the value yet, and the first one creates the session. A
-            // request whose writes are not stored may have written one itself.
+            // There is no session, so nobody else can change the value. But a request whose writes
+            // are not stored may have set it earlier.
             let before = self.text(name.as_str()).await?;
             let before = self.decoded(&key, before.as_deref())?;
             let value = f(before).await;
@@ -104,8 +105,10 @@ impl SessionHandle {
             self.save().await?;
             return Ok(value);
         };
+
         let turn = self.sessions().shared.turns.turn(id).await;
         let turn = turn.ok_or(SessionError::Conflict)?;
+
         // The write is guarded, so the record that this request has loaded is good enough to begin
         // with, unless it is certainly outdated.
         let mut is_fresh = turn.had_to_wait();
@@ -114,39 +117,49 @@ impl SessionHandle {
         } else {
             self.loaded()?
         };
+
         for attempt in 0..TRIES {
             let next = self.next_value(&key, &name, &live, &mut f).await;
-            if next.is_err() && !std::mem::replace(&mut is_fresh, true) {
+            if next.is_err() && !is_fresh {
+                // The error may be due to an outdated value.
+                is_fresh = true;
                 live = self.reload().await?;
                 continue;
             }
+
             let (value, text) = next?;
             let change = Change::new()
                 .set(name.clone(), text)
                 .guarded_by(live.record.revision());
             let applied = self
-                .run_uncancellable(move |session| async move {
-                    // A sign-in may have replaced the session.
-                    if session.state(|state| state.live().map(|now| now.id)) != Some(live.id) {
-                        return Err(SessionError::Conflict);
-                    }
-                    let change = session.with_use(change, &live);
-                    session.apply(&live, change).await
-                })
+                .run_uncancellable(move |session| session.apply_unless_replaced(live, change))
                 .await;
+
             match applied {
                 Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
                 Err(SessionError::Conflict) => {}
                 Err(error) => return Err(self.record_refusal(error, Some(id))),
-                Ok(_) => return Ok(value),
+                Ok(()) => return Ok(value),
             }
+
             live = self.reload().await?;
         }
+
         Err(SessionError::Conflict)
     }
 
+    /// Applies a change to `live`, unless a sign-in has given the request another session.
+    async fn apply_unless_replaced(self, live: Live, change: Change) -> Result<(), SessionError> {
+        if self.state(|state| state.live().map(|current| current.id)) != Some(live.id) {
+            return Err(SessionError::Conflict);
+        }
+
+        let change = self.with_use(change, &live);
+        self.apply(&live, change).await.map(drop)
+    }
+
     /// Returns the cached copy that the client says is current, if nothing is loaded yet. Responses
-    /// can cross, so the client may be wrong.
+    /// can arrive out of order, so the client may be wrong.
     fn copy_of_last_write(&self) -> Option<Live> {
         let presented = &self.opened().presented;
         let revision = presented.last_revision.filter(|_| !self.was_loaded())?;
@@ -168,6 +181,7 @@ impl SessionHandle {
         V: Future<Output = T>,
     {
         self.mark_used();
+
         let shared = &self.sessions().shared;
         let turn = shared.turns.turn(copy.id).now_or_never().flatten();
         let before = copy.record.get(name.as_str());
@@ -175,6 +189,7 @@ impl SessionHandle {
         let (Some(_turn), Ok(before)) = (turn, before) else {
             return Ok(None);
         };
+
         let value = f(before).await;
         let size = copy.record.entries_block().len() + name.as_str().len();
         let fits = |text: &JsonText| {
@@ -183,14 +198,17 @@ impl SessionHandle {
         let Some(text) = encode(name.as_str(), &value).ok().filter(fits) else {
             return Ok(None);
         };
-        let change = Change::new().set(name.clone(), text);
-        let change = change.guarded_by(copy.record.revision());
+
+        let change = Change::new()
+            .set(name.clone(), text)
+            .guarded_by(copy.record.revision());
         let applied = self.run_uncancellable(move |session| async move {
             // A clone of the handle may have signed in meanwhile.
             let id = copy.id;
             if session.was_loaded() && session.loaded()?.id != id {
                 return Err(SessionError::Conflict);
             }
+
             let record = session
                 .apply(&copy, session.with_use(change, &copy))
                 .await?;
@@ -198,6 +216,7 @@ impl SessionHandle {
             session.state(|state| state.refresh(id, record));
             Ok(())
         });
+
         match applied.await {
             // The full path might apply it twice, or wait for a second timeout.
             Err(SessionError::Store(error))

@@ -29,6 +29,7 @@ impl SessionHandle {
     ) -> Result<(SessionToken, Record), SessionError> {
         let lifetime = self.sessions().lifetime(parent);
         let timeouts = lifetime.timeouts_from(parent.last_seen_at());
+
         let mut entries = vec![
             reserved::entry(PARENT, link)?,
             reserved::csrf_entry(Some(&link.subject))?,
@@ -36,11 +37,13 @@ impl SessionHandle {
         if let Some(defaults) = reserved::read::<Defaults>(parent, DEFAULTS) {
             entries.push(reserved::entry(DEFAULTS, &defaults)?);
         }
+
         // An impersonator's factors say nothing about the user. Confirmations stay with the cookie.
         let factors = factors_in(parent, FACTORS);
         if link.actor.is_none() && !factors.is_empty() {
             entries.push(reserved::entry(FACTORS, &factors)?);
         }
+
         let new = || {
             let secret = secret();
             let reserved = reserved::of_anonymous(&secret, &self.opened().presented, None)?;

@@ -15,7 +15,7 @@ use crate::session::stored::reserved::{self, IMPERSONATION};
 use crate::session::stored::retry::{self, TRIES};
 use crate::store::record::SecretState;
 use crate::store::{ApplyOutcome, Change, Freshness};
-use crate::token::{SessionSecret, SessionToken};
+use crate::token::SessionToken;
 
 /// # Impersonation
 impl SessionHandle {
@@ -54,9 +54,11 @@ impl SessionHandle {
         let user = sessions::user(user)?;
         self.check_csrf().await?;
         self.authenticate().await?;
+
         if self.current_user().await?.is_some() && self.user_of(&user).await?.is_none() {
             return Err(SessionError::UnknownUser);
         }
+
         self.run_uncancellable(|session| session.impersonate_now(user))
             .await
     }
@@ -65,20 +67,24 @@ impl SessionHandle {
         self.require_uncommitted()?;
         // What the impersonator wrote belongs to their own session.
         self.save_now().await?;
+
         let (impersonator, own) = self.signed_in_as_self()?;
-        let (Some(secret), None) = (&own.own, &own.link) else {
+        let (Some(secret), None) = (&own.cookie, &own.link) else {
             return Err(SessionError::NotSignedIn);
         };
+
         let link = ChildLink {
             parent: own.id,
             subject: user.clone(),
             actor: Some(impersonator),
             authenticated_at: reserved::signed_in_at(&own.record),
         };
-        // Of the same lineage (see `reserved::LINEAGE`), so that stopping can give the
-        // impersonator's own session a secret of that lineage.
-        let created = self.create_child(&own.record, &link, || secret.next());
-        let (token, record) = created.await?;
+        // The new secret has the lineage of the impersonator's own, so that `stop_acting` can
+        // derive the next secret of their own session from it.
+        let (token, record) = self
+            .create_child(&own.record, &link, || secret.next())
+            .await?;
+
         let impersonation = Impersonation {
             subject: user,
             session: token.id,
@@ -86,18 +92,21 @@ impl SessionHandle {
         let change = Change::new().set_reserved(IMPERSONATION, &impersonation)?;
         // Nobody can open the new session until the impersonator's own session names it.
         let naming = self.apply(&own, self.with_use(change, &own));
-        // The commit would settle it, but only sees the new session.
+        // The commit will only see the new session, so the predecessor of the impersonator's own
+        // session is ended here.
         if let Err(error) = self.settle_predecessor_after(naming).await {
             let sessions = self.sessions();
             let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
             return Err(self.record_refusal(error, Some(own.id)));
         }
-        // The response to an earlier attempt was lost.
+
+        // An earlier impersonation is left if the response that began it was lost.
         let earlier = impersonation_of(&own.record).map(|impersonation| impersonation.session);
         let sessions = self.sessions();
         sessions
             .end_children(Vec::from_iter(earlier), EndCause::Replaced)
             .await;
+
         sessions.report_for_record(EventKind::ActingBegan, token.id, &record);
         self.state(|state| state.begin(token, record));
         Ok(())
@@ -129,6 +138,7 @@ impl SessionHandle {
             }
             checked => checked?,
         }
+
         self.run_uncancellable(Self::stop_impersonating_now).await
     }
 
@@ -137,8 +147,9 @@ impl SessionHandle {
         if self.opened().presented.prefetch || self.state(|state| state.committed) {
             return Ok(());
         }
-        let stop = self.run_uncancellable(Self::stop_impersonating_now);
-        stop.await.map(drop)
+        self.run_uncancellable(Self::stop_impersonating_now)
+            .await
+            .map(drop)
     }
 
     async fn stop_impersonating_now(self) -> Result<bool, SessionError> {
@@ -146,9 +157,10 @@ impl SessionHandle {
         let Some(impersonation) = self.live().filter(|live| live.actor().is_some()) else {
             return Ok(false);
         };
-        let (Some(link), Some(secret)) = (&impersonation.link, &impersonation.own) else {
+        let (Some(link), Some(secret)) = (&impersonation.link, &impersonation.cookie) else {
             return Ok(false);
         };
+
         let sessions = self.sessions();
         let ended = || self.record_refusal(SessionError::Ended, Some(impersonation.id));
         for _ in 0..TRIES {
@@ -158,14 +170,16 @@ impl SessionHandle {
             let Some(Live { record: own, .. }) = loaded.await?.usable() else {
                 return Err(ended());
             };
+
             let is_newest =
                 |state| matches!(state, SecretState::Unpresented | SecretState::Current);
             let Some(newest) = own.slots().filter(|slot| is_newest(slot.state)).last() else {
                 return Err(ended());
             };
+
             // The browser has lost the cookie of the impersonator's own session. So that session
             // gets a new secret, and copies of the old cookie stop working.
-            let secret: SessionSecret = secret.next();
+            let secret = secret.next();
             let revocation = Revocation {
                 record: &own,
                 replaces: newest.hash,
@@ -173,27 +187,31 @@ impl SessionHandle {
                 generation: Generation::of(&own).next(&own),
             };
             let change = revocation.with(Change::new().guarded_by(own.revision()))?;
-            match retry::apply(sessions, link.parent, &change, &own).await? {
-                ApplyOutcome::Applied { record, .. } => {
-                    sessions.report_for_record(EventKind::Renewed, link.parent, &record);
-                    let token = SessionToken {
-                        id: link.parent,
-                        secret,
-                    };
-                    self.state(|state| {
-                        state.pending = Change::new();
-                        state.issue(token, record);
-                    });
-                    // The impersonation is over already: the impersonator's own session does not
-                    // name it.
-                    let (cause, record) = (EndCause::Replaced, Some(&impersonation.record));
-                    let _ = sessions.end(impersonation.id, cause, record).await;
-                    return Ok(true);
-                }
-                ApplyOutcome::Conflict => {}
+            let record = match retry::apply(sessions, link.parent, &change, &own).await? {
+                ApplyOutcome::Applied { record, .. } => record,
+                ApplyOutcome::Conflict => continue,
                 ApplyOutcome::Absent => return Err(ended()),
-            }
+            };
+
+            sessions.report_for_record(EventKind::Renewed, link.parent, &record);
+            let token = SessionToken {
+                id: link.parent,
+                secret,
+            };
+            self.state(|state| {
+                state.pending = Change::new();
+                state.issue(token, record);
+            });
+
+            // This may fail: the impersonation is already over, because its parent no longer names
+            // it.
+            let record = Some(&impersonation.record);
+            let _ = sessions
+                .end(impersonation.id, EndCause::Replaced, record)
+                .await;
+            return Ok(true);
         }
+
         Err(SessionError::Conflict)
     }
 }

@@ -28,7 +28,7 @@ use crate::store::{ErrorKind, LoadOutcome, Remember, SignInOutcome, StoreError};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;
 
-/// The time by which metadata outlives what it is for: both are written by calls of their own.
+/// The time by which an index outlives its session, which a later call creates.
 const MARGIN: Duration = Duration::from_secs(60);
 
 /// The names that an OpenID provider has for a session: the claims of its ID token, or of its
@@ -158,17 +158,24 @@ impl Sessions {
     /// session may have been missed.
     pub async fn sign_out_by_provider(&self, named: &ProviderSession) -> Result<usize, StoreError> {
         self.require_visible(Hidden::Values).await?;
+
         // A full store can still end sessions.
         let noted = match self.record_logout(named).await {
             Err(error) if error.kind() != ErrorKind::Full => return Err(error),
             noted => noted,
         };
+
         let index = self.metadata_of::<Index>(named).await?;
-        // An index outlives its sessions by the margin, in which its key may already be gone.
+        // An unreadable index that is about to expire hides nothing: its sessions have ended, and
+        // so its encryption key may have been removed.
         let soon = self.now() + MARGIN;
-        let is_whole = (index.iter()).all(|it| it.value.is_some() || it.expires_at <= soon);
+        let is_whole = index
+            .iter()
+            .all(|stored| stored.value.is_some() || stored.expires_at <= soon);
+
         let users = index.into_iter().filter_map(|stored| Some(stored.value?.0));
         let ended = self.end_named(&users.collect(), named).await?;
+
         if !is_whole {
             let error = StoreError::new(self.store().facts().name, ErrorKind::Corrupt);
             return Err(error.because("an index of the identity provider's sessions is unreadable"));
@@ -181,12 +188,15 @@ impl Sessions {
         if let Some(tick) = self.timer(Duration::from_millis(1)) {
             tick.await;
         }
+
         let store = &**self.store();
         for subject in named.subjects::<Logout>() {
             let ticket = metadata::ticket(store, &subject).await?;
-            let (named, at) = (named.clone(), ticket.issued_at());
-            let life = store.facts().ticket_life;
-            metadata::insert(store, &ticket, &Logout { named, at }, life).await?;
+            let logout = Logout {
+                named: named.clone(),
+                at: ticket.issued_at(),
+            };
+            metadata::insert(store, &ticket, &logout, store.facts().ticket_life).await?;
         }
         Ok(())
     }
@@ -196,7 +206,9 @@ impl Sessions {
         names: &ProviderSession,
     ) -> Result<Vec<Stored<T>>, StoreError> {
         let subjects: Vec<_> = names.subjects::<T>().collect();
-        let lists = (subjects.iter()).map(|subject| metadata::list(&**self.store(), subject));
+        let lists = subjects
+            .iter()
+            .map(|subject| metadata::list(&**self.store(), subject));
         Ok(try_join_all(lists).await?.into_iter().flatten().collect())
     }
 
@@ -205,14 +217,17 @@ impl Sessions {
         users: &BTreeSet<Subject>,
         named: &ProviderSession,
     ) -> Result<usize, StoreError> {
-        let (own, mut ended) = (self.own_session().await, Vec::new());
+        let own = self.own_session().await;
+
+        let mut ended = Vec::new();
         for user in users {
             for (id, record) in self.store().sessions_of(user).await? {
                 let began = reserved::read::<ProviderSession>(&record, PROVIDER);
                 if !began.is_some_and(|began| began.is_meant_by(named)) {
                     continue;
                 }
-                // Lists leave out what a session holds, but observers are given it.
+
+                // A listed record lacks the application's entries, which observers need.
                 if let Some(record) = self.find_unchecked(id).await?
                     && self.end_chain(id, &record, EndCause::Provider).await?
                 {
@@ -220,6 +235,7 @@ impl Sessions {
                 }
             }
         }
+
         own.leave_if_among(&ended);
         Ok(ended.len())
     }
@@ -240,9 +256,14 @@ impl Sessions {
             let ticket = metadata::ticket(store, &subject);
             let (ticket, mut older) = try_join(ticket, metadata::list(store, &subject)).await?;
             older.retain(|stored| matches!(&stored.value, Some(Index(of)) if of == user));
-            let left = (older.iter()).map(|stored| stored.expires_at.since(ticket.issued_at()));
-            let life = left.fold(life.saturating_add(MARGIN), Duration::max);
+
+            // The new index lasts as long as any that it replaces.
+            let life = older
+                .iter()
+                .map(|stored| stored.expires_at.since(ticket.issued_at()))
+                .fold(life.saturating_add(MARGIN), Duration::max);
             metadata::insert(store, &ticket, &Index(user.clone()), life).await?;
+
             for stored in older {
                 // If this fails, it expires, or the next sign-in removes it.
                 let _ = store.delete(stored.id, Remember::Id).await;
@@ -262,9 +283,11 @@ impl Sessions {
     ) -> Result<Vec<SessionId>, SessionError> {
         let mut harmless = Vec::new();
         for Stored { id, value, .. } in self.metadata_of::<Logout>(names).await? {
-            let Some(Logout { named, at }) = value.filter(|it| names.is_meant_by(&it.named)) else {
+            let logout = value.filter(|logout| names.is_meant_by(&logout.named));
+            let Some(Logout { named, at }) = logout else {
                 continue;
             };
+
             let is_same_sid = names.session.is_some() && named.session.is_some();
             let is_new = earlier.is_some_and(|earlier| !earlier.contains(&id));
             if is_same_sid || is_new || at > ticket.issued_at() {
@@ -327,6 +350,7 @@ impl Sessions {
         let digest: [u8; 32] = Sha256::digest(text).into();
         let (name, random) = digest.split_at(18);
         let name = format!("session:used:{}", URL_SAFE_NO_PAD.encode(name));
+
         let sharding = &self.store().facts().sharding;
         let shard = Subject::new(&name).map_or(Shard::new(0), |name| sharding.shard_of(&name));
         let mut id = *SessionId::generate(shard).as_bytes();

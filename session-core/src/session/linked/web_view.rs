@@ -52,10 +52,10 @@ impl Sessions {
         credential: Credential<'_>,
         change: Change,
     ) -> Result<String, SessionError> {
-        let record = match self
+        let loaded = self
             .load_usable(id, Freshness::Source, credential, None)
-            .await?
-        {
+            .await?;
+        let record = match loaded {
             Loaded::Usable(live) => live.record,
             Loaded::Refused(..) => return Err(SessionError::Ended),
             Loaded::Gone(_) => return Err(SessionError::NotSignedIn),
@@ -63,11 +63,13 @@ impl Sessions {
         if record.subject().is_none() {
             return Err(SessionError::NotSignedIn);
         }
+
         let secret = SessionSecret::generate();
         let code = Code {
             hash: *secret.hash().as_bytes(),
             until: self.now() + CODE_LIFETIME,
         };
+
         let change = change.set_reserved(CODE, &code)?;
         match retry::apply(self, id, &change, &record).await? {
             ApplyOutcome::Applied { .. } => Ok(self.encode(&SessionToken { id, secret })),
@@ -77,13 +79,11 @@ impl Sessions {
 
     /// Returns the session for which a code was issued, if the code is still valid.
     async fn issuer_of(&self, code: &SessionToken) -> Result<Record, SessionError> {
-        let loaded = self.load_usable(
-            code.id,
-            Freshness::Source,
-            Credential::Code(&code.secret),
-            None,
-        );
-        let issuer = loaded.await?.usable().ok_or(SessionError::InvalidCode)?;
+        let credential = Credential::Code(&code.secret);
+        let loaded = self
+            .load_usable(code.id, Freshness::Source, credential, None)
+            .await?;
+        let issuer = loaded.usable().ok_or(SessionError::InvalidCode)?;
         Ok(issuer.record)
     }
 
@@ -102,16 +102,19 @@ impl Sessions {
                 views = self.still_live(views).await?;
             }
             views.push(view);
-            let newest = views.split_off(views.len().saturating_sub(MAX_VIEWS));
-            // The web view records its use of the phone's session only after a while.
+            let surplus = views.len().saturating_sub(MAX_VIEWS);
+            let evicted = views.drain(..surplus).collect();
+
+            // With a touch, because the phone's session could otherwise end as idle before the web
+            // view first records its use.
             let change = Change::new()
                 .remove(EntryName::new(CODE)?)
-                .set_reserved(VIEWS, &newest)?
+                .set_reserved(VIEWS, &views)?
                 .touch()
                 .guarded_by(phone.revision());
             match retry::apply(self, code.id, &change, &phone).await? {
                 ApplyOutcome::Applied { .. } => {
-                    self.end_children(views, EndCause::Limit).await;
+                    self.end_children(evicted, EndCause::Limit).await;
                     return Ok(());
                 }
                 // Something changed the session, perhaps another request with this code.
@@ -119,6 +122,7 @@ impl Sessions {
                 ApplyOutcome::Absent => return Err(SessionError::InvalidCode),
             }
         }
+
         Err(SessionError::Conflict)
     }
 }
@@ -144,11 +148,13 @@ impl SessionHandle {
     /// [`SessionError::Acting`]; the store's failure.
     pub async fn web_view_code(&self) -> Result<String, SessionError> {
         self.authenticate().await?;
+
         self.run_uncancellable(|session| async move {
             let (_, live) = session.signed_in_as_self()?;
-            if live.own.is_none() && !session.opened().presented.is_refresh_token() {
+            if live.cookie.is_none() && !session.opened().presented.is_refresh_token() {
                 return Err(SessionError::NotSignedIn);
             }
+
             // A credential that is revoked meanwhile must not leave a code behind.
             let mut change = Change::new();
             change.set_presented(live.presented_secret());
@@ -187,7 +193,10 @@ impl SessionHandle {
             return Err(SessionError::CrossOrigin { detail });
         }
         self.require_same_origin(None).await?;
+
+        // As with a sign-in, a previous session that cannot be loaded is no obstacle.
         let _ = retry::once_more(|| self.load()).await;
+
         let code = code.to_owned();
         self.run_uncancellable(|session| async move { session.open_web_view_now(&code).await })
             .await
@@ -197,6 +206,7 @@ impl SessionHandle {
         self.require_uncommitted()?;
         let sessions = self.sessions();
         sessions.require_key()?;
+
         let code = sessions.shared.format.decode(code.as_bytes());
         let code = code.ok_or(SessionError::InvalidCode)?;
         let phone = sessions.issuer_of(&code).await?;
@@ -204,19 +214,23 @@ impl SessionHandle {
         if !self.has_valid_owner(code.id, &phone).await? {
             return Err(SessionError::InvalidCode);
         }
+
         let link = ChildLink {
             parent: code.id,
             subject: Subject::new(subject)?,
             actor: None,
             authenticated_at: reserved::signed_in_at(&phone),
         };
-        let created = self.create_child(&phone, &link, SessionSecret::generate);
-        let (token, record) = created.await?;
+        let (token, record) = self
+            .create_child(&phone, &link, SessionSecret::generate)
+            .await?;
+
         // Nobody can open the new session until the phone's session names it.
         if let Err(error) = sessions.redeem(&code, phone, token.id).await {
             let _ = sessions.end(token.id, EndCause::WithOuter, None).await;
             return Err(error);
         }
+
         sessions.report_for_record(EventKind::SignedIn, token.id, &record);
         let before = self.state(|state| {
             let before = state.live().cloned();
@@ -225,13 +239,16 @@ impl SessionHandle {
             state.begin(token, record);
             before
         });
+        let Some(before) = before else {
+            return Ok(());
+        };
+
         // The browser has lost the cookie of its session, and that of an impersonator's own
         // session.
-        let replaced = before.iter().flat_map(|before| {
-            let impersonator = before.actor().map(|_| before.device_id());
-            [Some(before.id), impersonator]
-        });
-        let replaced: Vec<_> = replaced.flatten().filter(|id| *id != code.id).collect();
+        let impersonator = before.actor().map(|_| before.device_id());
+        let mut replaced = vec![before.id];
+        replaced.extend(impersonator);
+        replaced.retain(|id| *id != code.id);
         for id in replaced {
             // If this fails, the session expires.
             let _ = sessions.end_replaced(id).await;

@@ -81,7 +81,7 @@ pub enum EventKind {
     WriteRefused,
     /// A signed-in user [confirmed](crate::SessionHandle::confirm) a factor.
     Confirmed,
-    /// A session of the former system was [adopted](crate::Adoption).
+    /// A session of the legacy system was [adopted](crate::Adoption).
     Adopted,
     /// The cookie of a session that is bound to its device came without a valid bound cookie, or a
     /// proof came from another key: the cookie may have been stolen.

@@ -58,28 +58,40 @@ impl Sessions {
     /// ```
     #[doc(alias = "readiness", alias = "health check")]
     pub async fn health(&self) -> Health {
-        let not_ready = |problems| Health {
-            is_ready: false,
-            problems,
-        };
-        let unreachable = |error: &StoreError| {
+        match self.check_readiness().await {
+            Ok(status) => Health {
+                is_ready: true,
+                problems: self.problems_while_ready(status),
+            },
+            Err(problems) => Health {
+                is_ready: false,
+                problems,
+            },
+        }
+    }
+
+    /// Returns the status of a store that can be used, or the reasons why it cannot.
+    async fn check_readiness(&self) -> Result<StoreStatus, Vec<String>> {
+        let unreachable = |error: StoreError| {
             // On a server that receives only probes, nothing else would report the outage.
             let report = self
                 .shared
                 .outages
-                .failed(Operation::Read, error, || self.now());
+                .failed(Operation::Read, &error, || self.now());
             report.into_iter().for_each(OutageReport::write);
-            not_ready(vec![error.in_words()])
+            vec![error.in_words()]
         };
-        let status = match self.status().await {
-            Ok(status) => status,
-            Err(error) => return unreachable(&error),
-        };
-        if let Some(obstacles) = status.obstacles.as_ref().filter(|it| !it.is_empty()) {
-            return not_ready(obstacles.clone());
+
+        let status = self.status().await.map_err(unreachable)?;
+        if let Some(obstacles) = &status.obstacles
+            && !obstacles.is_empty()
+        {
+            return Err(obstacles.clone());
         }
+
         let probe = async {
-            // Only a call can tell. No session has this id, but the store must respond to say so.
+            // A store that does not know whether it is ready is asked for a session. None has this
+            // id, but the store must respond to say so.
             if status.obstacles.is_none() {
                 let nobody = SessionId::generate(Shard::random());
                 with_timeout(self.load_unchecked(nobody), self).await?;
@@ -90,30 +102,34 @@ impl Sessions {
         if let (Err(error), ..) = join3(probe, keys, self.sync_clock()).await
             && error.kind() != ErrorKind::Uncertain
         {
-            return unreachable(&error);
+            return Err(unreachable(error));
         }
-        if let Err(error) = self.require_key() {
-            return not_ready(vec![error.in_words()]);
-        }
-        // Otherwise a store that was full would be reported as full until the next new visitor
+
+        self.require_key().map_err(|error| vec![error.in_words()])?;
+        Ok(status)
+    }
+
+    fn problems_while_ready(&self, status: StoreStatus) -> Vec<String> {
+        // Without this, a store that was full would be reported as full until the next new visitor
         // arrives.
         if status.fullness.is_some_and(|fullness| fullness < HAS_SPACE) {
             let report = self.shared.outages.has_space(|| self.now());
             report.into_iter().for_each(OutageReport::write);
         }
+
         let fullness = status.fullness.filter(|fullness| *fullness > NEARLY_FULL);
-        let fullness = fullness.map(|fullness| {
+        let nearly_full = fullness.map(|fullness| {
             let percent = fullness * 100.0;
             format!("the store is {percent:.0}% full: from 80% on, new visitors get no session")
         });
-        let problems = self.shared.outages.problems().chain(fullness);
-        let problems = problems
+
+        self.shared
+            .outages
+            .problems()
+            .chain(nearly_full)
             .chain(status.warnings)
-            .chain(self.shared.clock.problem());
-        Health {
-            is_ready: true,
-            problems: problems.collect(),
-        }
+            .chain(self.shared.clock.problem())
+            .collect()
     }
 
     /// Returns what the store reports about itself, or an empty status if it cannot report.

@@ -41,6 +41,7 @@ impl Instrumented {
         let stopwatch = Stopwatch::start();
         let result = call.await;
         stopwatch.stop(name, result.as_ref().err());
+
         let now = || self.clock.now();
         match &result {
             Ok(_) => self
@@ -65,6 +66,7 @@ impl Instrumented {
         if self.outages.is_active() {
             return None;
         }
+
         let stopwatch = Stopwatch::start();
         call().inspect(|_| stopwatch.stop(name, None))
     }
@@ -116,8 +118,10 @@ impl SessionStore for Instrumented {
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
-        let (sent, call) = (wait::now(), self.store().ticket(subject));
+        let sent = wait::now();
+        let call = self.store().ticket(subject);
         let ticket = self.call("ticket", Operation::Read, call).await?;
+
         if self.clock.follows(self.store()) {
             self.clock.observe(ticket.issued_at(), sent);
         }

@@ -20,7 +20,8 @@ pub(crate) fn write(event: &Event) {
     macro_rules! log {
         ($level:ident) => {{
             let name = |subject: &Subject| one_line(subject.as_str(), MAX_CHARS).into_owned();
-            let (user, actor) = (event.subject.as_ref().map(name), event.actor.as_ref().map(name));
+            let user = event.subject.as_ref().map(name);
+            let actor = event.actor.as_ref().map(name);
             tracing::$level!(
                 target: TARGET,
                 user,
@@ -35,6 +36,7 @@ pub(crate) fn write(event: &Event) {
             )
         }};
     }
+
     match event.kind {
         EventKind::ReuseSuspected
         | EventKind::Unproven

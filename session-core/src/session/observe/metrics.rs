@@ -57,6 +57,7 @@ impl Metrics {
                 gauge!(old.name, &old.labels).set(f64::NAN);
             }
         }
+
         for figure in figures {
             if figure.name.ends_with("_total") {
                 describe_counter!(figure.name, figure.help);
@@ -129,16 +130,19 @@ impl Sessions {
         describe_metrics();
         // Again, for a recorder that was installed late.
         register_counters();
+
         let status = self.status().await;
         let is_ready = |status: &StoreStatus| status.obstacles.as_ref().is_none_or(Vec::is_empty);
         let is_reachable = status.as_ref().is_ok_and(is_ready)
             && self.shared.outages.can_read()
             && self.require_key().is_ok();
         gauge!("session_store_reachable").set(f64::from(u8::from(is_reachable)));
+
         let Ok(status) = status else { return };
         if let Some(fullness) = status.fullness {
             gauge!("session_store_fullness").set(fullness);
         }
+
         let sessions = match status.sessions {
             None if is_reachable => self.estimate_if_due().await,
             known => known,
@@ -147,21 +151,31 @@ impl Sessions {
             let sessions = u32::try_from(sessions).unwrap_or(u32::MAX);
             gauge!("session_store_sessions").set(sessions);
         }
+
         self.shared.metrics.publish(status.figures);
     }
 
     async fn estimate_if_due(&self) -> Option<u64> {
-        let (scan, now) = (self.store().abilities().scan?, self.now().as_millis());
+        let scan = self.store().abilities().scan?;
+
+        // Of concurrent callers, only the one that moves the time makes the estimate.
+        let now = self.now().as_millis();
         let is_due = |last: u64| Duration::from_millis(now.abs_diff(last)) >= ESTIMATE_EVERY;
-        let (last, order) = (&self.shared.metrics.estimated_at, Ordering::Relaxed);
-        last.fetch_update(order, order, |last| is_due(last).then_some(now))
+        self.shared
+            .metrics
+            .estimated_at
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| {
+                is_due(last).then_some(now)
+            })
             .ok()?;
-        let estimate = with_timeout(scan.estimate(0..=u16::MAX), self).await;
-        estimate
-            .inspect_err(
-                |error| tracing::debug!(%error, "the number of sessions could not be estimated"),
-            )
-            .ok()?
+
+        match with_timeout(scan.estimate(0..=u16::MAX), self).await {
+            Ok(estimate) => estimate,
+            Err(error) => {
+                tracing::debug!(%error, "the number of sessions could not be estimated");
+                None
+            }
+        }
     }
 }
 
@@ -180,7 +194,8 @@ fn register_counters() {
     ] {
         counter!("session_events_total", "event" => kind.name()).increment(0);
     }
-    for kind in [
+
+    let errors = [
         Unavailable,
         Uncertain,
         Corrupt,
@@ -188,9 +203,8 @@ fn register_counters() {
         TooLarge,
         Full,
         Config,
-    ]
-    .map(kind)
-    {
+    ];
+    for kind in errors.map(kind) {
         for call in CALLS {
             counter!("session_store_errors_total", "call" => call, "kind" => kind).increment(0);
         }

@@ -73,12 +73,51 @@ struct Outage {
     /// The instant since which everything that had failed works again.
     back_at: Option<Timestamp>,
     calls: u64,
-    /// The reasons that were reported, and the least demanding operation that was reported.
-    reported: (Vec<String>, Operation),
-    /// The causes that were reported, in the driver's words, and the instant of the last report.
-    causes: (Vec<String>, Timestamp),
+    logged: Logged,
     /// The last failure, and its description.
     problem: (Operation, String),
+}
+
+/// The failures of one outage that the log has had.
+#[derive(Debug)]
+struct Logged {
+    reasons: Vec<String>,
+    /// The causes, in the driver's words.
+    causes: Vec<String>,
+    /// The least demanding operation.
+    easiest: Operation,
+    /// The time of the last line.
+    at: Timestamp,
+}
+
+impl Logged {
+    /// Adds a failure and returns `true`, if it is worth a line: for a new reason, for a new cause,
+    /// and when easier calls begin to fail as well.
+    fn add_if_new(
+        &mut self,
+        operation: Operation,
+        reason: String,
+        cause: String,
+        now: Timestamp,
+    ) -> bool {
+        let is_new_reason = self.reasons.len() < REASONS && !self.reasons.contains(&reason);
+        // A server that was down may come back read-only. But in the first moments, a single fault
+        // shows as many causes.
+        let is_new_cause = now.since(self.at) >= QUIET_PERIOD
+            && self.causes.len() < REASONS
+            && !self.causes.contains(&cause);
+        if !is_new_reason && !is_new_cause && self.easiest <= operation {
+            return false;
+        }
+
+        if is_new_reason {
+            self.reasons.push(reason);
+        }
+        self.causes.push(cause);
+        self.easiest = self.easiest.min(operation);
+        self.at = now;
+        true
+    }
 }
 
 /// The number of reasons that are reported for one outage.
@@ -146,10 +185,11 @@ impl Outages {
                 return self.capacity.failed(operation, "full".into(), error, now());
             }
             ErrorKind::Unavailable if !error.is_contention() => "unreachable".into(),
-            // Each mistake needs a remedy of its own.
+            // Each mistake in the configuration is a reason of its own, so each is logged.
             ErrorKind::Config => error.in_words(),
             _ => return None,
         };
+
         // A store that can change sessions can also begin them, unless it is full.
         let operation = operation.min(Operation::Change);
         self.availability.failed(operation, reason, error, now())
@@ -180,6 +220,7 @@ impl Tracker {
         if !self.is_active.load(Ordering::Relaxed) {
             return None;
         }
+
         let mut current = self.current.lock();
         let outage = current.as_mut()?;
         let now = now();
@@ -187,10 +228,13 @@ impl Tracker {
         if outage.works >= Some(outage.failed) {
             outage.back_at.get_or_insert(now);
         }
+
         let quiet = now.since(outage.failed_at);
-        if (outage.back_at.is_none() || quiet < QUIET_PERIOD) && quiet < MAX_SILENCE {
+        let has_recovered = outage.back_at.is_some() && quiet >= QUIET_PERIOD;
+        if !has_recovered && quiet < MAX_SILENCE {
             return None;
         }
+
         let outage = current.take()?;
         self.is_active.store(false, Ordering::Relaxed);
         let back_at = outage.back_at.unwrap_or(outage.failed_at);
@@ -201,9 +245,7 @@ impl Tracker {
         })
     }
 
-    /// Two errors with the same `reason` are reported once, unless the second comes later and has
-    /// another cause: a server that was down may come back read-only. In the first moments, a
-    /// single fault shows in many ways.
+    /// Begins or continues an outage. Returns a report unless the log already has such a failure.
     fn failed(
         &self,
         operation: Operation,
@@ -219,41 +261,31 @@ impl Tracker {
             failed: operation,
             back_at: None,
             calls: 0,
-            reported: (Vec::new(), operation),
-            causes: (Vec::new(), now),
+            logged: Logged {
+                reasons: Vec::new(),
+                causes: Vec::new(),
+                easiest: operation,
+                at: now,
+            },
             problem: (operation, String::new()),
         });
         self.is_active.store(true, Ordering::Relaxed);
         outage.failed_at = now;
         outage.calls += 1;
+
         // The outage is over only once a call as demanding as the hardest one that failed has
         // succeeded.
         outage.back_at = None;
         outage.failed = outage.failed.max(operation);
         outage.works = outage.works.min(operation.below());
-        let problem = format!("{}: {}", operation.effect(), error.in_words());
+
         // Probes always show the latest problem, whether or not it is logged.
+        let problem = format!("{}: {}", operation.effect(), error.in_words());
         outage.problem = (operation, problem.clone());
 
-        // The log gets a line for a new reason, for a new cause, and when easier calls begin to
-        // fail as well.
-        let (reasons, least) = &mut outage.reported;
-        let is_known = reasons.contains(&reason) || reasons.len() >= REASONS;
-        let (causes, reported_at) = &mut outage.causes;
         let cause = error.source().map(ToString::to_string).unwrap_or_default();
-        let has_changed = now.since(*reported_at) >= QUIET_PERIOD
-            && causes.len() < REASONS
-            && !causes.contains(&cause);
-        if is_known && *least <= operation && !has_changed {
-            return None;
-        }
-        causes.push(cause);
-        *reported_at = now;
-        if !is_known {
-            reasons.push(reason);
-        }
-        *least = operation.min(*least);
-        Some(OutageReport::Problem(problem))
+        let is_new = outage.logged.add_if_new(operation, reason, cause, now);
+        is_new.then_some(OutageReport::Problem(problem))
     }
 
     fn problem(&self) -> Option<String> {

@@ -86,11 +86,13 @@ impl SessionHandle {
     pub async fn expire_in(&self, life: Duration) -> Result<(), SessionError> {
         self.state(|state| state.was_written = true);
         self.load().await?;
+
         self.run_uncancellable(move |session| async move {
             session.save_now().await?;
             let Some(live) = session.live() else {
                 return Ok(());
             };
+
             let change = session.with_use(Change::new().shorten(life), &live);
             let applied = session.apply(&live, change).await;
             applied.map_err(|error| session.record_refusal(error, Some(live.id)))?;
@@ -125,7 +127,9 @@ impl SessionHandle {
     /// ```
     pub async fn keep_alive_during<F: Future>(&self, handler: F) -> F::Output {
         // Most handlers are done before anything has to be kept alive.
-        let (mut handler, mut keep_alive) = (pin!(handler), None);
+        let mut handler = pin!(handler);
+        let mut keep_alive = None;
+
         poll_fn(|context| {
             let request = Arc::downgrade(&self.inner);
             let output = CURRENT.sync_scope(request, || handler.as_mut().poll(context));
@@ -143,6 +147,7 @@ impl SessionHandle {
             return std::future::pending().await;
         };
         first.await;
+
         // After a failure, the store may respond the next time.
         while !matches!(Box::pin(self.keep_alive_once()).await, Ok(KeepAlive::Stop)) {
             let pause = self.state(|state| self.touch_interval(state.live()));
@@ -154,35 +159,40 @@ impl SessionHandle {
     /// Checks the session of a running request, and records its use if that is due.
     async fn keep_alive_once(&self) -> Result<KeepAlive, SessionError> {
         self.peek().await?;
+
         let is_use = self.was_used() || !self.opened().presented.is_safe;
         let is_due = |live: &Live| self.is_touch_due(live, self.sessions().now());
         if !is_use || !self.state(|state| state.live().is_some_and(is_due)) {
             return Ok(KeepAlive::Continue);
         }
-        self.run_uncancellable(|session| async move {
-            let Some(live) = session.live() else {
-                return Ok(KeepAlive::Continue);
-            };
-            let change = session.with_use(Change::new(), &live);
-            match session.apply(&live, change).await {
-                Err(SessionError::Ended) => {}
-                applied => return applied.map(|_| KeepAlive::Continue),
-            }
-            // A request keeps its rights when the session's deadline passes, and when its client
-            // signs in again.
-            let is_over =
-                session.sessions().now() >= session.sessions().lifetime(&live.record).deadline;
-            if !is_over && !session.sessions().was_replaced(&live).await? {
-                // Pending edits are refused at the commit, which tells the client.
-                session.state(|state| {
-                    if !state.pending.has_edits() {
-                        state.mark_ended(live.id);
-                    }
-                });
-            }
-            Ok(KeepAlive::Stop)
-        })
-        .await
+
+        self.run_uncancellable(Self::touch_while_running).await
+    }
+
+    async fn touch_while_running(self) -> Result<KeepAlive, SessionError> {
+        let Some(live) = self.live() else {
+            return Ok(KeepAlive::Continue);
+        };
+
+        let change = self.with_use(Change::new(), &live);
+        match self.apply(&live, change).await {
+            Err(SessionError::Ended) => {}
+            applied => return applied.map(|_| KeepAlive::Continue),
+        }
+
+        // The session has ended. But a request keeps its rights when the session's deadline
+        // passes, and when its client signs in again.
+        let sessions = self.sessions();
+        let is_past_deadline = sessions.now() >= sessions.lifetime(&live.record).deadline;
+        if !is_past_deadline && !sessions.was_replaced(&live).await? {
+            // Pending edits are refused at the commit, which tells the client.
+            self.state(|state| {
+                if !state.pending.has_edits() {
+                    state.mark_ended(live.id);
+                }
+            });
+        }
+        Ok(KeepAlive::Stop)
     }
 
     /// Records a use that came too late for the commit, as that of a streamed page does. It renews
@@ -222,6 +232,7 @@ impl SessionHandle {
             _ => change,
         };
         change.set_presented(live.presented_secret());
+
         if self.is_touch_due(live, self.sessions().now()) {
             change.touch()
         } else {
@@ -260,8 +271,9 @@ impl SessionHandle {
     fn is_touch_due(&self, live: &Live, now: Timestamp) -> bool {
         let interval = self.touch_interval(Some(live));
         let last = live.record.last_seen_at();
-        // If the clock that dated the last use was far ahead, too many touches are better than
-        // none.
+
+        // A last use that is far in the future was dated by a wrong clock. Waiting for that time
+        // would record no use at all.
         let is_due = now >= last + interval || last >= now + interval;
         is_due && !self.leaves_idle()
     }
@@ -273,11 +285,15 @@ impl SessionHandle {
         let Some(interval) = self.sessions().lifetime(&live.record).renewal else {
             return false;
         };
+
         let is_old =
             |slot: &Slot| slot.state != SecretState::Former && now >= slot.issued_at + interval;
         // The age comes first: it nearly always decides, and is the cheapest to check.
-        (live.record.slots().filter(is_old)).any(|slot| slot.hash == live.secret)
-            && live.own.is_some()
+        live.record
+            .slots()
+            .filter(is_old)
+            .any(|slot| slot.hash == live.secret)
+            && live.cookie.is_some()
             && live.presented.is_some()
             && live.subject().is_some()
             && !self.opened().presented.prefetch

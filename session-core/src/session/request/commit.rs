@@ -5,21 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{Ordering, fence};
 use std::time::Duration;
 
-use futures_util::future::join;
-
 use super::handle::SessionHandle;
 use super::state::{CookieAction, LegacyCookie, State};
 use super::verdict::{DeviceProof, Status};
-use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::observe::advice;
-use crate::session::observe::event::{EndCause, EventKind};
-use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
-use crate::session::stored::reserved;
-use crate::store::record::{NewRecord, Record, Renewal, Revision};
-use crate::store::{ApplyOutcome, Change, ErrorKind, LoadOutcome, StoreError};
-use crate::token::{SessionSecret, SessionToken};
+use crate::store::record::Revision;
+use crate::store::{Change, ErrorKind, StoreError};
+use crate::token::SessionSecret;
 
 /// The outcome of a request's handler.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +59,7 @@ pub struct Commit {
     /// The longest time for which the client's session can last, if the commit was successful and
     /// there is a session.
     pub lasts: Option<Duration>,
-    /// `true` if the request has a cookie of the [former session system](crate::Adoption), and the
+    /// `true` if the request has a cookie of the [legacy session system](crate::Adoption), and the
     /// response has to remove it.
     pub removes_former_cookie: bool,
     /// `true` if the request lacks the bound cookie that its session requires.
@@ -140,9 +134,12 @@ impl SessionHandle {
         if self.inner.is_opened() {
             return None;
         }
-        // Read before the claim, so that a task that uses its clone and drops it shows in either.
+
+        // Read before the claim. Another task that uses its clone and then drops it is noticed
+        // either here, or because it has made the claim.
         let may_be_used_later = Arc::strong_count(&self.inner) > 1;
         fence(Ordering::Acquire);
+
         let is_first = self.inner.claim();
         is_first.then(|| Commit::unused(may_be_used_later))
     }
@@ -163,10 +160,12 @@ impl SessionHandle {
                 && state.confirmed.is_none()
                 && (state.pending.is_empty()
                     || handler == HandlerOutcome::Answered && self.write_now(state));
-            is_done.then(|| {
-                state.committed = true;
-                self.commit_result(state, CommitOutcome::Done)
-            })
+            if !is_done {
+                return None;
+            }
+
+            state.committed = true;
+            Some(self.commit_result(state, CommitOutcome::Done))
         })
     }
 
@@ -175,12 +174,15 @@ impl SessionHandle {
         let Status::Live(live) = &state.status else {
             return false;
         };
+
         state.pending.set_presented(live.presented_secret());
         let applied = self.sessions().store().apply_now(live.id, &state.pending);
         state.pending.set_presented(None);
-        let (id, Some(record)) = (live.id, applied) else {
+        let Some(record) = applied else {
             return false;
         };
+
+        let id = live.id;
         state.pending = Change::new();
         state.has_changed = true;
         state.refresh(id, record);
@@ -189,6 +191,7 @@ impl SessionHandle {
 
     async fn commit_changes(&self, handler: HandlerOutcome) -> Commit {
         let _guard = self.lock_operations().await;
+
         let answered = handler == HandlerOutcome::Answered;
         let live = self.state(|state| {
             // An edit that another task makes from now on would miss the commit.
@@ -198,6 +201,8 @@ impl SessionHandle {
             }
             state.live().cloned()
         });
+
+        // A repeated confirmation has to prove all factors of the first one.
         let lacks_factor = self.state(|state| {
             state
                 .confirmed
@@ -211,6 +216,7 @@ impl SessionHandle {
             Some(live) => Box::pin(self.settle_predecessor_after(self.write(live, answered))).await,
             None => Box::pin(self.store_pending()).await,
         };
+
         let outcome = match written {
             Ok(()) => CommitOutcome::Done,
             Err(error @ SessionError::Ended) => {
@@ -230,7 +236,8 @@ impl SessionHandle {
     fn commit_result(&self, state: &State, outcome: CommitOutcome) -> Commit {
         let is_done = matches!(outcome, CommitOutcome::Done);
 
-        // Read before `was_used`, so that a task that uses its clone and drops it shows in either.
+        // Read before `was_used`. Another task that uses its clone and then drops it is noticed
+        // either here or there.
         let may_be_used_later = Arc::strong_count(&self.inner) > 1;
         fence(Ordering::Acquire);
         let was_used = self.was_used();
@@ -277,6 +284,7 @@ impl SessionHandle {
         if self.has_nothing_to_save() {
             return Ok(());
         }
+
         self.run_uncancellable(|session| async move { session.save_now().await })
             .await
     }
@@ -296,201 +304,34 @@ impl SessionHandle {
             .map_err(|error| self.record_refusal(error, id))
     }
 
-    /// Records the end of the session `id` if `error` reports it.
-    pub(crate) fn record_refusal(
-        &self,
-        error: SessionError,
-        id: Option<SessionId>,
-    ) -> SessionError {
-        if let (SessionError::Ended, Some(id)) = (&error, id) {
-            self.state(|state| state.mark_ended(id));
-            self.sessions()
-                .report(EventKind::WriteRefused, Some(id), None);
-        }
-        error
-    }
-
+    /// Stores the pending edits, together with the use and the renewal if those are due.
     async fn write(&self, live: &Live, answered: bool) -> Result<(), SessionError> {
         let mut change = self.state(|state| std::mem::take(&mut state.pending));
-        // Only lost edits are worth an error: the next request repeats everything else.
-        let matters = change.has_edits();
+        let has_edits = change.has_edits();
+
         let is_due = answered && self.is_renewal_due(live, self.sessions().now());
-        let renewal = live.own.as_ref().filter(|_| is_due);
+        let renewal = live.cookie.as_ref().filter(|_| is_due);
         let renewal = renewal.map(SessionSecret::next);
         if let Some(secret) = &renewal {
             change = self.with_soft_renewal(change, live, secret)?;
         }
+
         change = self.with_use(change, live);
         if change.is_empty() {
             return Ok(());
         }
+
         match self.apply(live, change).await {
             Ok(record) => {
                 if let Some(secret) = renewal {
                     self.take_renewal(live.id, secret, &record);
                 }
             }
-            Err(error) if matters => return Err(error),
+            // Only lost edits are worth an error: the next request repeats everything else.
+            Err(error) if has_edits => return Err(error),
             Err(SessionError::Ended) => self.state(|state| state.mark_ended(live.id)),
             Err(_) => {}
         }
         Ok(())
-    }
-
-    /// Adds a renewal that revokes no earlier cookie. The store may decline it.
-    pub(crate) fn with_soft_renewal(
-        &self,
-        change: Change,
-        live: &Live,
-        secret: &SessionSecret,
-    ) -> Result<Change, SessionError> {
-        let change = change.renew(Renewal {
-            issue: secret.hash(),
-            replaces: live.secret,
-            soft: true,
-        });
-        reserved::with_current_cookie(change, &live.record, &self.opened().presented)
-    }
-
-    /// Sends the secret of a soft renewal to the client. Returns `false` if the store declined it.
-    pub(crate) fn take_renewal(
-        &self,
-        id: SessionId,
-        secret: SessionSecret,
-        record: &Record,
-    ) -> bool {
-        let is_issued = record.slots().any(|slot| slot.hash == secret.hash());
-        if is_issued {
-            self.state(|state| state.issue(SessionToken { id, secret }, record.clone()));
-            self.sessions()
-                .report_for_record(EventKind::Renewed, id, record);
-        }
-        is_issued
-    }
-
-    /// Stores pending edits in the existing session, or in a new one.
-    pub(crate) async fn store_pending(&self) -> Result<(), SessionError> {
-        let (status, pending) = self.state(|state| match state.status {
-            // Only this request sees these edits, so they must stay pending.
-            Status::Transient => (Status::Transient, Change::new()),
-            _ => (state.status.clone(), std::mem::take(&mut state.pending)),
-        });
-        if !pending.has_edits() {
-            return Ok(());
-        }
-        let stored = match status {
-            Status::Live(live) => {
-                let change = self.with_use(pending.clone(), &live);
-                self.apply(&live, change).await.map(drop)
-            }
-            Status::Empty => self.create(&pending).await,
-            Status::Ended => Err(SessionError::Ended),
-            Status::NotLoaded | Status::AwaitingProof | Status::Transient | Status::Superseded => {
-                Ok(())
-            }
-        };
-        if stored.is_err() {
-            // The edits are pending again, ahead of those that were made since.
-            self.state(|state| {
-                let before = pending.with_new_revision();
-                state.pending = before.followed_by(&state.pending);
-            });
-        }
-        stored
-    }
-
-    /// Applies a change to this request's session, and keeps the resulting record.
-    pub(crate) async fn apply(&self, live: &Live, change: Change) -> Result<Record, SessionError> {
-        let sessions = self.sessions();
-        match sessions
-            .apply_in_group(live.id, &change, &live.record)
-            .await?
-        {
-            // The store cannot refuse a secret that later renewals have pushed out of the record.
-            ApplyOutcome::Applied { previous, .. }
-                if previous.revision() != live.record.revision()
-                    && live.generation() < Generation::of(&previous) =>
-            {
-                Err(SessionError::Ended)
-            }
-            ApplyOutcome::Applied { record, .. } => {
-                if change.touches() {
-                    Box::pin(self.sessions().touch_parent(live)).await;
-                }
-                self.state(|state| {
-                    state.has_changed |= change.has_edits();
-                    state.refresh(live.id, record.clone());
-                });
-                Ok(record)
-            }
-            ApplyOutcome::Absent => Err(SessionError::Ended),
-            ApplyOutcome::Conflict => Err(SessionError::Conflict),
-        }
-    }
-
-    /// Creates an anonymous session with the entries that `pending` sets, if it sets any.
-    async fn create(&self, pending: &Change) -> Result<(), SessionError> {
-        let edits = pending.edits().iter();
-        let mut entries: Vec<_> = edits
-            .filter_map(|(name, value)| Some((name.clone(), value.clone()?)))
-            .collect();
-        if entries.is_empty() {
-            return Ok(());
-        }
-        let sessions = self.sessions();
-        sessions.require_key()?;
-        let orphaned = self.state(|state| state.orphaned.as_ref().map(|(id, _)| *id));
-
-        let expiry = self.state(|state| state.visitor_expiry);
-        let timeouts = expiry.map_or(sessions.shared.visitor_timeouts, |expiry| expiry.timeouts);
-        if expiry.is_some_and(|expiry| !expiry.outlives_browser) {
-            entries.push(reserved::entry(reserved::BROWSER_SESSION, &true)?);
-        }
-        let new = || {
-            let secret = SessionSecret::generate();
-            let reserved = reserved::of_anonymous(&secret, &self.opened().presented, orphaned)?;
-            let record = NewRecord::new(secret.hash(), timeouts);
-            let record = record.with_entries(entries.iter().cloned());
-            Ok((secret, record.with_entries(reserved)))
-        };
-        let (token, record) = sessions.create(new).await?;
-        let id = token.id;
-        self.state(|state| state.begin(token, record));
-        sessions.report(EventKind::Created, Some(id), None);
-        Ok(())
-    }
-
-    /// Runs a write that records the use of this session, and meanwhile loads the session that this
-    /// one replaces. Once the presentation of a secret is recorded, it ends that session, and only
-    /// then removes the link to it: so the next request repeats a step that fails.
-    pub(crate) async fn settle_predecessor_after<T>(
-        &self,
-        write: impl Future<Output = Result<T, SessionError>>,
-    ) -> Result<T, SessionError> {
-        let is_presented =
-            |live: &&Live| live.record.was_presented() || live.unrecorded_presentation().is_some();
-        let replaced = self.state(|state| state.live().filter(is_presented)?.record.predecessor());
-        let Some(id) = replaced else {
-            return write.await;
-        };
-        let sessions = self.sessions();
-        let (written, loaded) = join(write, sessions.load_unchecked(id)).await;
-        let written = written?;
-        if let (Ok(live), Ok(loaded)) = (self.loaded(), loaded)
-            && live.record.was_presented()
-            && live.record.predecessor().is_some()
-        {
-            let has_ended = match loaded {
-                LoadOutcome::Live(record) => {
-                    let ended = sessions.end_chain(id, &record, EndCause::Replaced);
-                    ended.await.is_ok()
-                }
-                LoadOutcome::Ended(_) | LoadOutcome::Absent => true,
-            };
-            if has_ended {
-                let _ = self.apply(&live, Change::new().settle_predecessor()).await;
-            }
-        }
-        Ok(written)
     }
 }

@@ -10,8 +10,8 @@ use crate::session::sessions::Sessions;
 use crate::session::stored::live::Live;
 
 tokio::task_local! {
-    /// The request whose handler is being polled: the application's state has `Sessions` that come
-    /// from no request.
+    /// The request whose handler is being polled. A handler may use the `Sessions` of the
+    /// application's state, which do not know its request.
     pub(super) static CURRENT: Weak<Lazy>;
 }
 
@@ -25,8 +25,9 @@ impl Sessions {
         let Some(inner) = request.filter(|request| request.application == *self) else {
             return OwnSession(None);
         };
+
         let session = SessionHandle { inner };
-        // A sign-out does not depend on this.
+        // If the session cannot be loaded, the sign-out goes ahead all the same.
         self.best_effort(session.peek()).await;
         OwnSession(session.live().map(|live| (session, live)))
     }
@@ -38,6 +39,7 @@ impl OwnSession {
         let Some((session, live)) = self.0 else {
             return;
         };
+
         if ended.contains(&live.id) || ended.contains(&live.device_id()) {
             session.state(|state| {
                 if !state.committed && state.live().is_none_or(|now| now.id == live.id) {

@@ -150,7 +150,7 @@ impl SessionHandle {
     #[doc(hidden)]
     pub async fn is_vouched(&self) -> Result<bool, SessionError> {
         self.load().await?;
-        Ok(self.state(|state| state.live().is_some_and(|live| live.own.is_none())))
+        Ok(self.state(|state| state.live().is_some_and(|live| live.cookie.is_none())))
     }
 
     /// Records that the client gets a signed token for this session, and can come back without a
@@ -255,20 +255,26 @@ impl SessionHandle {
     async fn resolve(&self) -> Result<(), SessionError> {
         // Otherwise a task that opens one session after another in memory would never yield.
         tokio::task::consume_budget().await;
-        let (opened, arrival) = (self.opened(), self.inner.arrival);
+
+        let opened = self.opened();
+        let arrival = self.inner.arrival;
         if let Some(resolution) = opened.sessions.accept_now(&opened.presented, arrival) {
             return self.take_resolution(resolution);
         }
+
         // Boxed, so that the futures of handlers and of the layer stay small.
         Box::pin(self.load_once()).await
     }
 
     async fn load_once(&self) -> Result<(), SessionError> {
-        let (opened, arrival) = (self.opened(), self.inner.arrival);
+        let opened = self.opened();
+        let arrival = self.inner.arrival;
+
         let _loading = opened.loading.acquire().await;
         if self.was_loaded() {
             return Ok(());
         }
+
         let resolution = opened.sessions.resolve(&opened.presented, arrival).await?;
         self.take_resolution(resolution)
     }
@@ -276,9 +282,10 @@ impl SessionHandle {
     pub(crate) fn take_resolution(&self, resolution: Resolution) -> Result<(), SessionError> {
         self.state(|state| {
             // Neither a sign-in nor `accept_now` waits for a load, so either may have been faster.
-            if matches!(state.status, Status::NotLoaded | Status::AwaitingProof) {
+            if !state.is_loaded() {
                 state.open(resolution);
             }
+
             match state.status {
                 Status::AwaitingProof => Err(SessionError::Unproven),
                 _ => Ok(()),
@@ -297,10 +304,10 @@ impl SessionHandle {
 
     /// Refuses an operation whose cookie the response can no longer carry.
     pub(crate) fn require_uncommitted(&self) -> Result<(), SessionError> {
-        match self.state(|state| state.committed) {
-            true => Err(SessionError::Committed),
-            false => Ok(()),
+        if self.state(|state| state.committed) {
+            return Err(SessionError::Committed);
         }
+        Ok(())
     }
 
     pub(crate) fn state<R>(&self, read: impl FnOnce(&mut State) -> R) -> R {
@@ -320,6 +327,7 @@ impl SessionHandle {
         let sessions = self.sessions();
         let max = sessions.store().facts().bounds.value_bytes;
         check_limit(Size::Value, value.as_str().len(), max)?;
+
         let max = sessions.shared.visitor_bytes;
         let len = self.state(|state| state.grows_to(name, value));
         len.map_or(Ok(()), |len| check_limit(Size::Session, len, max))
@@ -336,11 +344,12 @@ impl SessionHandle {
         F: Future<Output = Result<T, SessionError>> + Send,
     {
         let session = self.clone();
-        // Without its own type, so that what follows is not compiled again for each caller.
+        // Boxed as a trait object, so that what follows is not compiled again for each caller.
         let mut work = FutureExt::boxed(async move {
             let _guard = session.lock_operations().await;
             work(session.clone()).await
         });
+
         // A store in memory never waits, and a task would take longer than the rest.
         if let Some(result) = (&mut work).now_or_never() {
             return result;

@@ -48,6 +48,7 @@ impl Lazy {
         self.opened.get_or_init(|| {
             let (client, presented) = (self.read)(&self.application);
             let is_committed = !self.claim();
+
             let sessions = Sessions {
                 shared: Arc::clone(&self.application.shared),
                 client,

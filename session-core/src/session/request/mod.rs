@@ -14,3 +14,4 @@ pub(super) mod reload;
 pub(super) mod resolve;
 pub(super) mod state;
 pub(super) mod verdict;
+pub(super) mod write;

@@ -22,7 +22,8 @@ impl Sessions {
         let read = move |sessions: &Self| (sessions.client.clone(), presented.clone());
         self.start_cleanup();
 
-        // This may be a script, which must not take the events that a server's observers expect.
+        // The first request brings the cleanup forward. A process without observers may be a
+        // script, whose cleanup would take the events that a server's observers expect.
         if !self.shared.observers.0.is_empty() {
             self.shared.first_request.note();
         }
@@ -47,6 +48,7 @@ impl Sessions {
         read: impl Fn(&Self) -> (Client, Presented) + Send + Sync + 'static,
     ) -> SessionHandle {
         self.start_cleanup();
+
         self.shared.first_request.note();
         let inner = Lazy::new(self, read);
         SessionHandle { inner }

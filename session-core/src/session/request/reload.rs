@@ -36,10 +36,12 @@ impl SessionHandle {
     pub(crate) async fn reload(&self) -> Result<Live, SessionError> {
         let live = self.loaded()?;
         let loaded = self.load_again(&live).await?;
+
         // A clone of this handle may have renewed the secret, and so has a newer record.
         if self.loaded()?.secret != live.secret {
             return self.loaded();
         }
+
         match loaded {
             Loaded::Usable(current) => {
                 self.state(|state| state.refresh(live.id, current.record));
@@ -71,7 +73,9 @@ impl SessionHandle {
     }
 
     pub(crate) async fn load_again(&self, live: &Live) -> Result<Loaded, StoreError> {
-        let (admitted, request) = (Credential::Admitted(live), Some(&self.opened().presented));
+        let admitted = Credential::Admitted(live);
+        let request = Some(&self.opened().presented);
+
         // Boxed, so that the futures of handlers stay small.
         Box::pin(
             self.sessions()

@@ -2,6 +2,7 @@
 
 use super::handle::SessionHandle;
 use super::verdict::Status;
+use crate::id::SessionId;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
@@ -11,7 +12,7 @@ use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, SUBMISSION, VIEWS};
 use crate::session::stored::submission::{Form, Submission};
 use crate::store::Change;
-use crate::store::record::Record;
+use crate::store::record::{Record, Renewal};
 use crate::token::{SecretHash, SessionSecret, SessionToken};
 
 /// # Renew the cookie
@@ -41,6 +42,7 @@ impl SessionHandle {
     pub async fn renew(&self) -> Result<(), SessionError> {
         self.state(|state| state.was_written = true);
         self.load().await?;
+
         self.run_uncancellable(|session| async move {
             if session.state(|state| matches!(state.status, Status::Superseded)) {
                 return Err(SessionError::Superseded);
@@ -67,10 +69,12 @@ impl SessionHandle {
             return Ok(false);
         };
         // A client with tokens has no cookie to renew.
-        let Some(secret) = live.own.as_ref().map(SessionSecret::next) else {
+        let Some(secret) = live.cookie.as_ref().map(SessionSecret::next) else {
             return Ok(false);
         };
+
         if let Some(form) = form {
+            // All confirmations of one request count as one form, sent with the first cookie.
             let sent_with = self.state(|state| match (&form, &state.confirmed) {
                 (Form::FirstFactor(_), _) | (_, None) => live.secret,
                 (_, Some(earlier)) => earlier.sent_with,
@@ -78,6 +82,7 @@ impl SessionHandle {
             let submission = Submission::new(form, &sent_with, &secret.hash());
             change = change.set_reserved(SUBMISSION, &submission)?;
         }
+
         let change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
         let record = self.revoke(&live, change, secret.hash()).await?;
         let token = SessionToken {
@@ -85,6 +90,7 @@ impl SessionHandle {
             secret,
         };
         self.state(|state| state.issue(token, record));
+
         let impersonation = impersonation_of(&live.record).map(|entry| entry.session);
         self.sessions()
             .end_children(Vec::from_iter(impersonation), EndCause::WithOuter)
@@ -112,7 +118,7 @@ impl SessionHandle {
     #[doc(hidden)]
     pub async fn generation(&self) -> Result<u32, SessionError> {
         match self.opened().presented.bearer {
-            // Its exchange is a conditional write.
+            // A refresh token needs no second check, because its exchange is a conditional write.
             Some(_) => self.authenticate().await?,
             None => self.reauthenticate().await?,
         }
@@ -127,7 +133,8 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`].
     #[doc(hidden)]
     pub fn loaded_generation(&self) -> Result<u32, SessionError> {
-        Ok(self.signed_in()?.1.generation().0)
+        let (_, live) = self.signed_in()?;
+        Ok(live.generation().0)
     }
 
     /// Like [`renew`](Self::renew), but also in a request with a token, which is revoked with the
@@ -191,11 +198,13 @@ impl SessionHandle {
             record: &live.record,
             replaces: live.secret,
             issue,
-            generation: match has_no_earlier_token {
-                true => live.generation(),
-                false => live.generation().next(&live.record),
+            generation: if has_no_earlier_token {
+                live.generation()
+            } else {
+                live.generation().next(&live.record)
             },
         };
+
         let change = self.with_use(change, live);
         let record = match self.apply(live, revocation.with(change.clone())?).await {
             Err(SessionError::Store(error)) if error.is_capacity_error() => {
@@ -203,8 +212,40 @@ impl SessionHandle {
             }
             applied => applied?,
         };
+
         self.sessions()
             .report_for_record(EventKind::Renewed, live.id, &record);
         Ok(record)
+    }
+
+    /// Adds a renewal that revokes no earlier cookie. The store may decline it.
+    pub(crate) fn with_soft_renewal(
+        &self,
+        change: Change,
+        live: &Live,
+        secret: &SessionSecret,
+    ) -> Result<Change, SessionError> {
+        let change = change.renew(Renewal {
+            issue: secret.hash(),
+            replaces: live.secret,
+            soft: true,
+        });
+        reserved::with_current_cookie(change, &live.record, &self.opened().presented)
+    }
+
+    /// Sends the secret of a soft renewal to the client. Returns `false` if the store declined it.
+    pub(crate) fn take_renewal(
+        &self,
+        id: SessionId,
+        secret: SessionSecret,
+        record: &Record,
+    ) -> bool {
+        let is_issued = record.slots().any(|slot| slot.hash == secret.hash());
+        if is_issued {
+            self.state(|state| state.issue(SessionToken { id, secret }, record.clone()));
+            self.sessions()
+                .report_for_record(EventKind::Renewed, id, record);
+        }
+        is_issued
     }
 }

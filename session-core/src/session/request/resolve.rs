@@ -82,6 +82,48 @@ impl TokenCheck {
     }
 }
 
+/// The results for those cookies of a request that are not accepted.
+#[derive(Default)]
+struct Refusals {
+    superseded: Option<SessionId>,
+    orphaned: Option<(SessionId, Record)>,
+    is_uncertain: bool,
+    has_ended: bool,
+}
+
+impl Refusals {
+    /// Returns `true` unless all the cookies were already worthless when the request arrived.
+    const fn may_have_been_valid(&self) -> bool {
+        self.superseded.is_some() || self.is_uncertain || self.has_ended
+    }
+
+    /// Returns the verdict for the strongest reason, with the status that refuses a change. What
+    /// the client does next depends on it: with a newer cookie, it only has to try again.
+    const fn verdict(&self, is_late: bool) -> (Verdict, Option<Status>) {
+        if self.superseded.is_some() {
+            (Verdict::Superseded, Some(Status::Superseded))
+        } else if self.is_uncertain {
+            (Verdict::Uncertain, None)
+        } else if self.has_ended {
+            (Verdict::Unknown, Some(Status::Ended))
+        } else if is_late {
+            (Verdict::Superseded, Some(Status::Superseded))
+        } else {
+            (Verdict::Unknown, None)
+        }
+    }
+
+    const fn event(&self) -> EventKind {
+        if self.superseded.is_some() {
+            EventKind::SupersededToken
+        } else if self.is_uncertain {
+            EventKind::UncertainToken
+        } else {
+            EventKind::UnknownToken
+        }
+    }
+}
+
 impl Sessions {
     /// Accepts the usual request without waiting: one cookie with a secret that nothing has
     /// replaced, for a plain session that the store has at hand. Returns `None` for anything that
@@ -109,14 +151,16 @@ impl Sessions {
         arrival: Arrival,
     ) -> Result<Resolution, SessionError> {
         let mut resolution = self.resolve_tokens(presented, arrival).await?;
+
         // Both are boxed, because they are optional, and would make the future of every load
         // larger.
-        if let Some(it) = &presented.adoptable {
+        if let Some(adoptable) = &presented.adoptable {
             resolution =
-                Box::pin(self.resolve_adoptable(it, resolution, presented, arrival)).await?;
+                Box::pin(self.resolve_adoptable(adoptable, resolution, presented, arrival)).await?;
         }
-        if let Some(it) = &presented.bound {
-            resolution = Box::pin(self.enforce_binding(it, resolution, presented, arrival)).await?;
+        if let Some(cookies) = &presented.bound {
+            resolution =
+                Box::pin(self.enforce_binding(cookies, resolution, presented, arrival)).await?;
         }
         Ok(resolution)
     }
@@ -132,6 +176,7 @@ impl Sessions {
             return Ok(Resolution::none(Verdict::None, None, presented));
         }
         self.require_key()?;
+
         let arrived_at = self.time_of(arrival).await;
         let freshness = if presented.bypasses_cache {
             Freshness::Source
@@ -141,10 +186,12 @@ impl Sessions {
         if let Some(bearer) = &presented.bearer {
             return self.resolve_bearer(bearer, presented, freshness).await;
         }
+
         let now = self.now();
         // The store may have forgotten by now what replaced the secret since the request arrived.
         let is_late = now >= arrived_at + REMEMBERED;
         let arrived_at = arrived_at.max(now - LONGEST_REQUEST);
+
         let only = match &*presented.tokens {
             [only] => match self.find(only, presented, arrived_at, freshness).await {
                 Ok(TokenCheck::Accepted(live)) => return Ok(Resolution::accepted(live)),
@@ -152,6 +199,7 @@ impl Sessions {
             },
             _ => None,
         };
+
         // Boxed, because it is rare, and would make the future of every load larger.
         Box::pin(self.resolve_all(presented, only, arrived_at, is_late, freshness)).await
     }
@@ -166,31 +214,37 @@ impl Sessions {
         is_late: bool,
         freshness: Freshness,
     ) -> Result<Resolution, SessionError> {
-        let (mut superseded, mut orphaned) = (None, None);
-        let (mut failed, mut is_uncertain, mut has_ended) = (None, false, false);
+        let mut refusals = Refusals::default();
+
         for tokens in [&presented.tokens, &presented.renamed] {
             // Browsers send all cookies of a name that fit, and another site of the domain may have
             // planted one.
-            let (mut accepted, mut reused) = (None::<Live>, Vec::new());
             let find = |token| self.find(token, presented, arrived_at, freshness);
             let all = match only.take() {
                 Some(found) => vec![found],
                 None => join_all(tokens.iter().map(find)).await,
             };
+
+            let mut accepted = None;
+            let mut reused = Vec::new();
+            let mut failed = None;
             for found in all {
                 match found {
                     Ok(TokenCheck::Accepted(live)) => accepted = Some(self.latest(accepted, live)),
                     Ok(TokenCheck::Superseded(id, record)) => {
-                        superseded = Some(id);
-                        orphaned = record.map(|record| (id, record)).or(orphaned);
+                        refusals.superseded = Some(id);
+                        if let Some(record) = record {
+                            refusals.orphaned = Some((id, record));
+                        }
                     }
                     Ok(TokenCheck::Reused(id, record)) => reused.push((id, record)),
-                    Ok(TokenCheck::Ended) => has_ended = true,
-                    Ok(TokenCheck::Uncertain) => is_uncertain = true,
+                    Ok(TokenCheck::Ended) => refusals.has_ended = true,
+                    Ok(TokenCheck::Uncertain) => refusals.is_uncertain = true,
                     Ok(TokenCheck::Unknown) => {}
                     Err(error) => failed = Some(error),
                 }
             }
+
             if let Some(live) = accepted {
                 return Ok(Resolution::accepted(live));
             }
@@ -198,39 +252,24 @@ impl Sessions {
             if let Some(error) = failed {
                 return Err(error.into());
             }
+
             for (id, record) in reused {
                 if !is_late {
                     Box::pin(self.reused(id, &record)).await?;
                 }
-                orphaned = Some((id, record));
+                refusals.orphaned = Some((id, record));
             }
-            // Former cookies are tried only after a plain "no" to the current cookie.
-            if superseded.is_some() || is_uncertain || has_ended {
+
+            // A cookie under an earlier name must not take the place of a current one.
+            if refusals.may_have_been_valid() {
                 break;
             }
         }
-        // What the client does next depends on the strongest reason: with a newer cookie it only
-        // has to try again.
-        let (event, verdict, refusal) = if superseded.is_some() {
-            let refusal = Some(Status::Superseded);
-            (EventKind::SupersededToken, Verdict::Superseded, refusal)
-        } else if is_uncertain {
-            (EventKind::UncertainToken, Verdict::Uncertain, None)
-        } else if has_ended {
-            (
-                EventKind::UnknownToken,
-                Verdict::Unknown,
-                Some(Status::Ended),
-            )
-        } else if is_late {
-            let refusal = Some(Status::Superseded);
-            (EventKind::UnknownToken, Verdict::Superseded, refusal)
-        } else {
-            (EventKind::UnknownToken, Verdict::Unknown, None)
-        };
-        self.report(event, superseded, None);
+
+        self.report(refusals.event(), refusals.superseded, None);
+        let (verdict, refusal) = refusals.verdict(is_late);
         Ok(Resolution {
-            orphaned,
+            orphaned: refusals.orphaned,
             ..Resolution::none(verdict, refusal, presented)
         })
     }
@@ -278,7 +317,7 @@ impl Sessions {
     }
 
     /// Returns whether a request continues without a session that cannot be read. One that a newer
-    /// release wrote is whole, so its cookie must not be replaced.
+    /// release wrote is not damaged, so its cookie must not be replaced.
     fn starts_anew_after(&self, error: &StoreError) -> bool {
         error.kind() == ErrorKind::Corrupt && self.shared.on_corrupt == CorruptPolicy::StartAnew
     }
@@ -295,12 +334,14 @@ impl Sessions {
         let loaded = self.load_usable(token.id, freshness, cookie, Some(presented));
         let error = match loaded.await {
             Ok(loaded) => {
-                // A request counts as earlier than an end only if it certainly was.
+                // The store's time is an estimate. With its upper bound, a request counts as having
+                // arrived before its session ended only if it certainly did.
                 let arrived_at = self.shared.clock.latest(arrived_at);
                 return Ok(TokenCheck::of(token, loaded, arrived_at));
             }
             Err(error) => error,
         };
+
         if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) {
             self.report(EventKind::Unreadable, Some(token.id), None);
         }
@@ -315,6 +356,8 @@ impl Sessions {
     /// A tie goes to `before`.
     fn latest(&self, before: Option<Live>, next: Live) -> Live {
         let Some(before) = before else { return next };
+
+        // Of two cookies for one session, the newer one counts.
         if before.id == next.id {
             let issued_at = |live: &Live| {
                 let own = live.record.slots().find(|slot| slot.hash == live.secret);
@@ -322,6 +365,7 @@ impl Sessions {
             };
             return max_by_key(next, before, issued_at);
         }
+
         self.report(EventKind::ConflictingTokens, Some(next.id), None);
         let rank = |live: &Live| {
             (
@@ -333,6 +377,7 @@ impl Sessions {
         max_by_key(next, before, rank)
     }
 
+    /// Reports a credential that may have been stolen, and applies the [`ReusePolicy`].
     async fn reused(&self, id: SessionId, record: &Record) -> Result<(), SessionError> {
         self.report_for_record(EventKind::ReuseSuspected, id, record);
         if self.shared.on_reuse == ReusePolicy::EndSession {

@@ -47,6 +47,7 @@ impl CookieAction {
         // Both times are the store's, so a difference between its clock and ours does not matter.
         let issued = record.slots().find(|slot| slot.hash == secret);
         let issued_at = issued.map_or(record.last_seen_at(), |slot| slot.issued_at);
+
         Self::Set {
             token,
             max_age: record.deadline().since(issued_at),
@@ -167,17 +168,18 @@ impl State {
         if self.subject().is_some() {
             return None;
         }
+
         let mut entries = self.entries();
         let before = entries.insert(name.as_str(), value.as_str());
         if before.is_some_and(|before| before.len() >= value.as_str().len()) {
             return None;
         }
-        Some(
-            entries
-                .iter()
-                .map(|(name, value)| name.len() + value.len())
-                .sum(),
-        )
+
+        let size = entries
+            .iter()
+            .map(|(name, value)| name.len() + value.len())
+            .sum();
+        Some(size)
     }
 
     /// Makes an edit, unless no commit could store it.
@@ -230,11 +232,10 @@ impl State {
         if let Status::Live(live) = &mut self.status
             && live.id == id
         {
-            if record
+            let is_current = record
                 .slots()
-                .any(|slot| slot.hash == live.secret && slot.state == SecretState::Current)
-                && live.presented.is_some()
-            {
+                .any(|slot| slot.hash == live.secret && slot.state == SecretState::Current);
+            if is_current && live.presented.is_some() {
                 live.presented = Some(SecretState::Current);
             }
             live.record = record;
@@ -254,6 +255,7 @@ impl State {
         let Some(live) = self.live().filter(|live| live.id == id) else {
             return;
         };
+
         // Perhaps only the credential was revoked, and then a sign-out still has something to end.
         self.orphaned = Some((id, live.record.clone()));
         self.status = Status::Ended;
@@ -372,12 +374,14 @@ pub(crate) fn visible_entries<'a>(
     let stored = record.into_iter().flat_map(Record::entries);
     let is_shown = |(name, _): &(&str, &str)| !pending.clears() && !is_reserved(name);
     let mut entries: BTreeMap<_, _> = stored.filter(is_shown).collect();
+
     for (name, value) in pending.edits() {
         match value {
             Some(value) => entries.insert(name.as_str(), value.as_str()),
             None => entries.remove(name.as_str()),
         };
     }
+
     entries.retain(|name, _| !is_reserved(name));
     entries
 }

@@ -58,9 +58,9 @@ impl Resolution {
         Self::new(Verdict::Accepted, Status::Live(live))
     }
 
-    /// No session. A change begins a new one, if the client can learn of it; or it is refused with
-    /// `refusal`, if a new session would replace a newer cookie of the client, or hide from it that
-    /// the session has ended.
+    /// The result for a request without a session. A change begins a new one, if the client can get
+    /// its cookie. With a `refusal`, it does not: a new session would replace a newer cookie of the
+    /// client, or hide from it that its session has ended.
     pub(crate) fn none(verdict: Verdict, refusal: Option<Status>, presented: &Presented) -> Self {
         let status = match refusal {
             Some(_) if presented.is_safe => Status::Transient,

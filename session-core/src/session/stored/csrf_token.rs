@@ -6,8 +6,10 @@ use sha2::{Digest as _, Sha256};
 
 use crate::random;
 
-/// The length of the random part, and of the mark of the user.
-const LENGTHS: (usize, usize) = (24, 8);
+/// The length of a token's random part.
+const RANDOM_LEN: usize = 24;
+/// The length of the mark of its user.
+const MARK_LEN: usize = 8;
 
 /// Returns a random token. A signed-in user's token also has a mark, a hash of the user, which
 /// distinguishes this user's pages from those of others even after a renewal or another sign-in.
@@ -24,13 +26,13 @@ pub(crate) fn new_token(subject: Option<&str>) -> String {
 pub(crate) fn mark(random: &str, subject: &str) -> String {
     let hash = Sha256::new().chain_update(random).chain_update(subject);
     let mut mark = URL_SAFE_NO_PAD.encode(hash.finalize());
-    mark.truncate(LENGTHS.1);
+    mark.truncate(MARK_LEN);
     mark
 }
 
 /// Returns the two parts of a user's token. Tokens of visitors and of earlier releases have no
 /// mark, and the application may use tokens of its own.
 pub(crate) fn parts(token: &str) -> Option<(&str, &str)> {
-    let parts = token.split_once('.');
-    parts.filter(|(random, mark)| (random.len(), mark.len()) == LENGTHS)
+    let (random, mark) = token.split_once('.')?;
+    (random.len() == RANDOM_LEN && mark.len() == MARK_LEN).then_some((random, mark))
 }

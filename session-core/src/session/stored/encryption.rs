@@ -16,6 +16,7 @@ impl Sessions {
         let hidden = encryption::hidden(self.uninstrumented()).await?;
         let lacks_key = hidden != Hidden::Nothing;
         let lacked_key = self.shared.lacks_key.swap(lacks_key, Ordering::Relaxed);
+
         // A process without cleanup is a tool, and reports the errors that it gets.
         if lacks_key && !lacked_key && self.shared.cleanup_interval.is_some() {
             tracing::error!(target: TARGET, "the store is refused: {NO_KEY}");
@@ -25,10 +26,10 @@ impl Sessions {
 
     /// Refuses to serve or begin a session if the store was found to be encrypted.
     pub(crate) fn require_key(&self) -> Result<(), StoreError> {
-        match self.shared.lacks_key.load(Ordering::Relaxed) {
-            true => Err(self.no_key()),
-            false => Ok(()),
+        if self.shared.lacks_key.load(Ordering::Relaxed) {
+            return Err(self.no_key());
         }
+        Ok(())
     }
 
     /// Refuses to search a store for what is `needed`, if that is hidden: a sign-out would report

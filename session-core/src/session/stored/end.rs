@@ -52,6 +52,7 @@ impl Sessions {
             EndCause::Replaced => Remember::Secrets,
             _ => Remember::Id,
         };
+
         let store = self.store();
         let mut attempts = Attempts::new(store.facts());
         let ended = match store.delete(id, remember).await {
@@ -65,6 +66,7 @@ impl Sessions {
             }
             result => result?,
         };
+
         if ended {
             self.report_end(EventKind::Destroyed(cause), id, record);
         }
@@ -90,7 +92,8 @@ impl Sessions {
         record: &Record,
         cause: EndCause,
     ) -> Result<bool, StoreError> {
-        let (mut replaced, mut failed) = (Vec::new(), None);
+        let mut replaced = Vec::new();
+        let mut failed = None;
         let mut next = record.predecessor();
         while let Some(id) = next.take()
             && replaced.len() < MAX_CHAIN
@@ -104,11 +107,13 @@ impl Sessions {
                 Err(error) => failed = Some(error),
             }
         }
+
         for (id, record) in replaced.iter().rev() {
             if let Err(error) = self.end(*id, cause, Some(record)).await {
                 failed = Some(error);
             }
         }
+
         match failed {
             Some(error) if cause == EndCause::Replaced => Err(error),
             Some(error) => {
@@ -149,10 +154,12 @@ impl Sessions {
         let (is_visible, listed, legacy_lifetime) = join3(
             self.require_visible(Hidden::Users),
             self.best_effort(self.uninstrumented().sessions_of(subject)),
-            // Few applications adopt sessions, so an unreachable announcement prevents no sign-out.
+            // Few applications adopt sessions, so a sign-out goes ahead if it cannot find out
+            // whether this one does.
             self.best_effort(self.legacy_lifetime()),
         )
         .await;
+
         is_visible.map(|()| RevokePlan {
             subject,
             listed: listed.unwrap_or_default(),
@@ -166,11 +173,16 @@ impl Sessions {
         plan: RevokePlan<'_>,
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
-        let (subject, mut listed) = (plan.subject, plan.listed);
-        let mut noted = self.refuse_adoption_of(subject, plan.legacy_lifetime).await;
+        let RevokePlan {
+            subject,
+            mut listed,
+            legacy_lifetime,
+        } = plan;
+
+        let mut noted = self.refuse_adoption_of(subject, legacy_lifetime).await;
         if noted.is_err() {
             // A client that is about to be signed out cannot try again.
-            noted = self.refuse_adoption_of(subject, plan.legacy_lifetime).await;
+            noted = self.refuse_adoption_of(subject, legacy_lifetime).await;
         }
 
         listed.retain(|(id, _)| Some(*id) != except);
@@ -179,6 +191,7 @@ impl Sessions {
             Some(_) => EndCause::SignOutOthers,
             None => EndCause::SignOutEverywhere,
         };
+
         let store = self.store();
         let mut attempts = Attempts::new(store.facts());
         let ended = match store.revoke(subject, except).await {
@@ -192,11 +205,14 @@ impl Sessions {
             }
             result => result?,
         };
+
         self.report_ends(cause, &ended, subject);
         for (_, record) in &listed {
             self.end_children_of(record).await;
         }
-        // Only now, because a store that is too full for the note can still end sessions.
+
+        // A failure to refuse the adoption is returned only now: a store that is too full for that
+        // note can still end sessions.
         noted.map(|()| ended).map_err(StoreError::unknown)
     }
 
@@ -239,11 +255,13 @@ impl Sessions {
         let Some(record) = self.find_unchecked(parent).await? else {
             return Ok(());
         };
+
         let (views, others): (Vec<_>, Vec<_>) =
             children_of(&record).into_iter().partition(|id| *id == kept);
         if others.is_empty() && record.get(CODE).is_none() {
             return Ok(());
         }
+
         let change = Change::new()
             .set_reserved(VIEWS, &views)?
             .remove(EntryName::new(IMPERSONATION)?)

@@ -40,12 +40,14 @@ pub(crate) fn within_size(
     entries: Vec<(EntryName, JsonText)>,
     max: usize,
 ) -> Vec<(EntryName, JsonText)> {
+    let mut selected = Vec::new();
     let mut bytes = 0;
-    let fits = |(name, text): &(EntryName, JsonText)| {
+    for (name, text) in entries {
         let len = name.as_str().len() + text.as_str().len();
-        let fits = bytes + len <= max;
-        bytes += if fits { len } else { 0 };
-        fits
-    };
-    entries.into_iter().filter(fits).collect()
+        if bytes + len <= max {
+            bytes += len;
+            selected.push((name, text));
+        }
+    }
+    selected
 }

@@ -206,7 +206,7 @@ pub(crate) fn is_revoked(earlier: &Live, record: &Record) -> bool {
     if earlier.generation() < Generation::of(record) {
         return true;
     }
-    if earlier.own.is_none() {
+    if earlier.cookie.is_none() {
         return false;
     }
 

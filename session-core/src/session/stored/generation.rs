@@ -67,12 +67,14 @@ impl Revocation<'_> {
     /// Adds the revocation to a change.
     pub(crate) fn with(&self, change: Change) -> Result<Change, SessionError> {
         let mut change = self.without_growth(change)?;
+
         let user = Identity::of(self.record).map(|identity| identity.subject);
         // Holders of earlier cookies could read the CSRF token.
         if self.record.get(CSRF).is_some() {
             let (name, text) = reserved::csrf_entry(user.as_ref())?;
             change = change.set(name, text);
         }
+
         // Released servers know no generations: they go by the next number alone.
         if let Some(number) = self.generation.first_refresh_number()
             && self.record.subject().is_some()
@@ -93,6 +95,7 @@ impl Revocation<'_> {
         if self.is_new_generation() {
             change = change.set_reserved(GENERATION, &self.generation.0)?;
         }
+
         Ok(change.renew(Renewal {
             issue: self.issue,
             replaces: self.replaces,

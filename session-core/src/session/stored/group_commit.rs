@@ -25,7 +25,11 @@ const WAITING: usize = 4096;
 /// What changes must have in common to be merged: the session, and the secrets that they present
 /// and promote. So the request of a revoked cookie cannot join that of a valid one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Key(SessionId, [Option<[u8; 32]>; 2]);
+struct Key {
+    session: SessionId,
+    presented: Option<[u8; 32]>,
+    promoted: Option<[u8; 32]>,
+}
 
 type Reply = Result<ApplyOutcome, StoreError>;
 
@@ -74,10 +78,15 @@ impl Sessions {
         if !change.can_merge() {
             return Admission::Send(None);
         }
-        let secrets = [change.presented(), change.promotion()];
-        let key = Key(id, secrets.map(|it| it.map(|hash| *hash.as_bytes())));
+
+        let key = Key {
+            session: id,
+            presented: change.presented().map(|hash| *hash.as_bytes()),
+            promoted: change.promotion().map(|hash| *hash.as_bytes()),
+        };
         let mut queues = self.shared.queues.0.lock();
         let queue = queues.entry(key).or_default();
+
         if queue.in_flight < IN_FLIGHT {
             queue.in_flight += 1;
             let sessions = self.clone();
@@ -86,12 +95,12 @@ impl Sessions {
         if queue.waiting.len() >= WAITING {
             return Admission::Refuse;
         }
+
         self.shared.spawner.note_caller();
         let (reply, receiver) = oneshot::channel();
-        let (change, seen) = (change.clone(), seen.clone());
         queue.waiting.push(Waiter {
-            change,
-            seen,
+            change: change.clone(),
+            seen: seen.clone(),
             reply,
         });
         Admission::Wait(receiver)
@@ -111,6 +120,7 @@ impl Sessions {
                 None => Some(retry::apply(self, id, change, seen).await),
             }
         };
+
         let deadline = Deadline::after(self.store().facts().time_limit);
         let reply = deadline.within(reply).await.flatten();
         reply.unwrap_or_else(|| Err(self.busy().unknown()))
@@ -124,6 +134,7 @@ impl Sessions {
             return;
         };
         let reply = retry::apply(self, id, &merged, &last.seen).await;
+
         // One change that is too large must not take the others with it.
         let is_too_large = reply
             .as_ref()
@@ -134,8 +145,7 @@ impl Sessions {
     }
 
     fn busy(&self) -> StoreError {
-        let error = StoreError::new(self.store().facts().name, ErrorKind::Unavailable);
-        error
+        StoreError::new(self.store().facts().name, ErrorKind::Unavailable)
             .contention()
             .because("earlier changes of the session are still waiting for the store")
     }
@@ -155,6 +165,7 @@ impl Drop for Permit {
             return;
         };
         let queue = entry.get_mut();
+
         let waiting = std::mem::take(&mut queue.waiting);
         if !waiting.is_empty() && tokio::runtime::Handle::try_current().is_ok() {
             drop(queues);
@@ -164,11 +175,12 @@ impl Drop for Permit {
             };
             // A task of its own, so that no request that goes away cancels the others' changes.
             self.sessions.shared.spawner.runtime().spawn(async move {
-                next.sessions.commit_group(next.key.0, waiting).await;
+                next.sessions.commit_group(next.key.session, waiting).await;
                 drop(next);
             });
             return;
         }
+
         queue.in_flight -= 1;
         if queue.in_flight == 0 {
             entry.remove();

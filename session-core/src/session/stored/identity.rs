@@ -65,11 +65,14 @@ impl Identity {
                 (subject, None, reserved::signed_in_at(record))
             }
         };
+
         let mut confirmed = factors_in(record, CONFIRMED);
         confirmed.retain(|_, at| counts(*at));
         let confirmed_at = confirmed.values().copied().max();
+
         let mut factors = factors_in(record, FACTORS);
         factors.extend(confirmed);
+
         Some(Self {
             subject,
             actor,

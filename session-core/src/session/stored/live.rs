@@ -15,7 +15,7 @@ pub(crate) struct Live {
     pub(crate) record: Record,
     /// The secret that the client presented, or the newest one that this request created. `None` if
     /// a signed token identifies the session.
-    pub(crate) own: Option<SessionSecret>,
+    pub(crate) cookie: Option<SessionSecret>,
     /// The hash of the secret; with a signed token, the hash of the secret that counts as
     /// presented.
     pub(crate) secret: SecretHash,
@@ -37,7 +37,7 @@ impl Live {
             ahead: None,
             link: reserved::read(&record, PARENT),
             record,
-            own: Some(secret.clone()),
+            cookie: Some(secret.clone()),
             secret: secret.hash(),
             presented: None,
         }
@@ -48,16 +48,18 @@ impl Live {
     /// use of a token counts as the presentation of that secret.
     pub(crate) fn without_cookie(id: SessionId, record: Record) -> Self {
         let last = record.slots().last();
-        let presented = match record.was_presented() {
-            true => Some(SecretState::Current),
-            false => last.map(|slot| slot.state),
+        let presented = if record.was_presented() {
+            Some(SecretState::Current)
+        } else {
+            last.map(|slot| slot.state)
         };
+
         Self {
             id,
             ahead: None,
             link: reserved::read(&record, PARENT),
             record,
-            own: None,
+            cookie: None,
             secret: last.map_or(SecretHash::from_bytes([0; 32]), |slot| slot.hash),
             presented,
         }

@@ -58,17 +58,18 @@ impl Sessions {
                 LoadOutcome::Ended(ended) => return Ok(Loaded::Gone(Some(ended))),
                 LoadOutcome::Absent => return Ok(Loaded::Gone(None)),
             };
+
             let validity = self.check(id, record, credential, request);
             if freshness == Freshness::Any && needs_source(&validity) {
                 freshness = Freshness::Source;
                 continue;
             }
+
             // The rare cases are boxed, because they would make the future of every request larger.
             return match validity {
                 Validity::Usable(live) => Ok(Loaded::Usable(live)),
                 Validity::NeedsParent(live) => Box::pin(self.check_parent(live, freshness)).await,
                 Validity::Encrypted => Err(Box::pin(self.refuse_encrypted()).await),
-
                 Validity::TimedOut(record) => {
                     Box::pin(self.expire(id, &record)).await?;
                     Ok(Loaded::Gone(None))
@@ -86,8 +87,9 @@ impl Sessions {
         request: &Presented,
     ) -> Option<Live> {
         let record = self.store().load_now(token.id)?;
-        // A secret that is accepted in the last millisecond of all is accepted at any earlier time,
-        // so the time of arrival does not matter.
+
+        // A secret that is still accepted at the end of time is accepted at any earlier time, so
+        // the shortcut does not need the time of arrival.
         let cookie = Credential::Cookie(&token.secret, Timestamp::MAX - Duration::from_millis(1));
         match self.check(token.id, record, cookie, Some(request)) {
             Validity::Usable(live) => Some(live),
@@ -109,10 +111,12 @@ impl Sessions {
             .await
     }
 
+    /// Lets a child session in if its parent still names it, and ends it otherwise.
     async fn check_parent(&self, live: Live, freshness: Freshness) -> Result<Loaded, StoreError> {
         let facts = self.store().facts();
         let is_young = self.now() < live.record.created_at() + LONGEST_LAG;
         let may_lag = is_young && facts.consistency == Consistency::Eventual;
+
         let mut retries = RETRIES;
         while let Some(link) = &live.link {
             match self.load_parent(live.id, link, freshness).await? {
@@ -129,6 +133,7 @@ impl Sessions {
                 Loaded::Refused(..) | Loaded::Gone(_) => break,
             }
         }
+
         // Nobody can open it, so it does not matter if this fails.
         let cause = EndCause::WithOuter;
         let _ = self.end(live.id, cause, Some(&live.record)).await;
@@ -145,6 +150,7 @@ impl Sessions {
         else {
             return Ok(is_listed(&validity));
         };
+
         let check = |parent| self.check(link.parent, parent, Credential::Child(id, &link), None);
         let parent = self.find_unchecked(link.parent).await?;
         Ok(parent.is_some_and(|parent| is_listed(&check(parent))))
@@ -169,10 +175,13 @@ impl Sessions {
         children: Vec<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         let records = join_all(children.iter().map(|id| self.find_unchecked(*id))).await;
+
         let mut live = Vec::new();
         for (id, record) in children.into_iter().zip(records) {
             let validity = record?.map(|record| self.check(id, record, Credential::Any, None));
-            live.extend(validity.filter(is_listed).map(|_| id));
+            if validity.as_ref().is_some_and(is_listed) {
+                live.push(id);
+            }
         }
         Ok(live)
     }
@@ -208,8 +217,8 @@ const fn needs_source(validity: &Validity) -> bool {
     }
 }
 
-/// Returns whether a list shows a session, if it shows its parent. A tool without the key lists
-/// what is encrypted.
+/// Returns whether a list shows a session; for a child, provided that it shows the parent. A tool
+/// without the key lists encrypted sessions, too.
 const fn is_listed(validity: &Validity) -> bool {
     match validity {
         Validity::Usable(_) | Validity::NeedsParent(_) | Validity::Encrypted => true,

@@ -130,11 +130,16 @@ pub(crate) fn has_cookie(record: &Record) -> bool {
 /// Returns `true` if the session belongs to the request's cookie, or to none, like those of the
 /// first releases.
 pub(crate) fn is_of_cookie(record: &Record, presented: &Presented) -> bool {
-    let own = record.get(COOKIE).filter(|_| !presented.cookies.is_empty());
-    // No JSON parser is needed: a text with an escape names no cookie.
-    let own = own.and_then(|text| text.strip_prefix('"')?.strip_suffix('"'));
-    let own = own.filter(|name| !name.as_bytes().contains(&b'\\'));
-    own.is_none_or(|own| presented.cookies.iter().any(|name| **name == *own))
+    if presented.cookies.is_empty() {
+        return true;
+    }
+    cookie_name(record).is_none_or(|own| presented.cookies.iter().any(|name| **name == *own))
+}
+
+fn cookie_name(record: &Record) -> Option<&str> {
+    // No JSON parser is needed, because no name of a cookie has a character that JSON escapes.
+    let name = record.get(COOKIE)?.strip_prefix('"')?.strip_suffix('"')?;
+    (!name.as_bytes().contains(&b'\\')).then_some(name)
 }
 
 /// Moves a session to the current name of its cookie. Called when the client gets a cookie of that
@@ -147,13 +152,12 @@ pub(crate) fn with_current_cookie(
     let Some(cookie) = presented.cookies.first() else {
         return Ok(change);
     };
+
     let (name, text) = entry(COOKIE, cookie)?;
-    let is_present = record.get(COOKIE) == Some(text.as_str());
-    Ok(if is_present {
-        change
-    } else {
-        change.set(name, text)
-    })
+    if record.get(COOKIE) == Some(text.as_str()) {
+        return Ok(change);
+    }
+    Ok(change.set(name, text))
 }
 
 /// Returns `true` if a secret is, or once was, one of the session's secrets.
@@ -177,6 +181,7 @@ pub(crate) fn of_sign_in(
 ) -> Result<Vec<(EntryName, JsonText)>, SessionError> {
     let mut entries = of_anonymous(secret, presented, None)?;
     entries.push(csrf_entry(Some(subject))?);
+
     if !labels.is_empty() {
         entries.push(entry(LABELS, labels)?);
     }
@@ -195,24 +200,26 @@ pub(crate) fn outlives_browser(record: &Record) -> bool {
 
 /// The change after which [`outlives_browser`] returns `is_wanted`.
 pub(crate) fn persistence(record: &Record, is_wanted: bool) -> Result<Change, SessionError> {
-    let ((name, text), is_set) = match record.subject() {
-        Some(_) => (entry(REMEMBERED, &true)?, is_wanted),
-        None => (entry(BROWSER_SESSION, &true)?, !is_wanted),
+    let (mark, is_set) = match record.subject() {
+        Some(_) => (REMEMBERED, is_wanted),
+        None => (BROWSER_SESSION, !is_wanted),
     };
-    Ok(match is_set {
-        true => Change::new().set(name, text),
-        false => Change::new().remove(name),
-    })
+
+    if is_set {
+        Change::new().set_reserved(mark, &true)
+    } else {
+        Ok(Change::new().remove(EntryName::new(mark)?))
+    }
 }
 
 /// The time of a user's sign-in. That of an adopted session is the epoch, so it is never recent.
 pub(crate) fn signed_in_at(record: &Record) -> Timestamp {
-    match record.get(ADOPTED) {
-        Some(_) => Timestamp::from_millis(0),
-        None => record
-            .created_at()
-            .min(read(record, AUTHENTICATED).unwrap_or(Timestamp::MAX)),
+    if record.get(ADOPTED).is_some() {
+        return Timestamp::MIN;
     }
+
+    let by_provider = read(record, AUTHENTICATED).unwrap_or(Timestamp::MAX);
+    record.created_at().min(by_provider)
 }
 
 pub(crate) fn is_remembered(record: &Record) -> bool {

@@ -1,5 +1,7 @@
 //! Retries of calls whose outcome the store could not report, within one deadline for all attempts.
 
+use std::time::Duration;
+
 use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
@@ -45,6 +47,7 @@ impl Attempts {
         if self.begun == 1 {
             return call.await;
         }
+
         // Boxed, because it is rare, and a timer would make the future of every call larger.
         let result = Box::pin(self.deadline.within(call)).await;
         result.unwrap_or_else(|| {
@@ -105,6 +108,7 @@ async fn settle(
     if change.is_pure_touch() || sessions.store().facts().consistency == Consistency::Eventual {
         return Err(last_error);
     }
+
     // The guard lets only one of all attempts through.
     let guarded = change.clone().guarded_by(seen.revision());
     loop {
@@ -119,13 +123,14 @@ async fn settle(
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => return Ok(ApplyOutcome::Absent),
             Ok(LoadOutcome::Live(_)) | Err(_) => return Err(last_error),
         }
+
         match attempts
             .call(sessions.store().apply(id, &guarded, Some(seen)))
             .await
         {
             // Something was faster: an earlier attempt, or another change.
             Ok(ApplyOutcome::Conflict) => {}
-            Ok(application) => return Ok(application),
+            Ok(outcome) => return Ok(outcome),
             Err(error) => last_error = error.unknown(),
         }
     }
@@ -146,9 +151,7 @@ where
 /// Waits for a random time of up to 64 ms, so that faster requests can finish.
 pub(crate) async fn back_off(attempt: u32) {
     let [random] = crate::random::bytes();
-    let most = 1_u64 << attempt.min(6);
-    tokio::time::sleep(std::time::Duration::from_millis(
-        u64::from(random) * most / 256,
-    ))
-    .await;
+    let max_millis = 1_u64 << attempt.min(6);
+    let millis = u64::from(random) * max_millis / 256;
+    tokio::time::sleep(Duration::from_millis(millis)).await;
 }

@@ -91,6 +91,7 @@ impl Submission {
         let issued = record
             .slots()
             .find(|slot| fingerprint(&slot.hash) == submission.issued)?;
+
         (submission.revoked == fingerprint(secret) && !record.was_cut(&issued.hash))
             .then_some(submission)
     }

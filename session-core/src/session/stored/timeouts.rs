@@ -32,14 +32,18 @@ pub(crate) fn timeouts(
     idle: Option<Duration>,
     renewal: Option<Duration>,
 ) -> Timeouts {
-    let timeouts = Timeouts::new(life);
-    let timeouts = idle.map_or(timeouts.without_idle(), |it| timeouts.with_idle(it));
-    renewal.map_or(timeouts.without_renewal(), |it| timeouts.with_renewal(it))
+    let mut timeouts = Timeouts::new(life).without_idle().without_renewal();
+    if let Some(idle) = idle {
+        timeouts = timeouts.with_idle(idle);
+    }
+    if let Some(renewal) = renewal {
+        timeouts = timeouts.with_renewal(renewal);
+    }
+    timeouts
 }
 
-/// The mark of a session that took the defaults. An application may have one `Sessions` for
-/// browsers and another, with longer timeouts, for phones: each then meets the sessions of the
-/// other.
+/// The mark of a session that took the defaults. It says whose they were, because two `Sessions`
+/// may share a store: one for browsers and another, with longer timeouts, for phones.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Defaults {
     /// The name of the tokens, if the session has these in place of a cookie.
@@ -82,24 +86,33 @@ impl Sessions {
             idle: idle.or(record.idle()),
             renewal: record.renewal(),
         };
+
         // A program that sets no timeouts may only be reading the sessions of another one.
         let Some(defaults) = self.shared.timeouts else {
             return stored;
         };
+
         let shorter = |own: Option<Duration>, other| own.into_iter().chain(other).min();
         let shortened = Lifetime {
-            deadline: (stored.deadline).min(record.created_at() + defaults.absolute()),
+            deadline: stored
+                .deadline
+                .min(record.created_at() + defaults.absolute()),
             idle: shorter(stored.idle, defaults.idle()),
             renewal: shorter(stored.renewal, defaults.renewal()),
         };
-        let is_ours = |took: Defaults| {
-            took.tokens
-                .is_none_or(|it| self.shared.tokens.get() == Some(&it))
-        };
-        match shortened != stored && reserved::read(record, DEFAULTS).is_some_and(is_ours) {
-            true => shortened,
-            false => stored,
+
+        if shortened != stored && self.took_our_defaults(record) {
+            shortened
+        } else {
+            stored
         }
+    }
+
+    fn took_our_defaults(&self, record: &Record) -> bool {
+        let Some(Defaults { tokens }) = reserved::read(record, DEFAULTS) else {
+            return false;
+        };
+        tokens.is_none_or(|name| self.shared.tokens.get() == Some(&name))
     }
 
     /// The time at which a session ends unless it is used again.

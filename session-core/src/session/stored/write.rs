@@ -18,8 +18,10 @@ impl Sessions {
         let store = self.store();
         let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
         let mut attempts = Attempts::new(store.facts());
+
         loop {
-            let (id, (secret, record)) = (SessionId::generate(Shard::random()), new()?);
+            let id = SessionId::generate(Shard::random());
+            let (secret, record) = new()?;
             match attempts.call(store.create(id, &record)).await {
                 Ok(CreateOutcome::Created(record)) => {
                     return Ok((SessionToken { id, secret }, record));
@@ -29,6 +31,7 @@ impl Sessions {
                 Err(error) if error.applied() == Applied::Unknown => failure = error,
                 Err(error) => return Err(error.into()),
             }
+
             if !attempts.again() {
                 return Err(failure.into());
             }

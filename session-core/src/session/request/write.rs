@@ -1,0 +1,167 @@
+//! Writing to a request's session: the steps that the commit and the immediate operations share.
+
+use futures_util::future::join;
+
+use super::handle::SessionHandle;
+use super::verdict::Status;
+use crate::id::SessionId;
+use crate::session::error::SessionError;
+use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::stored::generation::Generation;
+use crate::session::stored::live::Live;
+use crate::session::stored::reserved;
+use crate::store::record::{NewRecord, Record};
+use crate::store::{ApplyOutcome, Change, LoadOutcome};
+use crate::token::SessionSecret;
+
+impl SessionHandle {
+    /// Stores pending edits in the existing session, or in a new one.
+    pub(crate) async fn store_pending(&self) -> Result<(), SessionError> {
+        let (status, pending) = self.state(|state| match state.status {
+            // Only this request sees these edits, so they must stay pending.
+            Status::Transient => (Status::Transient, Change::new()),
+            _ => (state.status.clone(), std::mem::take(&mut state.pending)),
+        });
+        if !pending.has_edits() {
+            return Ok(());
+        }
+
+        let stored = match status {
+            Status::Live(live) => {
+                let change = self.with_use(pending.clone(), &live);
+                self.apply(&live, change).await.map(drop)
+            }
+            Status::Empty => self.create(&pending).await,
+            Status::Ended => Err(SessionError::Ended),
+            Status::NotLoaded | Status::AwaitingProof | Status::Transient | Status::Superseded => {
+                Ok(())
+            }
+        };
+
+        if stored.is_err() {
+            // The edits are pending again, ahead of those that were made since.
+            self.state(|state| {
+                let before = pending.with_new_revision();
+                state.pending = before.followed_by(&state.pending);
+            });
+        }
+        stored
+    }
+
+    /// Applies a change to this request's session, and keeps the resulting record.
+    pub(crate) async fn apply(&self, live: &Live, change: Change) -> Result<Record, SessionError> {
+        let outcome = self
+            .sessions()
+            .apply_in_group(live.id, &change, &live.record)
+            .await?;
+
+        match outcome {
+            // The credential was revoked meanwhile. The store has not refused the change, because
+            // later renewals have pushed the secret out of the record.
+            ApplyOutcome::Applied { previous, .. }
+                if previous.revision() != live.record.revision()
+                    && live.generation() < Generation::of(&previous) =>
+            {
+                Err(SessionError::Ended)
+            }
+            ApplyOutcome::Applied { record, .. } => {
+                if change.touches() {
+                    Box::pin(self.sessions().touch_parent(live)).await;
+                }
+                self.state(|state| {
+                    state.has_changed |= change.has_edits();
+                    state.refresh(live.id, record.clone());
+                });
+                Ok(record)
+            }
+            ApplyOutcome::Absent => Err(SessionError::Ended),
+            ApplyOutcome::Conflict => Err(SessionError::Conflict),
+        }
+    }
+
+    /// Creates an anonymous session with the entries that `pending` sets, if it sets any.
+    async fn create(&self, pending: &Change) -> Result<(), SessionError> {
+        let mut entries: Vec<_> = pending
+            .edits()
+            .iter()
+            .filter_map(|(name, value)| Some((name.clone(), value.clone()?)))
+            .collect();
+        if entries.is_empty() {
+            return Ok(());
+        }
+
+        let sessions = self.sessions();
+        sessions.require_key()?;
+        let orphaned = self.state(|state| state.orphaned.as_ref().map(|(id, _)| *id));
+
+        let expiry = self.state(|state| state.visitor_expiry);
+        let timeouts = expiry.map_or(sessions.shared.visitor_timeouts, |expiry| expiry.timeouts);
+        if expiry.is_some_and(|expiry| !expiry.outlives_browser) {
+            entries.push(reserved::entry(reserved::BROWSER_SESSION, &true)?);
+        }
+
+        let new = || {
+            let secret = SessionSecret::generate();
+            let reserved = reserved::of_anonymous(&secret, &self.opened().presented, orphaned)?;
+            let record = NewRecord::new(secret.hash(), timeouts);
+            let record = record.with_entries(entries.iter().cloned());
+            Ok((secret, record.with_entries(reserved)))
+        };
+
+        let (token, record) = sessions.create(new).await?;
+        let id = token.id;
+        self.state(|state| state.begin(token, record));
+        sessions.report(EventKind::Created, Some(id), None);
+        Ok(())
+    }
+
+    /// Runs a write that records the use of this session, and meanwhile loads the session that this
+    /// one replaces. Once the presentation of a secret is recorded, it ends that session, and only
+    /// then removes the link to it: so the next request repeats a step that fails.
+    pub(crate) async fn settle_predecessor_after<T>(
+        &self,
+        write: impl Future<Output = Result<T, SessionError>>,
+    ) -> Result<T, SessionError> {
+        let is_presented =
+            |live: &&Live| live.record.was_presented() || live.unrecorded_presentation().is_some();
+        let replaced = self.state(|state| state.live().filter(is_presented)?.record.predecessor());
+        let Some(id) = replaced else {
+            return write.await;
+        };
+
+        let sessions = self.sessions();
+        let (written, loaded) = join(write, sessions.load_unchecked(id)).await;
+        let written = written?;
+
+        if let (Ok(live), Ok(loaded)) = (self.loaded(), loaded)
+            && live.record.was_presented()
+            && live.record.predecessor().is_some()
+        {
+            let has_ended = match loaded {
+                LoadOutcome::Live(record) => sessions
+                    .end_chain(id, &record, EndCause::Replaced)
+                    .await
+                    .is_ok(),
+                LoadOutcome::Ended(_) | LoadOutcome::Absent => true,
+            };
+            if has_ended {
+                let _ = self.apply(&live, Change::new().settle_predecessor()).await;
+            }
+        }
+        Ok(written)
+    }
+
+    /// Records the end of the session `id` if `error` reports it.
+    pub(crate) fn record_refusal(
+        &self,
+        error: SessionError,
+        id: Option<SessionId>,
+    ) -> SessionError {
+        if let (SessionError::Ended, Some(id)) = (&error, id) {
+            self.state(|state| state.mark_ended(id));
+            self.sessions()
+                .report(EventKind::WriteRefused, Some(id), None);
+        }
+        error
+    }
+}
