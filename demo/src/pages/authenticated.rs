@@ -3,12 +3,12 @@
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use session_core::{SessionError, Verdict};
 use session_tower::{Session, SignedIn};
 
 use super::notice::{Next, Notice};
-use super::redirect::{to, to_sign_in};
+use super::redirect::{Destination, to, to_sign_in};
 use crate::app::App;
 
 /// The signed-in user. Others are redirected to the sign-in page, which says why.
@@ -42,7 +42,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Authenticated {
 /// Refuses a sensitive action, such as paying, during an impersonation or after too old a sign-in.
 /// The user then confirms the password, so that a stolen cookie is not enough. Returns the
 /// redirect.
-pub(super) fn refusal(app: &App, user: &SignedIn, next: Next) -> Option<Redirect> {
+pub(super) fn refusal(app: &App, user: &SignedIn, next: Next) -> Option<Destination> {
     if user.in_person().is_err() {
         return Some(to(next.path(), Notice::InPersonOnly));
     }

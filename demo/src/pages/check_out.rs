@@ -1,13 +1,12 @@
 //! Checking out, an action that requires a recent sign-in.
 
 use axum::extract::State;
-use axum::response::Redirect;
 use serde::de::IgnoredAny;
 use session_core::SessionHandle;
 
 use super::authenticated::{Authenticated, refusal};
 use super::notice::{Next, Notice};
-use super::redirect::to;
+use super::redirect::{Destination, to};
 use crate::app::App;
 use crate::problem::Problem;
 use crate::shop::CART;
@@ -15,7 +14,7 @@ use crate::shop::CART;
 pub(crate) async fn check_out(
     State(app): State<App>,
     Authenticated(user): Authenticated,
-) -> Result<Redirect, Problem> {
+) -> Result<Destination, Problem> {
     if let Some(refusal) = refusal(&app, &user, Next::CheckOut) {
         return Ok(refusal);
     }
@@ -23,7 +22,7 @@ pub(crate) async fn check_out(
 }
 
 /// Orders what is in the cart. The caller has checked that the password was given recently.
-pub(super) async fn place_order(session: &SessionHandle) -> Result<Redirect, Problem> {
+pub(super) async fn place_order(session: &SessionHandle) -> Result<Destination, Problem> {
     let cart = session.remove::<IgnoredAny>(CART.name()).await?;
     let notice = cart.map_or(Notice::NothingToOrder, |_| Notice::Ordered);
     Ok(to("/", notice))

@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use session_core::SessionHandle;
@@ -12,7 +12,7 @@ use super::authenticated::Authenticated;
 use super::check_out::place_order;
 use super::layout::render;
 use super::notice::{Next, Notice};
-use super::redirect::{to, to_sign_in};
+use super::redirect::{Destination, to, to_sign_in};
 use super::visitor::Visitor;
 use crate::app::App;
 use crate::body::Form;
@@ -60,7 +60,7 @@ pub(crate) async fn confirm(
 }
 
 /// Leads back to the form from its own address, which the browser shows after a wrong password.
-pub(crate) async fn to_form() -> Redirect {
+pub(crate) async fn to_form() -> Destination {
     to_sign_in(Notice::SignInAgain, Next::Shop)
 }
 

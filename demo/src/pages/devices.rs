@@ -2,14 +2,13 @@
 
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
-use axum::response::Redirect;
 use maud::{Markup, html};
 use session_core::{Device, Timestamp};
 
 use super::authenticated::{Authenticated, refusal};
 use super::layout::render;
 use super::notice::{self, Next, Notice};
-use super::redirect::to;
+use super::redirect::{Destination, to};
 use super::sign_out::sign_out_here;
 use super::time::{ago, time};
 use super::visitor::Visitor;
@@ -85,7 +84,7 @@ pub(crate) async fn sign_out_one(
     State(app): State<App>,
     Authenticated(user): Authenticated,
     id: Result<Path<String>, PathRejection>,
-) -> Result<Redirect, Problem> {
+) -> Result<Destination, Problem> {
     let id = id
         .ok()
         .and_then(|Path(id)| id.parse().ok())
@@ -107,7 +106,7 @@ pub(crate) async fn sign_out_one(
 pub(crate) async fn sign_out_others(
     State(app): State<App>,
     Authenticated(user): Authenticated,
-) -> Result<Redirect, Problem> {
+) -> Result<Destination, Problem> {
     if let Some(refusal) = refusal(&app, &user, Next::Devices) {
         return Ok(refusal);
     }
@@ -118,7 +117,7 @@ pub(crate) async fn sign_out_others(
 pub(crate) async fn sign_out_everywhere(
     State(app): State<App>,
     Authenticated(user): Authenticated,
-) -> Result<Redirect, Problem> {
+) -> Result<Destination, Problem> {
     if let Some(refusal) = refusal(&app, &user, Next::Devices) {
         return Ok(refusal);
     }

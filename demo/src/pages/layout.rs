@@ -24,6 +24,9 @@ pub(crate) fn render(
                 @if let Some(notice) = notice {
                     p.notice role="status" { (notice.text()) }
                 }
+                @for message in visitor.messages() {
+                    p.notice role="status" { (message.text) }
+                }
                 (content)
             }
             (panel::panel(app, visitor))

@@ -19,6 +19,7 @@ mod visitor;
 mod web_view;
 
 use axum::Router;
+use axum::middleware::from_fn;
 use axum::routing::{get, post};
 use session_tower::web_view_page;
 
@@ -44,4 +45,5 @@ pub(crate) fn routes() -> Router<App> {
         .route("/support/back", post(support::stop_impersonating))
         .route("/sign-out-others", post(devices::sign_out_others))
         .route("/sign-out-everywhere", post(devices::sign_out_everywhere))
+        .route_layer(from_fn(redirect::for_browsers))
 }

@@ -1,5 +1,5 @@
-//! Notices at the top of a page about the last action. A notice is passed in the URL as one of a
-//! fixed set of words, so that nothing has to be stored for it.
+//! Notices at the top of a page about the last action. A notice is passed as a flash message, or
+//! in the URL as one of a fixed set of words: `redirect.rs` chooses.
 
 use std::fmt;
 
@@ -35,7 +35,7 @@ pub(crate) struct Query {
     #[serde(default)]
     notice: Option<Notice>,
     #[serde(default)]
-    pub(crate) next: Next,
+    pub(crate) next: Option<Next>,
 }
 
 impl Query {
@@ -44,8 +44,7 @@ impl Query {
     }
 }
 
-/// The page to open after a sign-in or a confirmation. A fixed set of pages prevents redirects to
-/// other sites.
+/// What the user was about to do when they had to sign in, or to confirm their password.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Next {
@@ -64,6 +63,20 @@ impl Next {
             Self::Devices => "devices",
             Self::CheckOut => "check-out",
         }
+    }
+
+    pub(crate) const fn return_to(self) -> &'static str {
+        match self {
+            Self::CheckOut => "/?check-out",
+            Self::Shop | Self::Devices => self.path(),
+        }
+    }
+
+    pub(crate) fn from_return_to(return_to: &str) -> Self {
+        [Self::Devices, Self::CheckOut]
+            .into_iter()
+            .find(|next| next.return_to() == return_to)
+            .unwrap_or_default()
     }
 
     pub(crate) const fn path(self) -> &'static str {

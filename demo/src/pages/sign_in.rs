@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
-use session_tower::Session;
+use session_tower::{Session, SignInQuery, return_path};
 
 use super::confirm;
 use super::layout::render;
@@ -22,20 +22,26 @@ use crate::users::{USERS, User};
 pub(crate) async fn form(
     State(app): State<App>,
     session: Session,
+    sign_in: SignInQuery,
     query: Result<Query<notice::Query>, QueryRejection>,
 ) -> Result<Markup, Problem> {
     let Query(query) = query.unwrap_or_default();
     let visitor = Visitor::of(&session).await?;
+    let return_to = query
+        .next
+        .map_or(&*sign_in.return_to, |next| next.return_to());
+
     let is_own_session = visitor.subject().is_some() && visitor.actor().is_none();
-    if is_own_session && query.notice() == Some(Notice::SignInAgain) {
-        return confirm::page(&app, &session, query.next, false).await;
+    if is_own_session && (sign_in.again || query.notice() == Some(Notice::SignInAgain)) {
+        return confirm::page(&app, &session, Next::from_return_to(return_to), false).await;
     }
-    let body = body(None, query.next, &visitor);
+
+    let body = body(None, return_to, &visitor);
     Ok(render(&app, &visitor, "Sign in", query.notice(), &body))
 }
 
 /// Renders the sign-in form, with an error message after a failed attempt.
-fn body(failed: Option<&SignInForm>, next: Next, visitor: &Visitor) -> Markup {
+fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Markup {
     let user = failed.map(|form| form.user.as_str()).or(visitor.subject());
     html! {
         section.card {
@@ -44,7 +50,7 @@ fn body(failed: Option<&SignInForm>, next: Next, visitor: &Visitor) -> Markup {
                 p.alert #wrong role="alert" { "The user name or the password is wrong." }
             }
             form.stack method="post" action="/sign-in" {
-                input type="hidden" name="next" value=(next.name());
+                input type="hidden" name="return_to" value=(return_to);
                 label {
                     "User"
                     input type="text" name="user" autocomplete="username" autocapitalize="none"
@@ -69,7 +75,7 @@ fn body(failed: Option<&SignInForm>, next: Next, visitor: &Visitor) -> Markup {
                 thead {
                     tr { th scope="col" { "User" } th scope="col" { "Password" } td {} }
                 }
-                tbody { @for user in &USERS { (row(user, next)) } }
+                tbody { @for user in &USERS { (row(user, return_to)) } }
             }
             p.hint {
                 "Signing in always creates a new session with a new id and a new cookie; "
@@ -80,14 +86,14 @@ fn body(failed: Option<&SignInForm>, next: Next, visitor: &Visitor) -> Markup {
 }
 
 /// Renders a user with a button that fills in the form and sends it.
-fn row(user: &User, next: Next) -> Markup {
+fn row(user: &User, return_to: &str) -> Markup {
     html! {
         tr {
             td { code { (user.name) } }
             td { code { (user.password) } }
             td.number {
                 form method="post" action="/sign-in" {
-                    input type="hidden" name="next" value=(next.name());
+                    input type="hidden" name="return_to" value=(return_to);
                     input type="hidden" name="user" value=(user.name);
                     input type="hidden" name="password" value=(user.password);
                     button.quiet type="submit" aria-label={ "Sign in as " (user.name) } {
@@ -106,7 +112,9 @@ pub(crate) struct SignInForm {
     #[serde(default)]
     remember: Option<String>,
     #[serde(default)]
-    next: Next,
+    return_to: String,
+    /// What released versions had in place of `return_to`.
+    next: Option<Next>,
 }
 
 pub(crate) async fn sign_in(
@@ -117,11 +125,16 @@ pub(crate) async fn sign_in(
     let device = Device::Browser {
         remember: form.remember.is_some(),
     };
+    let return_to = match form.next {
+        Some(next) => next.path(),
+        None => return_path(&form.return_to),
+    };
+
     match credentials::sign_in(&app, &session, &form.user, &form.password, device).await {
-        Ok(()) => Ok(to(form.next.path(), Notice::SignedIn).into_response()),
+        Ok(()) => Ok(to(return_to, Notice::SignedIn).into_response()),
         Err(Problem::Own(Kind::WrongCredentials, _)) => {
             let visitor = Visitor::of(&session).await?;
-            let body = body(Some(&form), form.next, &visitor);
+            let body = body(Some(&form), return_to, &visitor);
             let page = render(&app, &visitor, "Sign in", None, &body);
             Ok((StatusCode::UNAUTHORIZED, page).into_response())
         }

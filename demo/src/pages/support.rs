@@ -1,14 +1,13 @@
 //! Impersonation: support staff see the shop as a customer does, and go back with one click.
 
 use axum::extract::State;
-use axum::response::Redirect;
 use maud::{Markup, html};
 use serde::Deserialize;
 use session_tower::{Current, Session};
 
 use super::authenticated::{Authenticated, refusal};
 use super::notice::{Next, Notice};
-use super::redirect::to;
+use super::redirect::{Destination, to};
 use super::visitor::Visitor;
 use crate::app::App;
 use crate::body::Form;
@@ -59,7 +58,7 @@ pub(crate) async fn impersonate(
     Authenticated(staff): Authenticated,
     Current(user): Current<User>,
     Form(form): Form<Customer>,
-) -> Result<Redirect, Problem> {
+) -> Result<Destination, Problem> {
     if let Some(refusal) = refusal(&app, &staff, Next::Shop) {
         return Ok(refusal);
     }
@@ -70,13 +69,13 @@ pub(crate) async fn impersonate(
     let customer =
         customer.ok_or_else(|| Problem::new(Kind::BadRequest, "there is no such customer"))?;
     staff.act_as(&*customer.name).await?;
-    Ok(Redirect::to("/"))
+    Ok(Destination::Shop)
 }
 
-pub(crate) async fn stop_impersonating(session: Session) -> Result<Redirect, Problem> {
+pub(crate) async fn stop_impersonating(session: Session) -> Result<Destination, Problem> {
     Ok(if session.stop_acting().await? {
         to("/", Notice::Back)
     } else {
-        Redirect::to("/")
+        Destination::Shop
     })
 }

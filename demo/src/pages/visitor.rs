@@ -1,6 +1,6 @@
 //! The visitor of a page.
 
-use session_core::{Identity, Record, SessionError, SessionHandle, SessionId};
+use session_core::{FlashMessage, Identity, Record, SessionError, SessionHandle, SessionId};
 
 use crate::users::User;
 
@@ -11,10 +11,11 @@ pub(crate) struct Visitor {
     identity: Option<Identity>,
     user: Option<User>,
     csrf_token: Option<String>,
+    messages: Vec<FlashMessage>,
 }
 
 impl Visitor {
-    /// Reads the session data that a page shows. Creates no session.
+    /// Reads the session data that a page shows, and takes its flash messages. Creates no session.
     pub(crate) async fn of(session: &SessionHandle) -> Result<Self, SessionError> {
         // First, because loading the user may end the session.
         let user = session.user().await?;
@@ -28,7 +29,12 @@ impl Visitor {
             live: Some((id, record)),
             user,
             csrf_token,
+            messages: session.flash_messages().await?,
         })
+    }
+
+    pub(crate) fn messages(&self) -> &[FlashMessage] {
+        &self.messages
     }
 
     pub(crate) fn live(&self) -> Option<(SessionId, &Record)> {

@@ -1,12 +1,11 @@
 //! A web view of the phone that the page "Tokens" simulates: a single-use link signs it in.
 
-use axum::response::Redirect;
 use maud::{Markup, html};
 use serde::Deserialize;
 use session_tower::Session;
 
 use super::notice::Notice;
-use super::redirect::to;
+use super::redirect::{Destination, to};
 use crate::api::token;
 use crate::app::App;
 use crate::body::Form;
@@ -33,7 +32,7 @@ pub(crate) struct Link {
     code: String,
 }
 
-pub(crate) async fn open(session: Session, Form(link): Form<Link>) -> Result<Redirect, Problem> {
+pub(crate) async fn open(session: Session, Form(link): Form<Link>) -> Result<Destination, Problem> {
     session.open_web_view(&link.code).await?;
     Ok(to("/", Notice::WebView))
 }

@@ -388,6 +388,35 @@ async fn a_confirmation_for_another_page_places_no_order() {
     assert_eq!(client.entry("cart").await, json!({"assam": 1}));
 }
 
+#[tokio::test]
+async fn a_browser_returns_to_its_page_and_sees_a_flash_message_once() {
+    let server = Server::lab();
+    let client = server.client();
+    let navigate = async |request: reqwest::RequestBuilder| {
+        let request = request.header("sec-fetch-dest", "document");
+        location(&request.send().await.unwrap())
+    };
+
+    let sign_in = navigate(client.get("/devices")).await;
+    assert!(sign_in.starts_with("/sign-in?return_to=/devices"));
+    for address in [&sign_in, "/sign-in?notice=sign-in-first&next=devices"] {
+        let form = page(&client, address).await;
+        assert!(form.contains(r#"name="return_to" value="/devices""#));
+    }
+
+    for (return_to, expected) in [("/devices", "/devices"), ("//other.example", "/")] {
+        let body = format!("user=alice&password=wonderland&return_to={return_to}");
+        assert_eq!(navigate(client.form("/sign-in", &body)).await, expected);
+
+        let message = r#"role="status">You are signed in"#;
+        assert!(page(&client, expected).await.contains(message));
+        assert!(!page(&client, expected).await.contains(message));
+    }
+
+    navigate(client.form("/sign-out", "")).await;
+    assert_eq!(client.cookie(), None);
+}
+
 /// SECURITY 45: requests that another site makes a browser send are refused, in any form.
 #[tokio::test]
 async fn requests_of_other_sites_are_refused() {
