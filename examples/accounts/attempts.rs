@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use session_tower::SessionHandle;
+use tracing::field::display;
 
 use super::db::Db;
 
@@ -79,6 +80,14 @@ impl Limit {
             return Ok(true);
         }
 
+        let address = session.sessions().client().address.map(display);
+        tracing::warn!(
+            kind = self.kind,
+            email,
+            client = address,
+            "too many attempts"
+        );
+
         // A refused attempt does not count, or one client could use up `per_email`.
         sqlx::query("DELETE FROM attempts WHERE id = ?")
             .bind(attempt.last_insert_rowid())
@@ -96,6 +105,11 @@ impl Limit {
             .await?;
         Ok(())
     }
+}
+
+pub fn log_wrong_password(session: &SessionHandle, email: &str) {
+    let client = session.sessions().client().address.map(display);
+    tracing::warn!(email, client, "wrong password");
 }
 
 fn client_of(session: &SessionHandle) -> String {

@@ -34,7 +34,7 @@ async fn change(
     Form(Change { current, new }): Form<Change>,
 ) -> Reply {
     if let Err(reason) = app.policy.check(&new) {
-        return refuse(&session, reason, form()).await;
+        return refuse(&session, &reason, form()).await;
     }
     match check_current(&app.db, &session, &user, current).await? {
         Guess::Right => {}

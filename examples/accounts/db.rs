@@ -58,7 +58,7 @@ impl Db {
             .execute(&pool)
             .await?;
 
-        for table in [TABLE, attempts::TABLE, invitations::TABLE] {
+        for table in [TABLE, attempts::TABLE, invitations::TABLES] {
             sqlx::raw_sql(table).execute(&pool).await?;
         }
         Ok(Self(pool))

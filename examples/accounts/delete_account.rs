@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use session_tower::{Current, InPerson, SessionError, require_sign_in};
 
 use super::app::{Routes, Shared};
-use super::change_email::CHANGE_EMAIL;
+use super::change_email::{APPROVE_EMAIL, CHANGE_EMAIL};
 use super::db::User;
 use super::magic_link::MAGIC;
 use super::pages::{self, Reply, refuse, show, too_many};
@@ -43,7 +43,8 @@ async fn delete(
     }
 
     // The store comes first: if it fails, the user still has an account, and can try again.
-    for purpose in [RESET, MAGIC, CHANGE_EMAIL] {
+    // List the purposes of the tasks that you have copied, and your own.
+    for purpose in [RESET, MAGIC, APPROVE_EMAIL, CHANGE_EMAIL] {
         session.sessions().end_links(purpose, &user).await?;
     }
     session.sign_out_everywhere().await?;

@@ -13,15 +13,18 @@ use super::mail::{Address, is_address};
 use super::pages::{self, Reply, post_button, refuse, show, succeed, too_many};
 use super::sign_up::welcome_link;
 
-/// An invitation names an address until it is accepted, and a user from then on.
-pub const TABLE: &str = "
+/// An invitation names an address. A membership names a user, whose address can change.
+pub const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS invitations (
         id INTEGER PRIMARY KEY AUTOINCREMENT,
         host INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
         email TEXT NOT NULL,
-        member INTEGER REFERENCES users ON DELETE CASCADE,
         expires_at INTEGER NOT NULL DEFAULT (unixepoch('now', '+7 days')),
-        UNIQUE (email, host))";
+        UNIQUE (email, host));
+    CREATE TABLE IF NOT EXISTS members (
+        host INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
+        member INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
+        UNIQUE (host, member))";
 
 const MAILS: Limit = Limit::mails("invitation");
 
@@ -29,7 +32,8 @@ pub fn routes() -> Routes {
     Routes::new()
         .route("/team", get(page).post(invite))
         .route("/team/{id}/accept", post(accept))
-        .route("/team/{id}/remove", post(remove))
+        .route("/team/{id}/withdraw", post(withdraw))
+        .route("/team/members/{id}/remove", post(remove))
         .route_layer(require_sign_in("/sign-in"))
 }
 
@@ -56,11 +60,15 @@ async fn invite(
     let sessions = session.sessions().clone();
     in_background(async move {
         let team = app.site.url("/team");
-        let mut text = format!("{} invites you. Accept at {team}", host.email);
-        if let Some(link) = welcome_link(&app, &sessions, &email).await? {
-            text += &format!("\nIf you have no account yet, begin at {link}?return_to=/team");
-        }
+        let steps = match welcome_link(&app, &sessions, &email).await? {
+            Some(link) => format!(
+                "Create your account within a day at {link}?return_to=/team\n\
+                 If you have one by now, accept at {team}"
+            ),
+            None => format!("Accept at {team}"),
+        };
 
+        let text = format!("{} invites you. {steps}", host.email);
         app.mail(&email, "You are invited", &text);
         Ok(())
     });
@@ -74,21 +82,31 @@ async fn accept(
     app: Shared,
     Path(id): Path<i64>,
 ) -> Reply {
-    let update = sqlx::query(
-        "UPDATE invitations SET member = $1
-         WHERE id = $2 AND email = $3 AND expires_at > unixepoch() AND coalesce(member, $1) = $1",
-    );
-    let update = update.bind(user.id).bind(id).bind(&user.email);
-    if update.execute(&app.db.0).await?.rows_affected() == 0 {
-        let reason = "This invitation has expired, or was withdrawn.";
-        return refuse(&session, reason, html! {}).await;
-    }
+    let mut transaction = app.db.0.begin().await?;
+    let host: Option<i64> = sqlx::query_scalar(
+        "DELETE FROM invitations WHERE id = ? AND email = ? AND expires_at > unixepoch()
+         RETURNING host",
+    )
+    .bind(id)
+    .bind(&user.email)
+    .fetch_optional(&mut *transaction)
+    .await?;
+    let Some(host) = host else {
+        transaction.rollback().await?;
+        let reason = "This invitation is already accepted, has expired, or was withdrawn.";
+        return refuse(&session, reason, html! { a href="/team" { "Your teams" } }).await;
+    };
 
+    sqlx::query("INSERT OR IGNORE INTO members (host, member) VALUES (?, ?)")
+        .bind(host)
+        .bind(user.id)
+        .execute(&mut *transaction)
+        .await?;
+    transaction.commit().await?;
     succeed(&session, "You have joined the team.", "/team").await
 }
 
-/// Withdraws an invitation, or removes a member.
-async fn remove(
+async fn withdraw(
     session: Session,
     Current(host): Current<User>,
     app: Shared,
@@ -96,49 +114,65 @@ async fn remove(
 ) -> Reply {
     let delete = sqlx::query("DELETE FROM invitations WHERE id = ? AND host = ?");
     delete.bind(id).bind(host.id).execute(&app.db.0).await?;
+    succeed(&session, "Withdrawn.", "/team").await
+}
+
+async fn remove(
+    session: Session,
+    Current(host): Current<User>,
+    app: Shared,
+    Path(member): Path<i64>,
+) -> Reply {
+    // An open invitation would let the member back in.
+    for sql in [
+        "DELETE FROM invitations WHERE host = $1 AND email IN (
+             SELECT email FROM members JOIN users ON id = member WHERE host = $1 AND member = $2)",
+        "DELETE FROM members WHERE host = $1 AND member = $2",
+    ] {
+        let delete = sqlx::query(sql).bind(host.id).bind(member);
+        delete.execute(&app.db.0).await?;
+    }
     succeed(&session, "Removed.", "/team").await
 }
 
 async fn page(session: Session, Current(user): Current<User>, app: Shared) -> Reply {
-    sqlx::query("DELETE FROM invitations WHERE member IS NULL AND expires_at <= unixepoch()")
+    sqlx::query("DELETE FROM invitations WHERE expires_at <= unixepoch()")
         .execute(&app.db.0)
         .await?;
 
     let body = html! {
         h1 { "Teams" }
-        @for (id, host, is_accepted) in received(&app.db, &user).await? {
-            @if is_accepted {
-                p { "You are in the team of " (host) "." }
-            } @else {
-                (post_button(&format!("/team/{id}/accept"), &format!("Join {host}")))
-            }
+        @for (_, host) in list(&app.db, HOSTS, &user).await? {
+            p { "You are in the team of " (host) "." }
+        }
+        @for (id, host) in list(&app.db, RECEIVED, &user).await? {
+            (post_button(&format!("/team/{id}/accept"), &format!("Join {host}")))
         }
 
         h2 { "Your team" }
-        @for (id, guest, is_accepted) in sent(&app.db, &user).await? {
-            p { (guest) @if !is_accepted { " (invited)" } }
-            (post_button(&format!("/team/{id}/remove"), "Remove"))
+        @for (id, member) in list(&app.db, MEMBERS, &user).await? {
+            p { (member) }
+            (post_button(&format!("/team/members/{id}/remove"), "Remove"))
+        }
+        @for (id, guest) in list(&app.db, SENT, &user).await? {
+            p { (guest) " (invited)" }
+            (post_button(&format!("/team/{id}/withdraw"), "Withdraw"))
         }
         (form(""))
     };
     show(&session, body).await
 }
 
-/// An invitation's id, the other person's address, and whether it is accepted.
-type Listed = (i64, String, bool);
+const HOSTS: &str = "SELECT id, email FROM members JOIN users ON id = host WHERE member = ?";
+const MEMBERS: &str = "SELECT id, email FROM members JOIN users ON id = member WHERE host = ?";
+const SENT: &str = "SELECT id, email FROM invitations WHERE host = ?";
+const RECEIVED: &str = "
+    SELECT invitations.id, users.email FROM invitations JOIN users ON users.id = host
+    WHERE invitations.email = (SELECT email FROM users WHERE id = ?)";
 
-async fn received(db: &Db, user: &User) -> sqlx::Result<Vec<Listed>> {
-    let query = sqlx::query_as(
-        "SELECT invitations.id, users.email, member NOTNULL
-         FROM invitations JOIN users ON users.id = host
-         WHERE member = ? OR (member IS NULL AND invitations.email = ?)",
-    );
-    query.bind(user.id).bind(&user.email).fetch_all(&db.0).await
-}
-
-async fn sent(db: &Db, host: &User) -> sqlx::Result<Vec<Listed>> {
-    let query = sqlx::query_as("SELECT id, email, member NOTNULL FROM invitations WHERE host = ?");
-    query.bind(host.id).fetch_all(&db.0).await
+/// Each row has an id, and the other person's address.
+async fn list(db: &Db, sql: &'static str, user: &User) -> sqlx::Result<Vec<(i64, String)>> {
+    sqlx::query_as(sql).bind(user.id).fetch_all(&db.0).await
 }
 
 fn form(email: &str) -> Markup {

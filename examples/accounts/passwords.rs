@@ -6,8 +6,11 @@ use session_tower::{BoxError, SessionHandle};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
-use super::attempts::Limit;
+use super::attempts::{Limit, log_wrong_password};
 use super::db::{Db, User};
+
+/// OWASP asks for 15 characters without a second factor, and for 8 with one.
+const MIN_LENGTH: usize = 15;
 
 /// Each hash takes 19 MiB, and a core for some tens of milliseconds.
 static PERMITS: Semaphore = Semaphore::const_new(4);
@@ -30,16 +33,16 @@ impl Policy {
     }
 
     /// The error is a message for the user.
-    pub fn check(&self, new: &NewPassword) -> Result<(), &'static str> {
+    pub fn check(&self, new: &NewPassword) -> Result<(), String> {
         // Not `len`, which counts bytes.
-        if new.password.chars().count() < 8 {
-            return Err("Choose a password of at least 8 characters.");
+        if new.password.chars().count() < MIN_LENGTH {
+            return Err(format!("Use at least {MIN_LENGTH} characters."));
         }
         if self.common.contains(&new.password.to_lowercase()) {
-            return Err("This password is too common.");
+            return Err("This password is too common.".into());
         }
         if new.password != new.again {
-            return Err("The two passwords differ.");
+            return Err("The two passwords differ.".into());
         }
         Ok(())
     }
@@ -64,6 +67,7 @@ pub async fn check_current(
         return Ok(Guess::TooMany);
     }
     if !verify(password, user.password_hash.clone()).await? {
+        log_wrong_password(session, &user.email);
         return Ok(Guess::Wrong);
     }
 

@@ -64,7 +64,7 @@ async fn reset(
 ) -> Reply {
     // Validate first, so that a mistake does not cost the link.
     if let Err(reason) = app.policy.check(&new) {
-        return refuse(&session, reason, password_form()).await;
+        return refuse(&session, &reason, password_form()).await;
     }
 
     // `guards::run_to_completion` keeps a dropped connection from coming between these steps.

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use session_tower::{BoxError, Session, SignInQuery};
 
 use super::app::{Routes, Shared};
-use super::attempts::Limit;
+use super::attempts::{Limit, log_wrong_password};
 use super::db::{Db, User};
 use super::mail::{is_address, normalized};
 use super::pages::{self, Reply, refuse, show, succeed, too_many};
@@ -55,6 +55,7 @@ async fn sign_in(
     let hash = user.as_ref().and_then(|user| user.password_hash.clone());
     let is_right = passwords::verify(login.password.clone(), hash).await?;
     let Some(user) = user.filter(|_| is_right) else {
+        log_wrong_password(&session, email);
         return refuse(&session, "Wrong email or password.", form(email)).await;
     };
 

@@ -89,7 +89,7 @@ async fn finish(
     // Validate first, so that a mistake does not cost the link.
     let user = session.check_link(WELCOME, &token).await?;
     if let Err(reason) = app.policy.check(&new) {
-        return refuse(&session, reason, password_form(&user)).await;
+        return refuse(&session, &reason, password_form(&user)).await;
     }
 
     let user = session.spend_link(WELCOME, &token).await?;

@@ -41,29 +41,30 @@ async fn no_form_takes_more_than_one_address() {
 }
 
 #[tokio::test]
-async fn the_owner_confirms_on_any_device_and_the_old_address_is_told() {
+async fn the_owner_confirms_on_any_device_and_the_others_are_signed_out() {
     let (mut site, alice) = Accounts::start().await;
     let reset = site.ask_for_link("/forgot", ALICE).await;
     let unfinished_sign_up = site.ask_for_link("/sign-up", CAROL).await;
-    let link = site.ask_for_change(&alice, CAROL).await;
+    let link = site.approve_change(&alice, CAROL).await;
 
     let phone = site.app.signed_in(1).await;
     assert_says(phone.visit(&link).await, CAROL);
     assert_says(alice.get("/").await, ALICE);
 
     phone.post(&link, &()).await;
-    assert_says(alice.get("/").await, CAROL);
+    assert_says(phone.get("/").await, CAROL);
+    assert_eq!(alice.get("/").await.status(), 401);
     assert_eq!(site.mail(ALICE).await.subject, "Your address was changed");
 
     for link in [reset, unfinished_sign_up, link] {
-        assert_eq!(alice.visit(&link).await.status(), 403);
+        assert_eq!(phone.visit(&link).await.status(), 403);
     }
 }
 
 #[tokio::test]
 async fn an_intruder_who_was_signed_out_cannot_finish_the_change() {
     let (mut site, intruder) = Accounts::start().await;
-    let link = site.ask_for_change(&intruder, CAROL).await;
+    let link = site.approve_change(&intruder, CAROL).await;
     site.app.sessions().sign_out(1).await.unwrap();
 
     for browser in [intruder, site.app.client(), site.sign_up(BOB).await] {
@@ -85,13 +86,43 @@ async fn a_change_needs_the_password() {
 async fn only_the_latest_link_works_and_not_for_an_address_that_is_taken() {
     let (mut site, alice) = Accounts::start().await;
     site.sign_up(BOB).await;
-    let other = site.ask_for_change(&alice, CAROL).await;
-    let earlier = site.ask_for_change(&alice, BOB).await;
-    let latest = site.ask_for_change(&alice, BOB).await;
+    let other = site.approve_change(&alice, CAROL).await;
+    let earlier = site.approve_change(&alice, BOB).await;
+    let unapproved = site.ask_for_change(&alice, BOB).await;
+    assert_eq!(alice.visit(&earlier).await.status(), 403);
+    let latest = site.approve_change(&alice, BOB).await;
 
-    for link in [other, earlier] {
+    for link in [other, earlier, unapproved] {
         assert_eq!(alice.post(&link, &()).await.status(), 403);
     }
     assert_says(alice.post(&latest, &()).await, "is taken");
     assert_says(alice.get("/").await, ALICE);
+}
+
+#[tokio::test]
+async fn the_new_address_gets_no_link_until_the_owner_approves_at_the_old_one() {
+    let (mut site, alice) = Accounts::start().await;
+    let bob = site.sign_up(BOB).await;
+    let earlier = site.ask_for_change(&alice, CAROL).await;
+    let approval = site.ask_for_change(&alice, CAROL).await;
+
+    assert_says(alice.visit(&approval).await, CAROL);
+    assert_eq!(alice.post(&earlier, &()).await.status(), 403);
+    assert_eq!(bob.post(&approval, &()).await.status(), 403);
+    assert!(site.inbox.is_empty());
+
+    let shortcut = approval.replace("/approve/", "/");
+    assert_eq!(alice.post(&shortcut, &()).await.status(), 403);
+    assert!(site.accepts(ALICE, PASSWORD).await);
+}
+
+#[tokio::test]
+async fn a_reset_cancels_a_change() {
+    let (mut site, intruder) = Accounts::start().await;
+    let approval = site.ask_for_change(&intruder, CAROL).await;
+    let reset = site.ask_for_link("/forgot", ALICE).await;
+    choose(&site.app.client(), &reset, NEW_PASSWORD).await;
+
+    let alice = site.app.signed_in(1).await;
+    assert_eq!(alice.post(&approval, &()).await.status(), 403);
 }

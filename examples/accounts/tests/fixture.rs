@@ -18,8 +18,8 @@ use crate::accounts::router;
 pub const ALICE: &str = "alice@example.com";
 pub const BOB: &str = "bob@example.com";
 pub const CAROL: &str = "carol@example.com";
-pub const PASSWORD: &str = "wonderland";
-pub const NEW_PASSWORD: &str = "looking-glass";
+pub const PASSWORD: &str = "down the rabbit hole";
+pub const NEW_PASSWORD: &str = "a looking-glass";
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -41,7 +41,7 @@ impl Accounts {
             site: crate::site(),
             proxies: 1,
             mailer: Box::new(move |mail| outbox.send(mail).unwrap()),
-            policy: Policy::new("12345678\r\niloveyou\r\n"),
+            policy: Policy::new("12345678\r\niloveyouforever\r\n"),
             db: db.clone(),
         };
 
@@ -88,19 +88,30 @@ impl Accounts {
         self.link(email).await
     }
 
-    /// Asks for a new address for Alice, and returns the link.
+    /// Asks for a new address for Alice, and returns the link that her old address gets.
     pub async fn ask_for_change(&mut self, browser: &TestClient, email: &str) -> String {
         let form = [("email", email), ("current", PASSWORD)];
         browser.post("/email", &form).await;
+        self.link(ALICE).await
+    }
 
-        assert!(self.mail(ALICE).await.text.contains(email));
+    /// Also approves the change, and returns the link that the new address gets.
+    pub async fn approve_change(&mut self, browser: &TestClient, email: &str) -> String {
+        let approval = self.ask_for_change(browser, email).await;
+        browser.post(&approval, &()).await;
         self.link(email).await
     }
 
-    /// Returns the path of the link at the end of the next mail.
+    pub async fn invite(&mut self, host: &TestClient, email: &str) -> String {
+        host.post("/team", &[("email", email)]).await;
+        self.link(email).await
+    }
+
+    /// Returns the path of the first link in the next mail.
     pub async fn link(&mut self, to: &str) -> String {
         let text = self.mail(to).await.text;
-        text.rsplit_once("https://app.test").unwrap().1.to_owned()
+        let (_, rest) = text.split_once("https://app.test").unwrap();
+        rest.lines().next().unwrap().to_owned()
     }
 
     pub async fn mail(&mut self, to: &str) -> Mail {

@@ -117,3 +117,31 @@ async fn every_form_that_sends_mail_is_limited() {
         assert_eq!(status, if number <= 30 { 303 } else { 429 });
     }
 }
+
+#[tokio::test]
+async fn wrong_passwords_and_refusals_are_logged() {
+    // Other tests write to this log too, but not with this address.
+    const DAVE: &str = "dave@example.com";
+    let file = tempfile::NamedTempFile::new().unwrap();
+    tracing_subscriber::fmt()
+        .with_max_level(tracing::Level::WARN)
+        .with_writer(file.reopen().unwrap())
+        .init();
+
+    let (mut site, _) = Accounts::start().await;
+    let dave = site.sign_up(DAVE).await;
+    dave.post("/delete", &[("current", "my-guess")]).await;
+    for _ in 0..11 {
+        attempt(&site, "192.0.2.7", DAVE, "my-guess").await;
+    }
+
+    let log = std::fs::read_to_string(file.path()).unwrap();
+    let count = |text: &str| {
+        let lines = log.lines().filter(|line| line.contains(DAVE));
+        lines.filter(|line| line.contains(text)).count()
+    };
+    assert_eq!(count("wrong password"), 11);
+    assert_eq!(count("too many attempts"), 1);
+    assert_eq!(count("192.0.2.7"), 11);
+    assert!(!log.contains("my-guess"));
+}

@@ -8,10 +8,8 @@ use super::fixture::*;
 async fn somebody_without_an_account_accepts_two_invitations() {
     let (mut site, alice) = Accounts::start().await;
     let bob = site.sign_up(BOB).await;
-    alice.post("/team", &[("email", CAROL)]).await;
-    let first = site.link(CAROL).await;
-    bob.post("/team", &[("email", CAROL)]).await;
-    let second = site.link(CAROL).await;
+    let first = site.invite(&alice, CAROL).await;
+    let second = site.invite(&bob, CAROL).await;
 
     let carol = site.app.client();
     assert_eq!(choose(&carol, &first, PASSWORD).await.location(), "/team");
@@ -35,15 +33,61 @@ async fn an_invitation_is_for_one_address_until_it_expires_or_its_host_withdraws
     }
 
     assert_says(carol.post("/team/1/accept", &()).await, "withdrawn");
-    carol.post("/team/1/remove", &()).await;
+    carol.post("/team/1/withdraw", &()).await;
     assert_says(bob.visit("/team").await, "Join");
 
-    alice.post("/team/1/remove", &()).await;
+    alice.post("/team/1/withdraw", &()).await;
     assert_says(bob.post("/team/1/accept", &()).await, "withdrawn");
 
     site.execute("UPDATE invitations SET expires_at = unixepoch()")
         .await;
     assert_says(carol.post("/team/2/accept", &()).await, "expired");
+}
+
+#[tokio::test]
+async fn a_membership_follows_the_user_to_a_new_address() {
+    const MOVED: &str = "moved@example.com";
+    let (mut site, alice) = Accounts::start().await;
+    let host = site.sign_up(BOB).await;
+    site.invite(&host, ALICE).await;
+    alice.post("/team/1/accept", &()).await;
+
+    let link = site.approve_change(&alice, MOVED).await;
+    alice.post(&link, &()).await;
+    site.mail(ALICE).await;
+    assert_says(host.visit("/team").await, MOVED);
+
+    // A second invitation makes no second membership.
+    site.invite(&host, MOVED).await;
+    assert_eq!(alice.post("/team/2/accept", &()).await.location(), "/team");
+    assert_eq!(host.visit("/team").await.text().matches(MOVED).count(), 1);
+
+    let next_owner = site.sign_up(ALICE).await;
+    site.invite(&host, ALICE).await;
+    next_owner.post("/team/3/accept", &()).await;
+
+    host.post("/team/members/1/remove", &()).await;
+    assert!(!alice.visit("/team").await.text().contains(BOB));
+    assert_says(next_owner.visit("/team").await, "in the team of");
+}
+
+#[tokio::test]
+async fn only_the_host_removes_a_member_and_no_open_invitation_lets_them_back_in() {
+    let (mut site, alice) = Accounts::start().await;
+    let bob = site.sign_up(BOB).await;
+    let carol = site.sign_up(CAROL).await;
+    site.invite(&alice, BOB).await;
+    bob.post("/team/1/accept", &()).await;
+    site.invite(&alice, BOB).await;
+
+    // Carol does not learn whose id this is, either: her own invitation stays.
+    site.invite(&carol, BOB).await;
+    carol.post("/team/members/2/remove", &()).await;
+    assert_says(bob.visit("/team").await, "in the team of");
+    assert_says(carol.visit("/team").await, BOB);
+
+    alice.post("/team/members/2/remove", &()).await;
+    assert!(!bob.visit("/team").await.text().contains(ALICE));
 }
 
 #[tokio::test]

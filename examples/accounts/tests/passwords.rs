@@ -53,7 +53,7 @@ async fn a_reset_ends_sessions_and_older_links_and_is_reported() {
     assert_eq!(alice.get("/").await.status(), 401);
 
     for link in [older, link] {
-        assert_eq!(choose(&alice, &link, "jabberwocky").await.status(), 403);
+        assert_eq!(choose(&alice, &link, PASSWORD).await.status(), 403);
     }
     assert!(site.accepts(ALICE, NEW_PASSWORD).await);
     assert_eq!(site.mail(ALICE).await.subject, "Your password was reset");
@@ -106,8 +106,8 @@ async fn a_bad_password_is_refused_everywhere_and_costs_no_link() {
         ("again", "x"),
     ];
     for path in [&reset, &welcome, "/password"] {
-        assert_says(choose(&alice, path, "密码字").await, "at least 8");
-        assert_says(choose(&alice, path, "ILoveYou").await, "too common");
+        assert_says(choose(&alice, path, &"密".repeat(14)).await, "at least 15");
+        assert_says(choose(&alice, path, "ILoveYouForever").await, "too common");
         assert_says(alice.post(path, &mistyped).await, "differ");
         assert_eq!(alice.visit(path).await.status(), 200);
     }

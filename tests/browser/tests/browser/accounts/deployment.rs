@@ -109,11 +109,14 @@ impl Deployment {
         }
     }
 
-    /// Returns the last word of the next mail, which is its link if it has one.
+    /// Returns the first link of the next mail, if it has one.
     pub(super) async fn mail(&mut self, to: &str, subject: &str) -> String {
         let mail = timeout(TIMEOUT, self.inbox.recv()).await.unwrap().unwrap();
         assert_eq!([mail.to.as_str(), mail.subject], [to, subject]);
-        mail.text.rsplit(' ').next().unwrap().to_owned()
+
+        let mut words = mail.text.split_whitespace();
+        let link = words.find(|word| word.starts_with("https://"));
+        link.unwrap_or_default().to_owned()
     }
 }
 

@@ -45,8 +45,8 @@ async fn without_scripts_the_first_click_counts_and_the_page_says_so() {
     tab.without_scripts().await;
 
     for (path, subject, password) in [
-        ("/sign-up", "Confirm your address", "wonderland"),
-        ("/forgot", "Choose a new password", "jabberwocky"),
+        ("/sign-up", "Confirm your address", "alice-in-wonderland"),
+        ("/forgot", "Choose a new password", "beware-the-jabberwock"),
     ] {
         enter_address(&live, &tab, path, ALICE).await;
         tab.submit("button").await;
@@ -63,8 +63,8 @@ async fn without_scripts_the_first_click_counts_and_the_page_says_so() {
     live.mail(ALICE, "Your password was reset").await;
 
     tab.submit("[href='/password']").await;
-    tab.fill("[name=current]", "jabberwocky").await;
-    choose(&tab, "bandersnatch").await;
+    tab.fill("[name=current]", "beware-the-jabberwock").await;
+    choose(&tab, "frumious-bandersnatch").await;
     live.send_twice(&tab).await;
     tab.says("sign in with the new one").await;
     live.mail(ALICE, "Your password was changed").await;
@@ -76,7 +76,7 @@ async fn without_scripts_the_first_click_counts_and_the_page_says_so() {
     tab.says("ask for a new link").await;
 
     tab.submit("[href='/sign-in']").await;
-    enter_login(&tab, "bandersnatch").await;
+    enter_login(&tab, "frumious-bandersnatch").await;
     tab.submit("button").await;
     tab.says("You are signed in").await;
     chromium.close().await;
@@ -98,7 +98,7 @@ async fn sign_up(live: &mut Deployment, tab: &Tab) {
 
     tab.open(&live.mail(ALICE, "Confirm your address").await)
         .await;
-    choose(tab, "wonderland").await;
+    choose(tab, "alice-in-wonderland").await;
     live.double_click(tab, "button").await;
     tab.reads(".success", "Welcome!").await;
 }
@@ -112,7 +112,7 @@ async fn reset_the_password(live: &mut Deployment, tab: &Tab, scanner: &Tab) {
     assert!(scanner.cookies(&link).await.is_empty());
 
     tab.open(&link).await;
-    choose(tab, "jabberwocky").await;
+    choose(tab, "beware-the-jabberwock").await;
     live.double_click(tab, "button").await;
     tab.says("Sign in with your new password.").await;
     tab.picture("accounts-sign-in.png").await;
@@ -121,14 +121,14 @@ async fn reset_the_password(live: &mut Deployment, tab: &Tab, scanner: &Tab) {
     scanner.reload().await;
     scanner.says("This link no longer works").await;
 
-    enter_login(tab, "jabberwocky").await;
+    enter_login(tab, "beware-the-jabberwock").await;
     live.double_click(tab, "button").await;
 }
 
 async fn change_the_password(live: &mut Deployment, tab: &Tab) {
     tab.submit("[href='/password']").await;
-    tab.fill("[name=current]", "jabberwocky").await;
-    choose(tab, "bandersnatch").await;
+    tab.fill("[name=current]", "beware-the-jabberwock").await;
+    choose(tab, "frumious-bandersnatch").await;
     live.double_click(tab, "button").await;
 
     tab.says("Your password is changed.").await;
@@ -158,11 +158,17 @@ async fn invite(live: &mut Deployment, host: &Tab, guest: &Tab) {
     live.double_click(host, "#invite button").await;
 
     guest.open(&live.mail(BOB, "You are invited").await).await;
-    choose(guest, "can-we-fix-it").await;
+    choose(guest, "can-we-fix-it-yes").await;
     live.double_click(guest, "button").await;
     live.double_click(guest, "[action$=accept] button").await;
     guest.says(&format!("You are in the team of {ALICE}")).await;
     guest.picture("accounts-team.png").await;
+
+    enter_address(live, host, "/team", MOVED).await;
+    live.double_click(host, "#invite button").await;
+    live.mail(MOVED, "You are invited").await;
+    live.double_click(host, "[action$=withdraw] button").await;
+    host.says("Withdrawn.").await;
 
     live.double_click(host, "[action$=remove] button").await;
     host.says("Removed.").await;
@@ -175,9 +181,13 @@ async fn invite(live: &mut Deployment, host: &Tab, guest: &Tab) {
 
 async fn change_the_address(live: &mut Deployment, tab: &Tab) {
     enter_address(live, tab, "/email", MOVED).await;
-    tab.fill("[name=current]", "bandersnatch").await;
+    tab.fill("[name=current]", "frumious-bandersnatch").await;
     live.double_click(tab, "button").await;
-    live.mail(ALICE, "Your address is about to change").await;
+
+    let approval = live.mail(ALICE, "Approve the change of your address").await;
+    tab.open(&approval).await;
+    live.double_click(tab, "button").await;
+    tab.says("sent to your new address").await;
 
     tab.open(&live.mail(MOVED, "Confirm your new address").await)
         .await;
@@ -188,7 +198,7 @@ async fn change_the_address(live: &mut Deployment, tab: &Tab) {
 
 async fn delete_the_account(live: &mut Deployment, tab: &Tab) {
     tab.submit("[href='/delete']").await;
-    tab.fill("[name=current]", "bandersnatch").await;
+    tab.fill("[name=current]", "frumious-bandersnatch").await;
     live.double_click(tab, "button").await;
 
     tab.says("Your account is deleted").await;
