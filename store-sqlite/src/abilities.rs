@@ -26,8 +26,8 @@ impl PurgeExpired for SqliteStore {
         let step = STEP.min(batch);
         loop {
             let purge = move |at: &Step<'_>| at.purge(step, fence_life);
-            let (looked, expired) = self.0.writer.run(0, purge).await?;
-            if !expired.is_empty() || looked < step.max(1) {
+            let (checked, expired) = self.0.writer.run(0, purge).await?;
+            if !expired.is_empty() || checked < step.max(1) {
                 return Ok(expired);
             }
         }
@@ -35,7 +35,7 @@ impl PurgeExpired for SqliteStore {
 }
 
 /// Reports sessions that ended or were renewed, in the order of their commits. Changes by another
-/// process are reported within 100 ms, or immediately if a nonce is sent.
+/// process are reported within 100 ms, or immediately after an `echo`.
 #[async_trait]
 impl Watch for SqliteStore {
     fn watch(&self) -> Feed {
@@ -74,11 +74,12 @@ impl Scan for SqliteStore {
 
     async fn count(&self) -> Result<u64, StoreError> {
         let lister = &self.0.lister;
-        let (mut count, mut after) = (0, Some(0));
+        let mut count = 0;
+        let mut after = Some(0);
         while let Some(rowid) = after {
-            let part;
-            (part, after) = lister.run(0, move |at| at.count(rowid)).await?;
+            let (part, last) = lister.run(0, move |at| at.count(rowid)).await?;
             count += part;
+            after = last;
         }
         Ok(count)
     }

@@ -33,9 +33,14 @@ impl FeedPublisher {
             source: feed::FeedPublisher::new(CAPACITY),
             last: Arc::new(Mutex::new(last)),
         };
+
         let wakeup = Arc::new(Notify::new());
-        let (follows, wakes) = (follower.clone(), Arc::clone(&wakeup));
-        let following = Daemon::start(move || follows.clone().follow(Arc::clone(&wakes)));
+        let following = Daemon::start({
+            let follower = follower.clone();
+            let wakeup = Arc::clone(&wakeup);
+            move || follower.clone().follow(Arc::clone(&wakeup))
+        });
+
         Self {
             follower,
             wakeup,
@@ -82,15 +87,19 @@ impl Follower {
                 tracing::warn!(%error, "the feed of sessions cannot be read; retrying");
             }
             could_read = caught_up.is_ok();
+
             let _ = tokio::time::timeout(PERIOD, wakeup.notified()).await;
         }
     }
 
     async fn catch_up(&self) -> Result<(), StoreError> {
-        let (source, last) = (self.source.clone(), Arc::clone(&self.last));
+        let source = self.source.clone();
+        let last = Arc::clone(&self.last);
+
         let catch_up = move |at: &Step<'_>| {
             let mut last = last.lock();
             for (number, item) in at.feed_since(*last)? {
+                // The table has dropped the items in between.
                 if number != *last + 1 {
                     source.send(FeedItem::Gap);
                 }

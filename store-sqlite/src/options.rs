@@ -104,31 +104,7 @@ impl SqliteStoreBuilder {
     ///
     /// Outside a tokio runtime with time enabled.
     pub async fn open(self) -> Result<SqliteStore, StoreError> {
-        let deadline = Deadline::after(self.facts.time_limit);
-        let (path, synchronous) = (file::resolve(&self.path), self.synchronous);
-        file::check_options(&path)
-            .map_err(|why| StoreError::new(NAME, ErrorKind::Config).because(why))?;
-        // Opening waits for the disk, and for other processes that hold the file.
-        let opening = tokio::task::spawn_blocking(move || {
-            if self.creates {
-                file::create_private(&path);
-            } else if !file::has_tables(&path) {
-                return Err(StoreError::new(NAME, ErrorKind::Config)
-                    .because("the file has no tables of a session store"));
-            }
-            let open = || connection::open(&path, synchronous, deadline);
-            let writer = open()?;
-            if connection::is_private(&writer) {
-                return Ok((writer, None));
-            }
-            Ok::<_, StoreError>((writer, Some([open()?, open()?, open()?])))
-        });
-        let Some(Ok(opened)) = deadline.within(opening).await else {
-            return Err(unavailable(
-                "the file could not be opened within the timeout",
-            ));
-        };
-        let (writer, others) = opened?;
+        let (writer, others) = self.open_connections().await?;
         let mut settings = Settings {
             clock: self.facts.clock.local(),
             timeout: self.facts.time_limit,
@@ -136,20 +112,16 @@ impl SqliteStoreBuilder {
             checkpointer: None,
             file: OpenFile::of(&writer),
         };
+
         // One connection writes. The others read beside it, so that a long list delays no request.
         let (writer, [loader, lister]) = match others {
-            Some([first, second, third]) => {
-                if is_fragile(rusqlite::version_number()) {
-                    tracing::warn!(
-                        "SQLite {} may damage a file that several connections write to: use sqlx 0.9 or newer, \
-                         rusqlite 0.39 or newer, or a file of its own for sessions",
-                        rusqlite::version()
-                    );
-                }
-                settings.checkpointer = Some(Checkpointer::new(first));
+            Some([checkpointer, loader, lister]) => {
+                warn_if_fragile();
+                settings.checkpointer = Some(Checkpointer::new(checkpointer));
+
                 let writer = Connection::new(writer, None, &settings);
                 let read = |reader| Connection::new(reader, Some(&writer), &settings);
-                let readers = [second, third].map(read);
+                let readers = [loader, lister].map(read);
                 (writer, readers)
             }
             None => {
@@ -158,6 +130,7 @@ impl SqliteStoreBuilder {
                 (only.clone(), [only.clone(), only])
             }
         };
+
         let sharding = self.facts.sharding.clone();
         let prepare = move |at: &Step<'_>| {
             migrate(at.connection, &sharding, ADDITIONS)?;
@@ -165,9 +138,10 @@ impl SqliteStoreBuilder {
         };
         let last_in_feed = writer.run(0, prepare).await?;
         if let Some(checkpointer) = &settings.checkpointer {
-            // The tables are in the file from the start.
+            // Moves new tables out of the log, so that a copy of the file alone has them.
             checkpointer.start();
         }
+
         let feed = FeedPublisher::new(lister.clone(), last_in_feed);
         Ok(SqliteStore(Arc::new(Shared {
             facts: self.facts,
@@ -176,5 +150,51 @@ impl SqliteStoreBuilder {
             lister,
             feed,
         })))
+    }
+
+    /// Opens the connection that writes, and three more unless the database is in memory.
+    async fn open_connections(
+        &self,
+    ) -> Result<(rusqlite::Connection, Option<[rusqlite::Connection; 3]>), StoreError> {
+        let deadline = Deadline::after(self.facts.time_limit);
+        let path = file::resolve(&self.path);
+        file::check_options(&path)
+            .map_err(|why| StoreError::new(NAME, ErrorKind::Config).because(why))?;
+
+        // Opening waits for the disk, and for other processes that hold the file.
+        let creates = self.creates;
+        let synchronous = self.synchronous;
+        let opening = tokio::task::spawn_blocking(move || {
+            if creates {
+                file::create_private(&path);
+            } else if !file::has_tables(&path) {
+                return Err(StoreError::new(NAME, ErrorKind::Config)
+                    .because("the file has no tables of a session store"));
+            }
+
+            let open = || connection::open(&path, synchronous, deadline);
+            let writer = open()?;
+            if connection::is_private(&writer) {
+                return Ok((writer, None));
+            }
+            Ok((writer, Some([open()?, open()?, open()?])))
+        });
+
+        match deadline.within(opening).await {
+            Some(Ok(opened)) => opened,
+            _ => Err(unavailable(
+                "the file could not be opened within the timeout",
+            )),
+        }
+    }
+}
+
+fn warn_if_fragile() {
+    if is_fragile(rusqlite::version_number()) {
+        tracing::warn!(
+            "SQLite {} may damage a file that several connections write to: use sqlx 0.9 or newer, \
+             rusqlite 0.39 or newer, or a file of its own for sessions",
+            rusqlite::version()
+        );
     }
 }

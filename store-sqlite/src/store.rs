@@ -72,7 +72,8 @@ impl SessionStore for SqliteStore {
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
-        let (facts, new) = (self.0.facts.clone(), record.clone());
+        let facts = self.0.facts.clone();
+        let new = record.clone();
         let create = move |mut at: &Step<'_>| rules::create(&mut at, &facts, id, &new);
         self.0.writer.run(packed_len(record), create).await
     }
@@ -89,9 +90,12 @@ impl SessionStore for SqliteStore {
     ) -> Result<ApplyOutcome, StoreError> {
         let values = change.edits().values().flatten();
         let bytes = values.map(|value| value.as_str().len()).sum();
-        let (facts, edit) = (self.0.facts.clone(), change.clone());
+
+        let facts = self.0.facts.clone();
+        let edit = change.clone();
         let apply = move |mut at: &Step<'_>| rules::apply(&mut at, &facts, id, &edit);
         let outcome = self.0.writer.run(bytes, apply).await?;
+
         if let ApplyOutcome::Applied { previous, record } = &outcome
             && is_news(change, previous, record)
         {
@@ -142,9 +146,12 @@ impl SessionStore for SqliteStore {
         record: &NewRecord,
         limit: Option<SignInLimit>,
     ) -> Result<SignInOutcome, StoreError> {
-        let (facts, ticket, new) = (self.0.facts.clone(), ticket.clone(), record.clone());
+        let facts = self.0.facts.clone();
+        let ticket = ticket.clone();
+        let new = record.clone();
         let sign_in =
             move |mut at: &Step<'_>| rules::sign_in(&mut at, &facts, &ticket, id, &new, limit);
+
         let outcome = self.0.writer.run(packed_len(record), sign_in).await?;
         self.0.feed.wake();
         Ok(outcome)
@@ -169,7 +176,7 @@ impl SessionStore for SqliteStore {
     }
 }
 
-/// Returns the approximate number of bytes that a session holds while it waits.
+/// Returns the approximate number of bytes that a new session takes in the queue.
 fn packed_len(new: &NewRecord) -> usize {
     new.begin(None, Timestamp::MIN).as_bytes().len()
 }

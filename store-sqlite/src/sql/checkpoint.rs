@@ -13,8 +13,8 @@ use tokio::task::spawn_blocking;
 /// A session that changed several times in between is copied once.
 const CHANGES: usize = 2_000;
 
-/// The longest time between two checkpoints. A copy of the file without its log lacks no more than
-/// this, neither of the sessions nor of the application's own tables.
+/// The longest time between two checkpoints. A copy of the file without its log lacks the changes
+/// of at most this time, both to sessions and to the application's own tables.
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// The timeout of the wait for other connections, where a checkpoint has to keep them from writing.
@@ -33,15 +33,19 @@ pub(crate) struct Checkpointer {
 impl Checkpointer {
     /// Copies the log from time to time, until the value is dropped.
     pub(crate) fn new(connection: Connection) -> Self {
+        // A `FULL` checkpoint blocks writers, which avoids the bug of fragile versions.
         let keeps_others_out =
             is_fragile(rusqlite::version_number()) && connection.busy_timeout(BUSY_TIMEOUT).is_ok();
-        let statement = match keeps_others_out {
-            true => "PRAGMA wal_checkpoint(FULL)",
-            false => "PRAGMA wal_checkpoint",
+        let statement = if keeps_others_out {
+            "PRAGMA wal_checkpoint(FULL)"
+        } else {
+            "PRAGMA wal_checkpoint"
         };
+
         let connection = Arc::new(Mutex::new(connection));
         let weak = Arc::downgrade(&connection);
         let periodic = Daemon::start(move || copy_periodically(weak.clone(), statement));
+
         Self {
             connection,
             changes: Arc::default(),
@@ -61,7 +65,9 @@ impl Checkpointer {
     /// Starts a checkpoint.
     pub(crate) fn start(&self) {
         self.changes.store(0, Ordering::Relaxed);
-        let (connection, statement) = (Arc::clone(&self.connection), self.statement);
+
+        let connection = Arc::clone(&self.connection);
+        let statement = self.statement;
         spawn_blocking(move || {
             // One checkpoint at a time is enough.
             if let Some(connection) = connection.try_lock() {
@@ -77,6 +83,7 @@ async fn copy_periodically(connection: Weak<Mutex<Connection>>, statement: &'sta
         let Some(connection) = connection.upgrade() else {
             return;
         };
+
         // A checkpoint under way is not enough: it may have begun before the last changes.
         let _ = spawn_blocking(move || copy_log(&connection.lock(), statement)).await;
     }

@@ -22,15 +22,14 @@ use crate::store::NAME;
 /// to 100 ms, and a process that writes all the time would keep others out.
 const RETRY_PAUSE: Duration = Duration::from_millis(1);
 
-/// The maximum number of prepared statements that a connection keeps: more than there are.
+/// The maximum number of prepared statements that a connection keeps: more than the store has.
 const STATEMENTS: usize = 32;
 
 /// The size of the write-ahead log, in pages, at which the connection that writes copies the log
 /// itself: 64 MB.
 const MAX_LOG_PAGES: i64 = 16_000;
 
-/// The size, in bytes, to which a log shrinks that could not be emptied for a while, because a
-/// program was reading for a long time.
+/// The size, in bytes, to which the log is truncated after a long read has made it grow.
 const KEPT_LOG: i64 = 64 << 20;
 
 /// Makes SQLite wait for the disk only at checkpoints.
@@ -102,6 +101,8 @@ impl Connection {
         step: impl Fn(&Step<'_>) -> Result<T, Failure> + Send + Sync + 'static,
     ) -> Result<T, StoreError> {
         let deadline = Deadline::after(self.batcher.sender().settings.timeout);
+
+        // A batch holds steps of all types, so each leaves its outcome in a slot.
         let outcome = Arc::new(Mutex::new(None));
         let slot = Arc::clone(&outcome);
         let call = Arc::new(move |at: &Step<'_>| {
@@ -113,10 +114,13 @@ impl Connection {
             deadline,
             call,
         };
+
         let is_in_doubt = self.batcher.call(operation.clone(), deadline).await?;
-        if let Some(writer) = self.writer.as_ref().filter(|_| is_in_doubt) {
+        if is_in_doubt && let Some(writer) = &self.writer {
+            // The session looked expired, but a write in progress may extend it.
             writer.call(operation, deadline).await?;
         }
+
         let outcome = outcome.lock().take();
         outcome.ok_or_else(|| unavailable("a step ended without an outcome").unknown())
     }
@@ -163,42 +167,17 @@ impl BatchSender for Executor {
         connection: Self::Connection,
         operations: &[Operation],
     ) -> Result<Vec<Result<bool, StoreError>>, BatchFailure> {
-        let operations = operations.to_vec();
-        let (writes, settings) = (self.writes, self.settings.clone());
-        if let Some(checkpointer) = &settings.checkpointer {
+        if let Some(checkpointer) = &self.settings.checkpointer {
             checkpointer.periodic.ensure_running();
         }
+
+        let operations = operations.to_vec();
+        let writes = self.writes;
+        let settings = self.settings.clone();
         let sent = tokio::task::spawn_blocking(move || {
-            // The thread may have been busy for so long that the callers are gone.
-            let last = operations.iter().map(|operation| operation.deadline).max();
-            let Some(last) = last.filter(|last| !last.has_passed()) else {
-                return Err(BatchFailure::All(unavailable("no thread was free in time")));
-            };
-            if settings.file.is_some_and(|file| !file.is_in_place()) {
-                return Err(BatchFailure::All(unavailable(
-                    "the file was deleted or replaced: put it back, or restart the program",
-                )));
-            }
-            // A caller that waits for another process in vain still learns in time that nothing
-            // happened.
-            let deadline = last.min(Deadline::after(settings.timeout * 3 / 4));
-            let transact = || transact(&connection, writes, &*settings.clock, &operations);
-            let sent =
-                retry_while_busy(deadline, FailedAt::is_busy, transact).map_err(BatchFailure::from);
-            if let Some(checkpointer) = settings.checkpointer.filter(|_| writes) {
-                match &sent {
-                    Ok(results) => checkpointer.count(results.len()),
-                    // The log may have filled the disk. SQLite reuses it after a checkpoint.
-                    Err(BatchFailure::All(error) | BatchFailure::OneOfThem(error))
-                        if error.kind() == ErrorKind::Full =>
-                    {
-                        checkpointer.start();
-                    }
-                    Err(_) => {}
-                }
-            }
-            sent
+            run_batch(&connection, writes, &settings, &operations)
         });
+
         sent.await.unwrap_or_else(|error| {
             // A change may have been committed before its thread failed. For a read, this error
             // does no harm.
@@ -206,6 +185,48 @@ impl BatchSender for Executor {
             Err(BatchFailure::All(error.unknown()))
         })
     }
+}
+
+/// Runs a batch on a thread that may block, and starts a checkpoint if one is due.
+fn run_batch(
+    connection: &rusqlite::Connection,
+    writes: bool,
+    settings: &Settings,
+    operations: &[Operation],
+) -> Result<Vec<Result<bool, StoreError>>, BatchFailure> {
+    // The wait for this thread may have taken so long that the callers are gone.
+    let last = operations.iter().map(|operation| operation.deadline).max();
+    let Some(last) = last.filter(|last| !last.has_passed()) else {
+        return Err(BatchFailure::All(unavailable("no thread was free in time")));
+    };
+    if let Some(file) = &settings.file
+        && !file.is_in_place()
+    {
+        return Err(BatchFailure::All(unavailable(
+            "the file was deleted or replaced: put it back, or restart the program",
+        )));
+    }
+
+    // Stop waiting for another process before the callers time out, so that they learn that
+    // nothing was written.
+    let deadline = last.min(Deadline::after(settings.timeout * 3 / 4));
+    let transact = || transact(connection, writes, &*settings.clock, operations);
+    let outcome =
+        retry_while_busy(deadline, FailedAt::is_busy, transact).map_err(BatchFailure::from);
+
+    if writes && let Some(checkpointer) = &settings.checkpointer {
+        match &outcome {
+            Ok(results) => checkpointer.count(results.len()),
+            // The log may have filled the disk. SQLite reuses it after a checkpoint.
+            Err(BatchFailure::All(error) | BatchFailure::OneOfThem(error))
+                if error.kind() == ErrorKind::Full =>
+            {
+                checkpointer.start();
+            }
+            Err(_) => {}
+        }
+    }
+    outcome
 }
 
 /// Runs steps in one transaction. Either all of them are kept, or none.
@@ -216,6 +237,7 @@ fn transact(
     operations: &[Operation],
 ) -> Result<Vec<Result<bool, StoreError>>, FailedAt> {
     let transaction = Transaction::begin(connection, writes).map_err(FailedAt::Begin)?;
+
     let mut results = Vec::with_capacity(operations.len());
     for operation in operations {
         let step = Step::new(connection, clock.now(), writes);
@@ -225,6 +247,7 @@ fn transact(
             Err(Failure::Sqlite(error)) => return Err(FailedAt::Step(error)),
         });
     }
+
     transaction.commit().map_err(FailedAt::Commit)?;
     Ok(results)
 }
@@ -264,6 +287,7 @@ fn retry_while_busy<T, E>(
         if !outcome.as_ref().is_err_and(&is_busy) {
             return outcome;
         }
+
         std::thread::sleep(RETRY_PAUSE);
         if deadline.has_passed() {
             return outcome;
@@ -281,6 +305,7 @@ pub(crate) fn open(
         let connection = rusqlite::Connection::open(path)?;
         connection.busy_timeout(Duration::ZERO)?;
         connection.set_prepared_statement_cache_capacity(STATEMENTS);
+
         let mode = "PRAGMA journal_mode = WAL";
         let mode: String = connection.query_row(mode, [], |row| row.get(0))?;
         connection.pragma_update(None, "wal_autocheckpoint", MAX_LOG_PAGES)?;
@@ -288,6 +313,7 @@ pub(crate) fn open(
         connection.execute_batch(synchronous)?;
         Ok((connection, mode))
     };
+
     let (connection, mode) = retry_while_busy(deadline, is_busy, attempt).map_err(rolled_back)?;
     if mode == "wal" || is_private(&connection) {
         Ok(connection)

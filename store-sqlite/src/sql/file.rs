@@ -12,13 +12,14 @@ use session_core::store::server_url::{FRAGMENT, local_path};
 const IN_MEMORY: &str = ":memory:";
 
 /// Reads `sqlite:app.db` and `sqlite://app.db` as the usual `DATABASE_URL` means them: a file in
-/// the current folder. An absolute path has three slashes. Every other path is what it is, and so
-/// is one under whose full name there is a file.
+/// the current folder. An absolute path has three slashes. Other paths are returned unchanged, and
+/// so is a URL that happens to be the name of an existing file.
 pub(crate) fn resolve(path: &Path) -> PathBuf {
     let url = path.to_str().and_then(|path| path.strip_prefix("sqlite:"));
     let Some(url) = url.filter(|_| !path.exists()) else {
         return path.to_owned();
     };
+
     match url.strip_prefix("//").unwrap_or(url) {
         "" => IN_MEMORY.into(),
         // SQLite reads these itself, with the same meaning.
@@ -38,6 +39,7 @@ pub(crate) fn check_options(path: &Path) -> Result<(), String> {
     if query.contains('#') {
         return Err(FRAGMENT.to_owned());
     }
+
     for option in query.split('&').filter(|option| !option.is_empty()) {
         let name = option.split('=').next().unwrap_or_default();
         let mut known = OF_SQLITE.split(", ").chain(OF_THE_APPLICATION.split(", "));
@@ -73,9 +75,11 @@ fn to_create(path: &Path) -> Option<PathBuf> {
         if query.split('&').any(opts_out) {
             return None;
         }
+
         let name = name.trim_start_matches("//localhost").split('#').next()?;
         file = PathBuf::from(&*percent_decode_str(name).decode_utf8().ok()?);
     }
+
     (!file.to_string_lossy().starts_with(IN_MEMORY)).then_some(file)
 }
 

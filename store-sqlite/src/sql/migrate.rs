@@ -43,9 +43,10 @@ pub(crate) fn migrate(
             Ok((row.get::<_, i64>(0)?, row.get::<_, Vec<u8>>(1)?))
         })
         .optional()?;
+
     match present {
         None => connection.execute_batch(VERSION_1)?,
-        Some((_, placed_by)) if placed_by != sharding.fingerprint() => {
+        Some((_, fingerprint)) if fingerprint != sharding.fingerprint() => {
             return Err(refused(
                 "the sessions in this file use another sharding key or version",
             ));
@@ -58,6 +59,7 @@ pub(crate) fn migrate(
         Some(_) => {}
     }
     add(connection, additions)?;
+
     // This is always written, to find out immediately whether the file is writable.
     connection.execute(
         "INSERT OR REPLACE INTO session_meta (only_row, version, sharding) VALUES (1, ?1, ?2)",
@@ -70,10 +72,12 @@ fn add(connection: &Connection, additions: &[&str]) -> Result<(), Failure> {
     if additions.is_empty() {
         return Ok(());
     }
+
     connection.execute_batch(COUNT)?;
     let done: u32 = connection.query_row("SELECT count(*) FROM session_additions", [], |row| {
         row.get(0)
     })?;
+
     for addition in additions.iter().skip(done as usize) {
         connection.execute_batch(addition)?;
         connection.execute("INSERT INTO session_additions DEFAULT VALUES", [])?;

@@ -92,6 +92,7 @@ impl<'a> Step<'a> {
         let mut query = self.statement(sql::SCAN)?;
         let after = after.as_ref().map_or(&[][..], |id| id.as_bytes());
         let mut rows = query.query((after, millis(self.now)))?;
+
         let mut sessions = Vec::new();
         while sessions.len() < limit
             && let Some(row) = rows.next()?
@@ -159,22 +160,27 @@ impl<'a> Step<'a> {
     ) -> Result<(usize, Vec<(SessionId, Record)>), Failure> {
         let batch = i64::try_from(batch).unwrap_or(i64::MAX);
         self.execute(sql::PURGE_FENCES, (millis(self.now - fence_life), batch))?;
+
         let mut query = self.statement(sql::DUE)?;
         let due = query.query_map((millis(self.now), batch), |row| row.try_into())?;
         let due: Vec<([u8; 16], i64)> = due.collect::<Result<_, _>>()?;
-        let looked = due.len();
+        let checked = due.len();
+
         let mut remove = self.statement(sql::REMOVE)?;
-        let (mut expired, mut bytes) = (Vec::new(), 0);
+        let mut expired = Vec::new();
+        let mut bytes = 0;
         for (id, expires_at) in due {
             let id = SessionId::from_bytes(id);
             if self.now < instant(expires_at) {
-                // The session was used since.
+                // The session has been used since its `due_at` was set.
                 self.execute(sql::SET_DUE, (id.as_bytes(), expires_at))?;
                 continue;
             }
+
             let stored: Option<Vec<u8>> = remove.query_row([id.as_bytes()], |row| row.get(0))?;
             // An ended session has no record.
             let Some(stored) = stored else { continue };
+
             bytes += stored.len();
             let record = Record::from_bytes(stored).map(Some).map_err(corrupt);
             expired.extend(skip_corrupt(id, record)?);
@@ -182,7 +188,7 @@ impl<'a> Step<'a> {
                 break;
             }
         }
-        Ok((looked, expired))
+        Ok((checked, expired))
     }
 
     /// Records that a session ended, or else that it was renewed, for all processes that use the
@@ -205,6 +211,7 @@ impl<'a> Step<'a> {
     pub(crate) fn feed_since(&self, last: i64) -> Result<Vec<(i64, FeedItem)>, Failure> {
         let mut query = self.statement(sql::FEED_SINCE)?;
         let mut rows = query.query([last])?;
+
         let mut items = Vec::new();
         while let Some(row) = rows.next()? {
             let item = if row.get(2)? {

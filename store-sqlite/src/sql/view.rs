@@ -24,6 +24,7 @@ impl View for &Step<'_> {
         let Some(row) = rows.next()? else {
             return Ok(LoadOutcome::Absent);
         };
+
         if let Some(record) = row.get_ref(0)?.as_blob_or_null()? {
             let record = Record::from_bytes(record).map_err(corrupt)?;
             return Ok(if self.is_live(&record) {
@@ -32,6 +33,8 @@ impl View for &Step<'_> {
                 LoadOutcome::Absent
             });
         }
+
+        // A row without a record is a tombstone.
         let kept_until = instant(row.get(1)?);
         if self.now >= kept_until {
             return Ok(LoadOutcome::Absent);
@@ -47,6 +50,7 @@ impl View for &Step<'_> {
     fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, Failure> {
         let mut query = self.statement(sql::SESSIONS_OF)?;
         let mut rows = query.query([subject.as_str()])?;
+
         let mut sessions = Vec::new();
         while let Some(row) = rows.next()? {
             let read = summary(row).map(|record| record.filter(|record| self.is_live(record)));
@@ -82,8 +86,14 @@ impl View for &Step<'_> {
         for id in leaving {
             self.end(*id, Remember::Id)?;
         }
-        let (subject, expires_at) = (record.subject(), millis(record.expires_at()));
-        let row = (id.as_bytes(), subject, expires_at, record.as_bytes());
+
+        let expires_at = millis(record.expires_at());
+        let row = (
+            id.as_bytes(),
+            record.subject(),
+            expires_at,
+            record.as_bytes(),
+        );
         self.execute(sql::INSERT, row)?;
         Ok(())
     }
@@ -100,6 +110,7 @@ impl View for &Step<'_> {
         if after.expires_at() < before.expires_at() {
             self.execute(sql::SET_DUE, (id.as_bytes(), expires_at))?;
         }
+
         if is_news(change, before, after) {
             self.publish(id, false)?;
         }
@@ -121,7 +132,9 @@ impl View for &Step<'_> {
             .flat_map(SecretHash::as_bytes)
             .copied()
             .collect();
-        let (now, kept_until) = (millis(self.now), millis(self.now + REMEMBERED));
+
+        let now = millis(self.now);
+        let kept_until = millis(self.now + REMEMBERED);
         let ended = self.execute(sql::END, (id.as_bytes(), secrets, kept_until, now))?;
         if ended > 0 {
             self.publish(id, true)?;
