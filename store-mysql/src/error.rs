@@ -54,15 +54,16 @@ pub(crate) fn of_connecting(error: sqlx::Error) -> ConnectError {
     } else {
         kind(&error)
     };
-    ConnectError {
-        is_too_many: matches!(number(&error), Some(1040 | 1203 | 1226)),
-        error: match (pem::explain(&error.to_string()), error) {
-            (Some(why), _) => StoreError::new(NAME, kind).because(why),
-            // The driver's message would repeat this cause.
-            (None, sqlx::Error::Io(cause)) => StoreError::new(NAME, kind).because(cause),
-            (None, error) => StoreError::new(NAME, kind).because(error),
-        },
-    }
+    let is_too_many = matches!(number(&error), Some(1040 | 1203 | 1226));
+
+    let translated = StoreError::new(NAME, kind);
+    let error = match (pem::explain(&error.to_string()), error) {
+        (Some(why), _) => translated.because(why),
+        // The driver's message would repeat this cause.
+        (None, sqlx::Error::Io(cause)) => translated.because(cause),
+        (None, error) => translated.because(error),
+    };
+    ConnectError { error, is_too_many }
 }
 
 /// Returns whether the server refused the user or the password, or says that it has expired.

@@ -237,17 +237,20 @@ impl PollState {
             "{TIME}; SELECT COUNT(*) FROM {{news}} WHERE told_at > {oldest} AND told_at <= {since};
             SELECT told_at, id, has_ended FROM {{news}} WHERE told_at > {since} ORDER BY told_at"
         );
+
         within(NAME, self.tables.deadline(), async {
             let mut call = self.tables.acquire(Purpose::Read).await?;
             let rows = call.run(&query).await?;
             let [time, older, rows @ ..] = rows.as_slice() else {
                 return Err("the server did not return the time".into());
             };
+
             let mut notifications = Vec::new();
             for row in rows {
                 let id = SessionId::from_bytes(get::<&[u8]>(row, 1)?.try_into()?);
                 notifications.push((get(row, 0)?, id, get(row, 2)?));
             }
+
             Ok(Reply {
                 now: call.time(Some(time))?.as_millis().try_into()?,
                 is_read_only: call.is_read_only(),

@@ -166,7 +166,8 @@ impl MySqlStoreBuilder {
     ///
     /// `Config` if the prefix is invalid or a privilege is missing; `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
-        let (script, tables) = (self.migration()?, self.migration_tables()?);
+        let script = self.migration()?;
+        let tables = self.migration_tables()?;
         let deadline = tables.deadline();
 
         let checking = async {
@@ -215,20 +216,23 @@ impl MySqlStoreBuilder {
         let timeout = self.facts.time_limit;
         let driver = self.driver(timeout, LOCK_WAIT)?;
         let tables = Tables::new(driver.clone(), self.connections, timeout);
+
         let checking = async {
             let mut call = tables.acquire(Purpose::Read).await?;
             migrate::check(&mut call, &self.facts.sharding, ADDITIONS).await
         };
         within(NAME, tables.deadline(), checking).await?;
-        let feed = match self.has_feed {
-            true => Some(Poller::start(driver, timeout).await?),
-            false => None,
+
+        let feed = if self.has_feed {
+            Some(Poller::start(driver, timeout).await?)
+        } else {
+            None
         };
+
+        // The sharding was checked with the version of the tables.
+        let sessions = DatabaseStore::new(tables.clone(), self.facts).without_sharding_check();
         Ok(MySqlStore {
-            // The sharding was checked with the version of the tables.
-            sessions: Arc::new(
-                DatabaseStore::new(tables.clone(), self.facts).without_sharding_check(),
-            ),
+            sessions: Arc::new(sessions),
             tables,
             feed,
         })
@@ -244,6 +248,7 @@ impl MySqlStoreBuilder {
         let names = Names::new(&self.table_prefix)?;
         // A mistake in the URL is reported at once.
         self.server.options().map_err(refused)?;
+
         Ok(MySqlDriver {
             server: self.server.clone(),
             names,

@@ -108,6 +108,7 @@ impl MySqlServer {
     ) -> Result<MySqlConnectOptions, sqlx::Error> {
         let wrong = |why: String| sqlx::Error::Configuration(why.into());
         let options = self.options().map_err(wrong)?;
+
         Ok(match login {
             Some((Some(user), password)) => options.username(&user).password(&password),
             Some((None, password)) => options.password(&password),
@@ -122,6 +123,7 @@ impl MySqlServer {
             Source::Options(options) => options.as_ref().clone(),
             Source::Url(url) => crate::url::parse(url)?,
         };
+
         match options.get_database() {
             Some(_) => Ok(options),
             None => Err(NO_DATABASE.to_owned()),

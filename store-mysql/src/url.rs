@@ -18,10 +18,12 @@ pub(crate) fn parse(text: &str) -> Result<MySqlConnectOptions, String> {
     if let Some(why) = server_url::fault(text, "mysql") {
         return Err(why);
     }
+
     let mut url = Url::parse(text).map_err(|error| format!("the URL cannot be read: {error}"))?;
     let query: Vec<_> = url.query_pairs().into_owned().collect();
     url.set_query(None);
     let mut options = MySqlConnectOptions::from_url(&url).map_err(|error| error.to_string())?;
+
     // sqlx declares the modes from the weakest up.
     let rank = |mode| mode as u8;
     let mode = server_url::obey_options(text, &query, rank, |name, value| {
@@ -29,6 +31,7 @@ pub(crate) fn parse(text: &str) -> Result<MySqlConnectOptions, String> {
         (options, mode) = apply_option(options.clone(), name, value)?;
         Ok(mode)
     })?;
+
     if let Some(pem) = pem::read_option(&query, "ssl-ca")? {
         options = options.ssl_ca_from_pem(pem);
     }
@@ -38,9 +41,11 @@ pub(crate) fn parse(text: &str) -> Result<MySqlConnectOptions, String> {
     if let Some(pem) = pem::read_option(&query, "ssl-key")? {
         options = options.ssl_client_key_from_pem(pem);
     }
-    Ok(mode
-        .into_iter()
-        .fold(options, MySqlConnectOptions::ssl_mode))
+
+    if let Some(mode) = mode {
+        options = options.ssl_mode(mode);
+    }
+    Ok(options)
 }
 
 /// Applies one option, and returns the mode of TLS that it asks for.
@@ -59,6 +64,7 @@ fn apply_option(
         "false" | "0" | "no" | "off" => Ok(None),
         _ => Err(WRONG_MODE),
     };
+
     Ok(match (&*plain(name), &*word) {
         // The `mysql` program, Diesel and JDBC. MariaDB's JDBC has the second word of each line.
         ("sslmode", "disabled" | "disable") => (options, Some(Disabled)),
@@ -102,7 +108,7 @@ fn apply_option(
             (options.statement_cache_capacity(capacity), None)
         }
         ("", "") => (options, None),
-        // Or the next option would be lost with this one.
+        // A wrong separator would hide the next option in this value.
         _ if value.contains(['?', ';']) => {
             return Err("has a ? or a ; in it: write & between options");
         }

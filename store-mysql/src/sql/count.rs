@@ -21,6 +21,7 @@ impl Tables {
                 "SELECT COUNT(*) FROM {{records}}
                 WHERE id BETWEEN x'{first:02x}' AND x'{last}' AND expires_at > {{time}} AND {IS_SESSION}"
             );
+
             count += within(NAME, self.deadline(), async {
                 let rows = self.acquire(Purpose::Read).await?.run(&part).await?;
                 let count = rows.first().map_or(Ok(0), |row| get::<i64>(row, 0))?;

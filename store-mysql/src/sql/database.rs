@@ -31,7 +31,7 @@ pub(crate) struct Tables {
     lost: Arc<AtomicUsize>,
 }
 
-/// The number of those after which calls fail instead of trying another.
+/// The number of lost connections after which calls fail instead of trying another.
 const MAX_LOST: usize = 10;
 
 /// A connection for one call.
@@ -83,6 +83,7 @@ impl Database for Tables {
         if shards.is_empty() {
             return self.acquire(Purpose::Read).await;
         }
+
         let numbers = list(shards.iter().map(|shard| shard.number().to_string()));
         let lock = format!("SELECT COUNT(*) FROM {{shards}} WHERE shard IN ({numbers}) FOR UPDATE");
         Ok(Call {
@@ -98,6 +99,7 @@ impl Database for Tables {
             let mut call = self.acquire(Purpose::Read).await?;
             let found = call.run(&find).await;
             let found = found.and_then(|rows| Ok((call.time(rows.first())?, rows)));
+
             match found {
                 Ok((now, rows)) => {
                     return Ok((now, rows.iter().skip(1).map(row).collect::<Result<_, _>>()?));
@@ -109,27 +111,32 @@ impl Database for Tables {
     }
 
     async fn swap(&self, rows: &[Swap]) -> Result<bool, Failure> {
-        // Nothing was sent if there is no connection, and the transaction will say why.
+        // After `Overtaken`, the caller falls back to a transaction, which reports the cause.
         let mut call = self.acquire(Purpose::Change).await.map_err(|_| Overtaken)?;
+
+        // `ELT(FIELD(id, ids), values)` picks the value that belongs to a row.
         let size = rows.len().next_power_of_two();
         let all = list(iter::repeat_n("?", size));
         let swap = format!(
             "UPDATE {{records}} FORCE INDEX (PRIMARY) SET data = ELT(FIELD(id, {all}), {all})
             WHERE id IN ({all}) AND LEFT(data, 64) = ELT(FIELD(id, {all}), {all}) AND {{time}} < ? AND NOT {{read_only}}"
         );
+
         let mut swap = sqlx::query(AssertSqlSafe(self.names.text(&swap)));
-        let id: fn(&Swap) -> &[u8] = |it| &it.id;
-        for column in [id, |it| &it.data, id, id, |it| &it.beginning] {
-            // Filled up with `NULL`, for the same reason as in `write`.
+        let id: fn(&Swap) -> &[u8] = |row| &row.id;
+        for column in [id, |row| &row.data, id, id, |row| &row.beginning] {
+            // Padded with `NULL`, so that there are few prepared statements: see `write`.
             swap = (0..size).fold(swap, |swap, at| swap.bind(rows.get(at).map(column)));
         }
-        let swap = swap.bind(rows.iter().map(|it| it.before).min());
+        let swap = swap.bind(rows.iter().map(|row| row.before).min());
+
         // The server says how many rows it changed, but not which. So several are changed in a
         // transaction.
         call.in_transaction = rows.len() > 1;
         if call.in_transaction {
             call.run("START TRANSACTION").await.map_err(|_| Overtaken)?;
         }
+
         let done = swap.execute(call.begin_statement()?).await;
         call.finish_statement(done.is_ok());
         let done = done.map_err(|error| match number(&error) {
@@ -139,11 +146,13 @@ impl Database for Tables {
             _ if call.in_transaction => Overtaken.into(),
             _ => failure(error),
         })?;
+
         let is_whole = done.rows_affected() == u64::try_from(rows.len())?;
-        match is_whole {
-            true => call.end("COMMIT").await?,
+        if is_whole {
+            call.end("COMMIT").await?;
+        } else {
             // If this fails, the connection is closed, which has the same effect.
-            false => call.end("ROLLBACK").await.map_err(|_| Overtaken)?,
+            call.end("ROLLBACK").await.map_err(|_| Overtaken)?;
         }
         Ok(is_whole)
     }
@@ -156,7 +165,7 @@ impl Transaction for Call {
             Select::Ids(ids) if self.in_transaction => self.run(&(by_ids(ids) + LOCKED)).await?,
             Select::Ids(ids) => self.run(&by_ids(ids)).await?,
             Select::Subject(subject) => {
-                self.begun().await?;
+                self.ensure_begun().await?;
                 // A summary needs no more of the data.
                 let query = "SELECT id, subject, expires_at, LEFT(data, 16384) FROM {records} WHERE subject = ?";
                 let query = sqlx::query(AssertSqlSafe(self.names.text(query)));
@@ -186,6 +195,7 @@ impl Transaction for Call {
             ON DUPLICATE KEY UPDATE subject = VALUES(subject), expires_at = VALUES(expires_at), data = VALUES(data)",
             list(iter::repeat_n("(?, ?, ?, ?)", size))
         );
+
         let mut write = sqlx::query(AssertSqlSafe(self.names.text(&write)));
         for row in rows.iter().cycle().take(size) {
             let subject = row.subject.as_deref().map(str::as_bytes);
@@ -206,7 +216,7 @@ impl Transaction for Call {
     }
 
     async fn now(&mut self) -> Result<Timestamp, Failure> {
-        self.begun().await?;
+        self.ensure_begun().await?;
         if let Some(now) = self.now {
             return Ok(now);
         }
@@ -220,6 +230,7 @@ impl Transaction for Call {
             FeedItem::Renewed(id) => Some(format!("({{time}}, {}, 0)", hex(id.as_bytes()))),
             _ => None,
         });
+
         let insert = format!("INSERT IGNORE INTO {{news}} VALUES {}; ", list(items));
         self.publishing += &self.names.text(&insert);
         Ok(())
@@ -233,10 +244,12 @@ impl Call {
         let Some((beginning, shards)) = self.beginning.take() else {
             return self.send_text(statements).await;
         };
+
         // The time comes last, after every wait for a lock. The first row counts the locked shards.
         let all = format!("{beginning}; {statements}; {TIME}");
         let mut rows = self.send_text(&all).await?;
         self.now = Some(self.time(rows.pop().as_ref())?);
+
         let mut rows = rows.into_iter();
         let locked = rows.next().map_or(Ok(0), |row| get::<i64>(&row, 0))?;
         if usize::try_from(locked)? != shards {
@@ -250,7 +263,7 @@ impl Call {
     }
 
     /// Begins the transaction, unless it has begun.
-    async fn begun(&mut self) -> Result<(), Failure> {
+    async fn ensure_begun(&mut self) -> Result<(), Failure> {
         match self.beginning {
             Some(_) => self.run("DO 0").await.map(drop),
             None => Ok(()),
@@ -260,8 +273,8 @@ impl Call {
     /// Ends the transaction with this statement, if there is one.
     async fn end(mut self, statement: &'static str) -> Result<(), Failure> {
         if std::mem::take(&mut self.in_transaction) {
-            // It comes last: Galera does not report a failed commit if a statement follows it. If
-            // an earlier one fails, the server skips it, and closing the connection rolls back.
+            // The commit comes last: Galera does not report its failure if a statement follows.
+            // After an earlier failure the server skips it, and closing the connection rolls back.
             let all = sqlx::raw_sql(AssertSqlSafe(format!("{}{statement}", self.publishing)));
             let done = self.begin_statement()?.execute(all).await;
             self.finish_statement(done.is_ok());
@@ -296,6 +309,7 @@ impl Call {
         if rows.is_ok() && self.lease.is_reused() {
             self.lost.store(0, Ordering::Relaxed);
         }
+
         rows.map_err(|error| {
             let may_retry = match error {
                 _ if self.lease.is_reused() => is_stale(&error),
@@ -305,25 +319,29 @@ impl Call {
             if !may_retry {
                 return failure(error);
             }
+
             self.lease.pool().close_idle();
             Overtaken.into()
         })
     }
 
-    /// The connection, for a statement. Only a commit can keep the server busy without a limit, so
-    /// a connection that is given up before that is closed, which releases its locks.
+    /// The connection, for a statement. If the call is cancelled within a transaction, the
+    /// connection is closed, which releases its locks. Otherwise the pool awaits the reply,
+    /// because a commit can keep the server busy for any time.
     fn begin_statement(&mut self) -> Result<&mut MySqlConnection, StoreError> {
-        self.lease.release = match self.in_transaction {
-            true => Release::Close,
-            false => Release::AwaitReply,
+        self.lease.release = if self.in_transaction {
+            Release::Close
+        } else {
+            Release::AwaitReply
         };
         self.lease.connection()
     }
 
     const fn finish_statement(&mut self, is_ok: bool) {
-        self.lease.release = match is_ok && !self.in_transaction {
-            true => Release::Keep,
-            false => Release::Close,
+        self.lease.release = if is_ok && !self.in_transaction {
+            Release::Keep
+        } else {
+            Release::Close
         };
     }
 }

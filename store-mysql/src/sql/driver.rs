@@ -26,28 +26,18 @@ impl Driver for MySqlDriver {
     type Connection = MySqlConnection;
 
     const NAME: &'static str = NAME;
-    /// Nobody knows whether its `COMMIT` was sent, so it may still be in a transaction.
+    /// A cancelled call may not have sent its `COMMIT`, and leave the connection in a transaction.
     const SURVIVES_CANCELLATION: bool = false;
 
     async fn connect(&self) -> Result<(MySqlConnection, Role), ConnectError> {
-        // Transactions must not lock the gaps between rows, where others insert theirs. A statement
-        // must commit, and a commit must not begin the next transaction, whatever the defaults are.
-        // MySQL cannot tell an idle transaction from an idle connection; MariaDB can.
-        let (lock, client) = (self.lock_wait, self.client_wait);
-        let settings = format!(
-            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED;
-            SET SESSION autocommit = 1, completion_type = 'NO_CHAIN',
-                innodb_lock_wait_timeout = {lock}, lock_wait_timeout = {lock},
-                net_read_timeout = {client}, net_write_timeout = {client}, wait_timeout = {client}
-                /*M! , wait_timeout = 120, idle_transaction_timeout = {client} */;
-            SELECT {READ_ONLY}"
-        );
+        let settings = self.settings();
         let connect = || async {
             let mut connection = self.log_in().await?;
             let role = role(&connection.fetch_all(AssertSqlSafe(&*settings)).await?)?;
             Ok((connection, role))
         };
-        // A connection may be closed while it logs in, like any other.
+
+        // The server may close a connection during its login, so that is retried once.
         let connected = match connect().await {
             Err(sqlx::Error::Io(_)) => connect().await,
             connected => connected,
@@ -68,12 +58,31 @@ impl Driver for MySqlDriver {
                 AND (info LIKE 'COMMIT%' OR info LIKE '%{{records}}%' OR info LIKE '%{{news}}%')",
             age.as_secs()
         ));
+
         let rows = connection.fetch_all(AssertSqlSafe(query)).await.ok()?;
         Some(rows.first()?.try_get::<i64, _>(0).ok()? > 0)
     }
 }
 
 impl MySqlDriver {
+    /// The settings of a new connection, and the query for its server's role.
+    fn settings(&self) -> String {
+        let lock = self.lock_wait;
+        let client = self.client_wait;
+
+        // Transactions must not lock the gaps between rows, where others insert theirs. A statement
+        // must commit, and a commit must not begin the next transaction, whatever the defaults are.
+        // MySQL cannot tell an idle transaction from an idle connection; MariaDB can.
+        format!(
+            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            SET SESSION autocommit = 1, completion_type = 'NO_CHAIN',
+                innodb_lock_wait_timeout = {lock}, lock_wait_timeout = {lock},
+                net_read_timeout = {client}, net_write_timeout = {client}, wait_timeout = {client}
+                /*M! , wait_timeout = 120, idle_transaction_timeout = {client} */;
+            SELECT {READ_ONLY}"
+        )
+    }
+
     async fn log_in(&self) -> Result<MySqlConnection, sqlx::Error> {
         let Some(logins) = &self.server.logins else {
             return self.log_in_with(None).await;

@@ -29,11 +29,27 @@ const PACKET: i64 = 5 << 20;
 /// The SQL that creates the tables if they are missing, and adds what they lack. It can be run
 /// again at any time.
 pub(crate) fn script(names: &Names, sharding: &Sharding, additions: &[Addition]) -> String {
-    // MySQL has no `ADD COLUMN IF NOT EXISTS`, and commits after each statement that changes a
-    // table.
-    let steps = additions.iter().map(|(table, name, definition)| {
-        let definition = definition.replace('\'', "''");
-        format!(
+    let script = include_str!("version_1.sql").replace("{sharding}", &hex(&sharding.fingerprint()));
+    // Version 1 fills the table of shards only once, but somebody may have emptied it.
+    let script = script.replace("NOT EXISTS (SELECT 1 FROM {meta})", "@lacks_shards");
+    let script = script.replace(
+        "INSERT IGNORE INTO {shards}",
+        &format!("SET @lacks_shards = {LACKS_SHARDS};\nINSERT IGNORE INTO {{shards}}"),
+    );
+
+    let steps: String = additions.iter().map(add_if_missing).collect();
+    let number = additions.len();
+    let counted = format!(
+        "UPDATE {{meta}} SET additions = GREATEST(additions, {number}) WHERE only_row = 1;\n"
+    );
+    names.text(&(script + &steps + &counted))
+}
+
+/// The SQL for one addition. MySQL has no `ADD COLUMN IF NOT EXISTS`, and commits after each
+/// statement that changes a table.
+fn add_if_missing((table, name, definition): &Addition) -> String {
+    let definition = definition.replace('\'', "''");
+    format!(
             "SET @step = IF(EXISTS (
         SELECT column_name FROM information_schema.columns
             WHERE table_schema = DATABASE() AND table_name = '{{{table}}}' AND column_name = '{name}'
@@ -44,19 +60,6 @@ PREPARE step FROM @step;
 EXECUTE step;
 DEALLOCATE PREPARE step;\n"
         )
-    });
-    let script = include_str!("version_1.sql").replace("{sharding}", &hex(&sharding.fingerprint()));
-    // Version 1 fills the table of shards only once, but somebody may have emptied it.
-    let script = script.replace("NOT EXISTS (SELECT 1 FROM {meta})", "@lacks_shards");
-    let script = script.replace(
-        "INSERT IGNORE INTO {shards}",
-        &format!("SET @lacks_shards = {LACKS_SHARDS};\nINSERT IGNORE INTO {{shards}}"),
-    );
-    let number = additions.len();
-    let counted = format!(
-        "UPDATE {{meta}} SET additions = GREATEST(additions, {number}) WHERE only_row = 1;\n"
-    );
-    names.text(&(script + &steps.collect::<String>() + &counted))
 }
 
 const LACKS_SHARDS: &str = "(SELECT COUNT(*) FROM {shards}) < 65536";
@@ -82,12 +85,11 @@ pub(crate) async fn check(
     let present = "SELECT version, additions, sharding,
         CAST(@@max_allowed_packet AS SIGNED) FROM {meta}";
     let rows = call.run(present).await?;
-    // Not `@@binlog_format`: MySQL is going to remove it.
-    let statement_binlog = "SHOW VARIABLES WHERE (Variable_name, Value)
-        IN (('log_bin', 'ON'), ('binlog_format', 'STATEMENT'))";
     let row = rows.first().ok_or_else(|| refused(LACKING))?;
-    let (version, added): (i64, i64) = (get(row, 0)?, get(row, 1)?);
+    let version: i64 = get(row, 0)?;
+    let added: i64 = get(row, 1)?;
     let packet: i64 = get(row, 3)?;
+
     let why = if version > VERSION {
         format!(
             "a newer release has replaced the tables: they have version {version}, and this one can use version {VERSION}"
@@ -100,12 +102,19 @@ pub(crate) async fn check(
         "the server is read-only: connect to the primary".to_owned()
     } else if packet < PACKET {
         format!("max_allowed_packet of the server is {packet}, but a session may need {PACKET}")
-    } else if call.run(statement_binlog).await?.len() == 2 {
+    } else if has_statement_binlog(call).await? {
         STATEMENT_BINLOG.to_owned()
     } else {
         return Ok(());
     };
     Err(refused(why).into())
+}
+
+async fn has_statement_binlog(call: &mut Call) -> Result<bool, Failure> {
+    // Not `@@binlog_format`: MySQL is going to remove it.
+    let both = "SHOW VARIABLES WHERE (Variable_name, Value)
+        IN (('log_bin', 'ON'), ('binlog_format', 'STATEMENT'))";
+    Ok(call.run(both).await?.len() == 2)
 }
 
 const LACKING: &str = "the tables lack something that this release needs: call `migrate`";
@@ -156,7 +165,8 @@ mod tests {
     #[ignore = "it needs MariaDB: cargo xtask test"]
     async fn servers_with_and_without_an_addition_share_the_tables() {
         let prefix = format!("grow_{}_", std::process::id());
-        let (names, sharding) = (Names::new(&prefix).unwrap(), Sharding::default());
+        let names = Names::new(&prefix).unwrap();
+        let sharding = Sharding::default();
         let builder = MySqlStore::builder(test_servers::mysql().url()).table_prefix(prefix);
         let tables = builder.migration_tables().unwrap();
         let mut call = tables.acquire(Purpose::Change).await.unwrap();
