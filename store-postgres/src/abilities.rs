@@ -26,7 +26,7 @@ const STEP_BYTES: i64 = 4 << 20;
 /// again if the clock is set back by less.
 const MARGIN: Duration = Duration::from_secs(60 * 60);
 /// The number of pages that are counted at a time: 128 MiB, unless the server was built with
-/// others.
+/// another page size.
 const PART: i64 = 16 << 10;
 
 /// Only one of several concurrent calls works, on whatever server; the others return at once. Rows
@@ -52,14 +52,16 @@ impl PostgresStore {
         &self,
         step: usize,
     ) -> Result<(usize, Vec<(SessionId, Record)>), StoreError> {
-        let memory = self.0.facts.ticket_life.saturating_add(MARGIN);
+        let fence_life = self.0.facts.ticket_life.saturating_add(MARGIN);
         let query = sqlx::query(self.0.statements.purge.clone())
             .bind(self.test_now())
             .bind(i64::try_from(step).unwrap_or(i64::MAX))
             .bind(STEP_BYTES)
-            .bind(row::duration_millis(memory));
+            .bind(row::duration_millis(fence_life));
         let deadline = self.0.pool.deadline();
         let rows = self.0.pool.rows(query, Purpose::Change, deadline).await?;
+
+        // The last row holds the number of checked rows.
         let Some((last, rows)) = rows.split_last() else {
             return Ok((0, Vec::new()));
         };
@@ -68,7 +70,7 @@ impl PostgresStore {
         Ok((checked, expired.into_iter().flatten().collect()))
     }
 
-    /// Asks for one number.
+    /// Runs a query that returns one number.
     async fn number(&self, query: Statement) -> Result<i64, StoreError> {
         let pool = &self.0.pool;
         let rows = pool.rows(query, Purpose::Read, pool.deadline()).await?;
@@ -97,7 +99,8 @@ impl Scan for PostgresStore {
         after: Option<SessionId>,
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let (mut after, mut sessions) = (after, Vec::new());
+        let mut after = after;
+        let mut sessions = Vec::new();
         while sessions.len() < limit {
             let wanted = limit - sessions.len();
             let query = sqlx::query(self.0.statements.scan.clone())
@@ -109,6 +112,7 @@ impl Scan for PostgresStore {
             for row in &rows {
                 sessions.extend(begun(row)?);
             }
+
             // If some rows cannot be read, there are fewer sessions than rows, but more rows may
             // follow.
             match rows.last() {
@@ -126,7 +130,9 @@ impl Scan for PostgresStore {
     async fn count(&self) -> Result<u64, StoreError> {
         let statements = &self.0.statements;
         let pages = self.number(sqlx::query(statements.pages.clone())).await?;
-        let (mut count, mut first) = (0, 0);
+
+        let mut count = 0;
+        let mut first = 0;
         while first <= pages {
             let query = sqlx::query(statements.count.clone()).bind(self.test_now());
             let next = first + PART;

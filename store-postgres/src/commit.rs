@@ -6,7 +6,7 @@ use session_core::store::commit::{Committed, Decision, Server, ServerClock};
 use session_core::store::pool::Purpose;
 use session_core::store::snapshot::{Scope, Snapshot};
 use session_core::store::wait::{Deadline, Turns};
-use session_core::store::{Remember, SessionId, StoreError, StoreFacts};
+use session_core::store::{Remember, SessionId, StoreError, StoreFacts, Timestamp};
 use sqlx::postgres::PgRow;
 
 use crate::sql::batched::{Insert, Replace, filled};
@@ -49,6 +49,7 @@ impl Server for PostgresStore {
                 (None, None) => Ok(nothing()),
             }
         };
+
         let (session, mut found) = tokio::try_join!(session, subject)?;
         found.session = session.session;
         // A list comes with the server's time. The reply for a free id does not.
@@ -63,11 +64,14 @@ impl Server for PostgresStore {
         decision: Decision,
         deadline: Deadline,
     ) -> Result<Committed, StoreError> {
-        let (id, is_new) = (decision.id, decision.before.is_none());
+        let id = decision.id;
+        let is_new = decision.before.is_none();
+
         let call = async {
-            match is_new {
-                true => self.insert(decision, deadline).await,
-                false => self.0.replacing.call(Replace(decision), deadline).await,
+            if is_new {
+                self.insert(decision, deadline).await
+            } else {
+                self.0.replacing.call(Replace(decision), deadline).await
             }
         };
         let reply = self.clock().timed(call, |reply| {
@@ -75,6 +79,7 @@ impl Server for PostgresStore {
             instant.map(row::instant)
         });
         let reply = reply.await?;
+
         let Some(row) = reply else {
             // Another transaction has locked the row of the session, or it has ended.
             let found = match self.held(id, deadline).await? {
@@ -83,12 +88,10 @@ impl Server for PostgresStore {
             };
             return Ok(Committed::Missed(Some(Box::new(found))));
         };
-        let reply = || Ok((row::get(&row, 0)?, row::get(&row, 1)?, row::get(&row, 2)?));
-        let (is_written, instant, is_in_time): (bool, Option<i64>, Option<bool>) =
-            reply().map_err(StoreError::unknown)?;
-        let instant = instant.map(row::instant);
-        Ok(match (instant, is_in_time) {
-            _ if is_written => Committed::Done,
+
+        let reply = WriteReply::read(&row).map_err(StoreError::unknown)?;
+        Ok(match (reply.now, reply.is_in_time) {
+            _ if reply.is_written => Committed::Done,
             (Some(instant), Some(false)) => Committed::ClockDiffers(instant),
             (Some(_), _) if is_new => {
                 // The id is taken, perhaps by an expired session that nobody has removed yet.
@@ -96,6 +99,24 @@ impl Server for PostgresStore {
                 Committed::Missed(None)
             }
             _ => Committed::Missed(None),
+        })
+    }
+}
+
+/// The server's reply to an insert or a replacement.
+struct WriteReply {
+    is_written: bool,
+    now: Option<Timestamp>,
+    /// Whether the server's clock was close enough to the time in the record.
+    is_in_time: Option<bool>,
+}
+
+impl WriteReply {
+    fn read(row: &PgRow) -> Result<Self, StoreError> {
+        Ok(Self {
+            is_written: row::get(row, 0)?,
+            now: row::get::<Option<i64>>(row, 1)?.map(row::instant),
+            is_in_time: row::get(row, 2)?,
         })
     }
 }
@@ -110,12 +131,15 @@ impl PostgresStore {
         let Some(ticket) = decision.ticket.take() else {
             return self.0.creating.call(Insert(decision), deadline).await;
         };
-        // So that no statement takes too long, the first of very many end in advance. That changes
-        // the mark, so the rules will decide again.
+
+        // Very many evictions would make one statement too slow, so some are ended first. That
+        // changes the subject's mark: the insert then misses, and the rules decide again.
         if let Some(first) = decision.leaving.get(..ENDED_AT_ONCE) {
             self.end(first, Remember::Id, deadline).await?;
         }
-        let (mark, leaving) = (decision.mark.take(), bytes_of(&decision.leaving));
+
+        let mark = decision.mark.take();
+        let leaving = bytes_of(&decision.leaving);
         let statement = self.0.statements.sign_in.clone();
         let query = filled(statement, &self.0.clock, &[Insert(decision)])
             .bind(ticket.fence().to_u64().map(u64::cast_signed))

@@ -52,6 +52,7 @@ impl Failure {
                 (None, error) => error.into(),
             },
         };
+
         let error = failure.error.because(reason);
         Self { error, ..failure }
     }
@@ -69,7 +70,7 @@ impl Failure {
     pub(crate) fn timed_out(in_doubt: Applied) -> StoreError {
         let error =
             StoreError::new(NAME, ErrorKind::Unavailable).because("no reply within the timeout");
-        with(error, in_doubt)
+        with_outcome(error, in_doubt)
     }
 }
 
@@ -89,6 +90,7 @@ pub(crate) fn is_too_many_connections(error: &sqlx::Error) -> bool {
     let Some(error) = error.as_database_error() else {
         return false;
     };
+
     // PgBouncer and Supavisor have no code of their own for this.
     let messages = ["no more connections", "max clients reached"];
     error.code().is_some_and(|code| code == "53300")
@@ -138,7 +140,7 @@ pub(crate) fn unexpected_reply() -> StoreError {
     StoreError::new(NAME, ErrorKind::Corrupt).because("unexpected reply from the server")
 }
 
-fn with(error: StoreError, applied: Applied) -> StoreError {
+fn with_outcome(error: StoreError, applied: Applied) -> StoreError {
     match applied {
         Applied::No => error,
         Applied::Unknown => error.unknown(),
@@ -151,7 +153,7 @@ fn with(error: StoreError, applied: Applied) -> StoreError {
 /// errors that end the connection: the server may have committed before it sent them.
 fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
     let of = |kind, applied, connection_lives| Failure {
-        error: with(StoreError::new(NAME, kind), applied),
+        error: with_outcome(StoreError::new(NAME, kind), applied),
         connection_lives,
         is_refusal: false,
         is_denied: is_denied(error),
@@ -160,6 +162,7 @@ fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
         is_refusal: true,
         ..of(kind, Applied::No, connection_lives)
     };
+
     let code = match error {
         sqlx::Error::Database(error) => error.code().unwrap_or_default(),
         sqlx::Error::Configuration(_) | sqlx::Error::InvalidArgument(_) => {
@@ -172,6 +175,7 @@ fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
         _ if is_tls_refused(error) => return of(ErrorKind::Config, in_doubt, false),
         _ => return of(ErrorKind::Unavailable, in_doubt, false),
     };
+
     match &*code {
         // The server had closed the idle connection before the statement arrived.
         "57P05" => of(ErrorKind::Unavailable, Applied::No, false),

@@ -42,6 +42,7 @@ impl Channel for Notifications {
                 .acquire_timeout(self.timeout);
             let connect = |options| pool.clone().connect_with(options);
             let pool = self.server.log_in(connect).await?;
+
             let mut listener = PgListener::connect_with(&pool).await?;
             listener.eager_reconnect(false);
             // The feed may be silent for longer than the server keeps an idle connection.
@@ -51,6 +52,7 @@ impl Channel for Notifications {
             listener.listen(&self.name).await?;
             Ok(listener)
         };
+
         match tokio::time::timeout(self.timeout, opening).await {
             Ok(opened) => opened.map_err(unapplied),
             Err(_) => Err(Failure::timed_out(Applied::No)),
@@ -66,6 +68,7 @@ impl Channel for Notifications {
                 }
                 Ok(Ok(None) | Err(_)) => return,
                 Err(_) => {
+                    // A lost connection is as silent as an idle one.
                     let reply = tokio::time::timeout(self.timeout, listener.fetch_one(ROLE));
                     let role = reply.await.map(|row| role(&row?));
                     if !matches!(role, Ok(Ok(Role::Primary))) {

@@ -251,6 +251,7 @@ impl PostgresStoreBuilder {
             let mut connection = self.server.connect().await.map_err(unapplied)?;
             migrate::migrate(&mut connection, &script).await
         };
+
         tokio::time::timeout(migrate::TIMEOUT, migration)
             .await
             .unwrap_or_else(|_| Err(Failure::timed_out(Applied::Unknown)))
@@ -276,8 +277,12 @@ impl PostgresStoreBuilder {
     /// `Config` if the name of the schema or the prefix of the tables is invalid.
     pub fn migration(&self) -> Result<String, StoreError> {
         let names = Names::new(&self.schema, &self.table_prefix)?;
-        let (sharding, is_unlogged) = (&self.facts.sharding, self.is_unlogged);
-        Ok(migrate::script(&names, sharding, is_unlogged, ADDITIONS))
+        Ok(migrate::script(
+            &names,
+            &self.facts.sharding,
+            self.is_unlogged,
+            ADDITIONS,
+        ))
     }
 
     /// Connects, and checks the tables.
@@ -308,25 +313,13 @@ impl PostgresStoreBuilder {
         {
             server.logins.clone_from(&self.server.logins);
         }
+
+        // What would fail the first request fails here instead, with advice.
         let timeout = self.facts.time_limit;
-        // What would fail on the first visitor fails here, with a sentence that says what to do.
         self.prepares_sessions =
             pooler::check(&self.server, self.prepares_sessions, timeout).await?;
-        let connection = pooler::log_in(&self.server, timeout).await?;
-        let check = async {
-            // Moved, so that it is closed before the feed connects.
-            let mut connection = connection;
-            // A busy pooler may have passed by chance. Outside a transaction, it could execute
-            // another client's prepared statement, whose rows make sqlx panic.
-            connection.execute("BEGIN").await.map_err(unapplied)?;
-            let sharding = &self.facts.sharding;
-            migrate::check(&mut connection, &names, sharding, ADDITIONS).await?;
-            check_server(&mut connection, &names, self.prepares_sessions).await?;
-            connection.execute("ROLLBACK").await.map_err(unapplied)
-        };
-        tokio::time::timeout(timeout, check)
-            .await
-            .unwrap_or_else(|_| Err(Failure::timed_out(Applied::No)))?;
+        self.check_database(&names).await?;
+
         let driver = PostgresDriver {
             server: self.server.clone(),
             timeout,
@@ -334,24 +327,12 @@ impl PostgresStoreBuilder {
             tag: names.tag(),
         };
         let pool = Connections(Pool::new(driver, self.connections, timeout));
-        // The feed has a connection of its own: a pooler, or a busy server, must not delay
-        // notifications.
-        let feed = if self.has_feed {
-            let server = self.listen_server.as_ref().unwrap_or(&self.server);
-            let notifications = Notifications {
-                server: server.clone(),
-                name: names.channel(),
-                may_change_settings: self.feed_keeps_its_connection().await,
-                timeout,
-            };
-            let started = Listener::start(notifications).await;
-            Some(started.map_err(|error| server.name_in(error))?)
-        } else {
-            None
-        };
+
+        let feed = self.start_feed(&names).await?;
         let channel = self.has_feed.then(|| names.channel());
         let statements = Statements::new(&names, channel.as_deref());
         let clock = Arc::new(ServerClock::new(self.facts.clock.clone()));
+
         Ok(PostgresStore(Arc::new(Shared {
             loading: batcher(&statements.load, &pool, &clock, self.batching),
             creating: batcher(&statements.create, &pool, &clock, self.batching),
@@ -370,6 +351,50 @@ impl PostgresStoreBuilder {
         })))
     }
 
+    /// Checks the tables, the server and the privileges, on a temporary connection.
+    async fn check_database(&self, names: &Names) -> Result<(), StoreError> {
+        let timeout = self.facts.time_limit;
+        let connection = pooler::log_in(&self.server, timeout).await?;
+
+        let check = async {
+            // Moved, so that it is closed before the feed connects.
+            let mut connection = connection;
+            // A busy pooler may have escaped detection. Outside a transaction, it could execute
+            // another client's prepared statement, whose rows make sqlx panic.
+            connection.execute("BEGIN").await.map_err(unapplied)?;
+            let sharding = &self.facts.sharding;
+            migrate::check(&mut connection, names, sharding, ADDITIONS).await?;
+            check_server(&mut connection, names, self.prepares_sessions).await?;
+            connection.execute("ROLLBACK").await.map_err(unapplied)?;
+            Ok(())
+        };
+
+        tokio::time::timeout(timeout, check)
+            .await
+            .unwrap_or_else(|_| Err(Failure::timed_out(Applied::No)))
+    }
+
+    /// The feed has a connection of its own: a pooler, or a busy server, must not delay
+    /// notifications.
+    async fn start_feed(
+        &self,
+        names: &Names,
+    ) -> Result<Option<Listener<Notifications>>, StoreError> {
+        if !self.has_feed {
+            return Ok(None);
+        }
+
+        let server = self.listen_server.as_ref().unwrap_or(&self.server);
+        let notifications = Notifications {
+            server: server.clone(),
+            name: names.channel(),
+            may_change_settings: self.feed_keeps_its_connection().await,
+            timeout: self.facts.time_limit,
+        };
+        let started = Listener::start(notifications).await;
+        started.map(Some).map_err(|error| server.name_in(error))
+    }
+
     fn check_feed(&self) -> Result<(), StoreError> {
         if !self.has_feed && self.listen_server.is_some() {
             tracing::warn!("`without_feed` overrides `listen_on`");
@@ -383,11 +408,13 @@ impl PostgresStoreBuilder {
         Ok(())
     }
 
-    /// Errors are left to the feed, which needs one connection fewer than this check.
+    /// Returns whether no pooler shares the feed's connection. A failed check is no error: it needs
+    /// two connections, and the feed only one.
     async fn feed_keeps_its_connection(&self) -> bool {
         let Some(server) = &self.listen_server else {
             return self.prepares_sessions;
         };
+
         let pooling = pooler::detect(server, self.facts.time_limit).await;
         if matches!(pooling, Ok(Pooling::Transaction | Pooling::Unknown)) {
             tracing::warn!("the feed loses notifications: `listen_on` needs a direct connection");
@@ -411,12 +438,14 @@ async fn check_server(
     );
     let reply = sqlx::query_as(query).fetch_one(connection).await;
     let (is_standby, hides_rows, waits_forever): (bool, bool, bool) = reply.map_err(unapplied)?;
+
     if is_standby {
         return Err(refused(STANDBY));
     }
     if hides_rows {
         return Err(refused(HIDES_ROWS));
     }
+
     if waits_forever && !prepares_sessions {
         tracing::warn!(
             "the role has no `lock_timeout` or no `statement_timeout`: set both below the store's timeout with \

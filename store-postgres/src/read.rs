@@ -35,6 +35,7 @@ impl PostgresStore {
             .bind(subject.as_str())
             .bind(self.test_now());
         let rows = self.0.pool.rows(query, Purpose::Read, deadline).await?;
+
         let mut found = Snapshot::new(Timestamp::MIN);
         for row in rows {
             // Each row has the time, the mark and the fence as well. If there are no sessions, one
@@ -45,13 +46,14 @@ impl PostgresStore {
             let Some(id) = row::session_id(&row)? else {
                 break;
             };
+
             let session = match row::summary(&row) {
                 Ok(Some(stored)) => self.settled(id, stored, deadline).await,
                 // A list reads only the start of a record, and its device labels are longer.
                 Ok(None) => self.session(id, deadline).await,
                 Err(error) => Err(error),
             };
-            let summary = match session.and_then(|it| it.session) {
+            let summary = match session.and_then(|snapshot| snapshot.session) {
                 Ok(LoadOutcome::Live(record)) => Ok(record.summary()),
                 Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => continue,
                 Err(error) => Err(error),
@@ -71,11 +73,13 @@ impl PostgresStore {
             .bind(subject.as_str())
             .bind(self.test_now());
         let rows = self.0.pool.rows(query, Purpose::Read, deadline).await?;
+
         let row = rows.first().ok_or_else(unexpected_reply)?;
         Ok((row::instant(row::get(row, 0)?), row::fence(row, 1)?))
     }
 
-    /// Waits for a touch that found an expired session live, and may be about to commit.
+    /// Reads a session again, under its lock, if it has only just expired: a touch that began in
+    /// time may be about to commit.
     async fn settled(
         &self,
         id: SessionId,
@@ -88,6 +92,7 @@ impl PostgresStore {
             let until = record.deadline().min(record.expires_at() + longest);
             !record.is_live(stored.now) && stored.now < until
         };
+
         match &stored.state {
             State::Begun(record) if may_be_touched(record) => {
                 Ok(self.held(id, deadline).await?.unwrap_or(stored).into())
@@ -105,7 +110,8 @@ impl PostgresStore {
         let query = sqlx::query(self.0.statements.hold.clone())
             .bind(*id.as_bytes())
             .bind(self.test_now());
-        // A lock on a row is written, and committed.
+
+        // Not a plain read: PostgreSQL writes the lock into the row, and has to commit that.
         let rows = self.0.pool.rows(query, Purpose::Maintenance, deadline);
         rows.await?.first().map(row::stored).transpose()
     }

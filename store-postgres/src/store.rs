@@ -181,8 +181,9 @@ impl SessionStore for PostgresStore {
             .bind(subject.as_str())
             .bind(except.map(|id| id.as_bytes().to_vec()))
             .bind(self.0.channel.as_deref());
-        let (pool, deadline) = (&self.0.pool, self.0.pool.deadline());
-        let rows = pool.rows(query, Purpose::Change, deadline).await?;
+        let deadline = self.0.pool.deadline();
+        let rows = self.0.pool.rows(query, Purpose::Change, deadline).await?;
+
         let row = rows.first().ok_or_else(unexpected_reply);
         row.and_then(|row| row::ids(row, 0))
             .map_err(StoreError::unknown)

@@ -85,24 +85,27 @@ impl Operation for Insert {
     }
 
     fn add(operations: &[Self], clock: &ServerClock, statement: Statement) -> Statement {
-        let records = all(operations, |it| &it.0.after);
-        let headers = all(&records, |it| it.header());
-        // Only sessions without an owner share a statement, and each array costs the server time.
-        let owner = headers.first().and_then(|it| it.owner.as_ref());
+        let records = all(operations, |Self(decision)| &decision.after);
+        let headers = all(&records, |record| record.header());
+        // A session with an owner is always inserted alone, so the owner needs no arrays.
+        let owner = headers.first().and_then(|header| header.owner.as_ref());
+
         statement
-            .bind(all(operations, |it| tolerance(&it.0, clock)))
-            .bind(all(&headers, |it| millis(it.created_at)))
-            .bind(all(&headers, |it| millis(it.deadline)))
-            .bind(all(&headers, |it| revision(it.revision)))
-            .bind(all(&headers, |it| it.idle.map(duration_millis)))
-            .bind(all(&headers, |it| it.renewal.map(duration_millis)))
-            .bind(all(&records, |it| it.was_presented()))
-            .bind(all(&headers, |it| it.predecessor.map(|id| *id.as_bytes())))
-            .bind(all(&headers, |it| pack_secrets(&it.slots)))
-            .bind(all(&records, |it| it.entries_block()))
-            .bind(owner.map(|it| it.subject.as_str()))
-            .bind(owner.map(|it| it.nonce.cast_signed()))
-            .bind(owner.map(|it| i64::from(it.attempt)))
+            .bind(all(operations, |Self(decision)| tolerance(decision, clock)))
+            .bind(all(&headers, |header| millis(header.created_at)))
+            .bind(all(&headers, |header| millis(header.deadline)))
+            .bind(all(&headers, |header| revision(header.revision)))
+            .bind(all(&headers, |header| header.idle.map(duration_millis)))
+            .bind(all(&headers, |header| header.renewal.map(duration_millis)))
+            .bind(all(&records, |record| record.was_presented()))
+            .bind(all(&headers, |header| {
+                header.predecessor.map(|id| *id.as_bytes())
+            }))
+            .bind(all(&headers, |header| pack_secrets(&header.slots)))
+            .bind(all(&records, |record| record.entries_block()))
+            .bind(owner.map(|owner| owner.subject.as_str()))
+            .bind(owner.map(|owner| owner.nonce.cast_signed()))
+            .bind(owner.map(|owner| i64::from(owner.attempt)))
     }
 }
 
@@ -129,21 +132,28 @@ impl Operation for Replace {
     }
 
     fn add(operations: &[Self], clock: &ServerClock, statement: Statement) -> Statement {
-        let before = all(operations, |it| it.0.before.as_ref());
-        let records = all(operations, |it| &it.0.after);
-        let headers = all(&records, |it| it.header());
+        let before = all(operations, |Self(decision)| decision.before.as_ref());
+        let records = all(operations, |Self(decision)| &decision.after);
+        let headers = all(&records, |record| record.header());
+
         statement
-            .bind(all(&before, |it| it.map(|it| revision(it.revision()))))
-            .bind(all(&before, |it| it.map(|it| millis(it.last_seen_at()))))
-            .bind(all(operations, |it| millis(it.0.now)))
-            .bind(all(operations, |it| tolerance(&it.0, clock)))
-            .bind(all(operations, |it| it.0.is_news))
-            .bind(all(&headers, |it| millis(it.last_seen_at)))
-            .bind(all(&headers, |it| millis(it.deadline)))
-            .bind(all(&headers, |it| revision(it.revision)))
-            .bind(all(&records, |it| it.was_presented()))
-            .bind(all(&headers, |it| it.predecessor.map(|id| *id.as_bytes())))
-            .bind(all(&headers, |it| pack_secrets(&it.slots)))
+            .bind(all(&before, |before| {
+                before.map(|record| revision(record.revision()))
+            }))
+            .bind(all(&before, |before| {
+                before.map(|record| millis(record.last_seen_at()))
+            }))
+            .bind(all(operations, |Self(decision)| millis(decision.now)))
+            .bind(all(operations, |Self(decision)| tolerance(decision, clock)))
+            .bind(all(operations, |Self(decision)| decision.is_news))
+            .bind(all(&headers, |header| millis(header.last_seen_at)))
+            .bind(all(&headers, |header| millis(header.deadline)))
+            .bind(all(&headers, |header| revision(header.revision)))
+            .bind(all(&records, |record| record.was_presented()))
+            .bind(all(&headers, |header| {
+                header.predecessor.map(|id| *id.as_bytes())
+            }))
+            .bind(all(&headers, |header| pack_secrets(&header.slots)))
             .bind(all(operations, Self::new_entries))
     }
 }
@@ -246,16 +256,21 @@ impl<P: Operation> BatchSender for Batched<P> {
     ) -> Result<Vec<Result<Self::Answer, StoreError>>, BatchFailure> {
         let statement = filled(self.statement.clone(), &self.clock, operations);
         let rows = call.rows(statement).await;
-        let rows = rows.map_err(|failure| match failure.is_refusal {
-            true => BatchFailure::OneOfThem(failure.error),
-            false => BatchFailure::All(failure.error),
+        let rows = rows.map_err(|failure| {
+            if failure.is_refusal {
+                BatchFailure::OneOfThem(failure.error)
+            } else {
+                BatchFailure::All(failure.error)
+            }
         })?;
+
         let with_id = |row: PgRow| {
             let last = row.len().saturating_sub(1);
             Ok((row::id(row::get(&row, last)?)?, Arc::new(row)))
         };
         let by_id: Result<HashMap<_, _>, _> = rows.into_iter().map(with_id).collect();
         let by_id = by_id.map_err(|error: StoreError| BatchFailure::All(error.unknown()))?;
+
         let replies = operations
             .iter()
             .map(|operation| Ok(by_id.get(&operation.id()).cloned()));

@@ -70,9 +70,12 @@ impl Call {
         if self.purpose == Purpose::Change && logins.is_none() {
             return self.send(statement).await;
         }
+
+        // Sending consumes a statement, so each attempt is built from its parts.
         let arguments = statement.take_arguments().map_err(sqlx::Error::Encode);
         let arguments = arguments.map_err(|error| Failure::in_use(error, Applied::No))?;
-        let (arguments, text) = (arguments.unwrap_or_default(), statement.sql());
+        let arguments = arguments.unwrap_or_default();
+        let text = statement.sql();
 
         let mut is_first = true;
         let mut may_be_lost = self.purpose != Purpose::Change;
@@ -107,6 +110,7 @@ impl Call {
             self.lease.pool().distrust_idle();
             return Err(Failure::timed_out(in_doubt).into());
         };
+
         let reply = reply.map_err(|error| Failure::in_use(error, in_doubt));
         self.lease.release = match &reply {
             Err(failure) if !failure.connection_lives => {

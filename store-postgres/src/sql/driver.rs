@@ -18,8 +18,8 @@ pub(crate) const ROLE: &str =
 /// The reason to refuse a standby.
 pub(crate) const STANDBY: &str = "the server is a standby, where sessions that have ended may still be live: connect to the primary";
 
-/// Makes the server compress long entries with LZ4, if it can. Its older method takes longer than
-/// the rest of a write of 16 KiB.
+/// Makes the server compress long entries with LZ4, if it can. For 16 KiB, its default method
+/// takes longer than all the rest of the write.
 const USE_LZ4: &str = "SELECT set_config(name, 'lz4', false) FROM pg_settings \
     WHERE name = 'default_toast_compression' AND 'lz4' = ANY (enumvals)";
 
@@ -50,7 +50,8 @@ impl Driver for PostgresDriver {
             let role = role(&connection.fetch_one(self.settings()).await?)?;
             Ok((connection, role))
         };
-        // A connection may be closed while it logs in, like any other.
+
+        // The server may close a connection during its login, so that is retried once.
         let connected = match connect().await {
             Err(sqlx::Error::Io(_)) => connect().await,
             connected => connected,
@@ -99,6 +100,7 @@ impl PostgresDriver {
         if !self.prepares_sessions {
             return sqlx::raw_sql(SqlStr::from_static(ROLE));
         }
+
         let millis = self.timeout.as_millis();
         sqlx::raw_sql(AssertSqlSafe(format!(
             "SET lock_timeout = {}; SET statement_timeout = {}; \

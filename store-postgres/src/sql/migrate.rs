@@ -56,6 +56,7 @@ pub(crate) fn script(
              UPDATE {{meta}} SET additions = {number};\n\nEND IF;\n"
         )
     });
+
     let fingerprint = u64::from_be_bytes(sharding.fingerprint());
     let script = with_lf(include_str!("migrate.sql"))
         .replace("{schema_name}", names.schema())
@@ -70,7 +71,7 @@ pub(crate) fn script(
 
 /// Runs a [`script`], in one transaction.
 pub(crate) async fn migrate(connection: &mut PgConnection, script: &str) -> Result<(), StoreError> {
-    // After its wait for others, it must see what they have made.
+    // At this level, a migration that has waited for another one sees the tables of that one.
     let transaction = format!("BEGIN ISOLATION LEVEL READ COMMITTED; {script}; COMMIT");
     let running = connection.execute(sqlx::raw_sql(AssertSqlSafe(transaction)));
     let failed = |error| Failure::of(error, Applied::Unknown).error;
@@ -93,6 +94,7 @@ pub(crate) async fn check(
     let present = sqlx::query_as(present).fetch_one(connection).await;
     let (version, added, sharded, encoding): (i64, i64, Vec<u8>, String) =
         present.map_err(unapplied)?;
+
     if version > VERSION {
         return Err(refused(format!(
             "a newer release has replaced the tables: they have version {version}, and this one can use version {VERSION}"

@@ -65,6 +65,7 @@ impl Names {
         let kept = REMEMBERED.as_millis();
         let until = format!("CASE WHEN ended_at IS NULL THEN {EXPIRY} ELSE ended_at + {kept} END");
         let end = format!("ended_at = instant, entries = '', due_at = instant + {kept}");
+
         // Fragments come first, because they can contain names that the loop replaces.
         let mut text = template
             .replace("{lock_owner}", include_str!("version_1/lock_owner.sql"))
@@ -74,6 +75,7 @@ impl Names {
             .replace("{expiry}", EXPIRY)
             .replace("{end}", &end)
             .replace("{schema}", &format!("\"{}\"", self.schema));
+
         for name in [
             "records",
             "fences",

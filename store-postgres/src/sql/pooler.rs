@@ -24,7 +24,7 @@ const PIN: &str = "SET sessions.probe = 1; RESET sessions.probe";
 /// The codes of errors about prepared statements that are missing, or that another client created.
 const MIXED_UP: [&str; 2] = ["26000", "42P05"];
 
-/// The number of further looks at both connections if no notification arrives.
+/// The number of further checks of both connections if no notification arrives.
 const TRIALS: usize = 8;
 
 /// The result of testing whether a client keeps its server connection between transactions.
@@ -63,6 +63,7 @@ pub(crate) async fn check(
     let Err(error) = step(timeout, reuse_statement(first, second)).await? else {
         return Ok(false);
     };
+
     let code = error.as_database_error().and_then(|error| error.code());
     if code.is_some_and(|code| MIXED_UP.contains(&&*code)) {
         Err(refused(POOLER_ADVICE))
@@ -119,15 +120,17 @@ async fn probe(
     pin(&mut *sender).await?;
     pin(&mut listener).await?;
 
-    // This order exposes both last-in-first-out and round robin. But other clients, or several
-    // poolers behind one address, can make the server's processes look right.
-    let (first, second) = (process(&mut *sender).await?, process(&mut listener).await?);
+    // In this order, a pooler shows whether it hands out the last used connection or the next in
+    // turn. But other clients, or several poolers behind one address, can hide it.
+    let first = backend_pid(&mut *sender).await?;
+    let second = backend_pid(&mut listener).await?;
     if first == second
-        || process(&mut listener).await? != second
-        || process(&mut *sender).await? != first
+        || backend_pid(&mut listener).await? != second
+        || backend_pid(&mut *sender).await? != first
     {
         return Ok(Pooling::Transaction);
     }
+
     // The proof: a notification reaches an idle client only if it still has its connection.
     let channel = format!("probe_{}", SessionId::generate(Shard::random()));
     match listener.listen(&channel).await {
@@ -135,6 +138,7 @@ async fn probe(
         Err(sqlx::Error::Database(_)) => return Ok(Pooling::Unknown),
         listening => listening?,
     }
+
     sender
         .execute(AssertSqlSafe(format!("NOTIFY {channel}")))
         .await?;
@@ -142,9 +146,11 @@ async fn probe(
     if matches!(received, Ok(Ok(notification)) if notification.channel() == channel) {
         return Ok(Pooling::Session);
     }
-    // A busy pooler does not look right by chance for long.
+
+    // A busy pooler is unlikely to assign the same processes many times in a row.
     for _ in 0..TRIALS {
-        if process(&mut listener).await? != second || process(&mut *sender).await? != first {
+        if backend_pid(&mut listener).await? != second || backend_pid(&mut *sender).await? != first
+        {
             return Ok(Pooling::Transaction);
         }
     }
@@ -159,7 +165,7 @@ async fn pin(connection: impl PgExecutor<'_>) -> Result<(), sqlx::Error> {
     }
 }
 
-async fn process(connection: impl PgExecutor<'_>) -> Result<i32, sqlx::Error> {
+async fn backend_pid(connection: impl PgExecutor<'_>) -> Result<i32, sqlx::Error> {
     connection
         .fetch_one("SELECT pg_backend_pid()")
         .await?

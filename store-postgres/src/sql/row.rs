@@ -15,8 +15,18 @@ use crate::error::{NAME, unapplied};
 
 /// The positions of columns in the rows that statements return.
 mod at {
+    pub(super) const CREATED: usize = 0;
+    pub(super) const LAST_SEEN: usize = 1;
+    pub(super) const DEADLINE: usize = 2;
+    pub(super) const REVISION: usize = 3;
+    pub(super) const IDLE: usize = 4;
+    pub(super) const RENEWAL: usize = 5;
+    pub(super) const NONCE: usize = 6;
+    pub(super) const ATTEMPT: usize = 7;
     pub(super) const ENDED: usize = 8;
+    pub(super) const PREDECESSOR: usize = 9;
     pub(super) const SECRETS: usize = 10;
+    pub(super) const SUBJECT: usize = 11;
     pub(super) const ENTRIES: usize = 12;
     pub(super) const NOW: usize = 13;
     pub(super) const ID: usize = 14;
@@ -133,14 +143,15 @@ pub(crate) fn instant(millis: i64) -> Timestamp {
 
 fn header(row: &PgRow) -> Result<Header, StoreError> {
     let duration = |millis: Option<i64>| millis.map(|millis| instant(millis).since(Timestamp::MIN));
-    let predecessor = get::<Option<&[u8]>>(row, 9)?;
+    let predecessor = get::<Option<&[u8]>>(row, at::PREDECESSOR)?;
+
     Ok(Header {
-        created_at: instant(get(row, 0)?),
-        last_seen_at: instant(get(row, 1)?),
-        deadline: instant(get(row, 2)?),
-        revision: Revision::from_u64(get::<i64>(row, 3)?.cast_unsigned()),
-        idle: duration(get(row, 4)?),
-        renewal: duration(get(row, 5)?),
+        created_at: instant(get(row, at::CREATED)?),
+        last_seen_at: instant(get(row, at::LAST_SEEN)?),
+        deadline: instant(get(row, at::DEADLINE)?),
+        revision: Revision::from_u64(get::<i64>(row, at::REVISION)?.cast_unsigned()),
+        idle: duration(get(row, at::IDLE)?),
+        renewal: duration(get(row, at::RENEWAL)?),
         slots: slots(row)?,
         owner: owner(row)?,
         predecessor: predecessor.map(id).transpose()?,
@@ -148,17 +159,19 @@ fn header(row: &PgRow) -> Result<Header, StoreError> {
 }
 
 fn owner(row: &PgRow) -> Result<Option<Owner>, StoreError> {
-    let Some(subject) = get::<Option<&str>>(row, 11)? else {
+    let Some(subject) = get::<Option<&str>>(row, at::SUBJECT)? else {
         return Ok(None);
     };
-    let (nonce, attempt): (Option<i64>, Option<i64>) = (get(row, 6)?, get(row, 7)?);
-    let bad = || corrupt("its owner is incomplete");
+
+    let nonce: Option<i64> = get(row, at::NONCE)?;
+    let attempt: Option<i64> = get(row, at::ATTEMPT)?;
+    let incomplete = || corrupt("its owner is incomplete");
     Ok(Some(Owner {
         subject: Subject::new(subject).map_err(|_| corrupt("its subject is not a valid name"))?,
-        nonce: nonce.ok_or_else(bad)?.cast_unsigned(),
+        nonce: nonce.ok_or_else(incomplete)?.cast_unsigned(),
         attempt: attempt
             .and_then(|attempt| attempt.try_into().ok())
-            .ok_or_else(bad)?,
+            .ok_or_else(incomplete)?,
     }))
 }
 

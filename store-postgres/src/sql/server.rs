@@ -87,7 +87,7 @@ struct Url {
     options: Mutex<Option<PgConnectOptions>>,
 }
 
-/// The number of prepared statements that a connection keeps: more than there are. Without any,
+/// The number of prepared statements that a connection keeps: enough for all. Without any,
 /// sqlx prepares a statement in one round trip and executes it in the next, and a transaction
 /// pooler may serve somebody else in between.
 const STATEMENTS: usize = 100;
@@ -105,7 +105,7 @@ impl PostgresServer {
             Kind::Pool(pool) => PgConnectOptions::clone(&pool.connect_options()),
         };
 
-        // It is sent with the login. A `SET` would stay on a pooler's connection, or pin it.
+        // The name goes with the login. A `SET` would stay on a pooler's connection, or pin it.
         let settings = options.get_options().unwrap_or_default().replace('-', "_");
         if options.get_application_name().is_none() && !settings.contains("application_name") {
             options = options.application_name("sessions");
@@ -183,6 +183,7 @@ impl Url {
         if let Some(options) = &*known {
             return Ok(options.clone());
         }
+
         let options = super::url::parse(&self.text)
             .map_err(|why| sqlx::Error::Configuration(why.into()))?
             .disable_statement_logging()

@@ -47,6 +47,7 @@ impl Statements {
             }
             None => "NULL".to_owned(),
         };
+
         // The tag tells administrators whose statement it is.
         let tagged = |template: &str| {
             let template = template
@@ -58,6 +59,7 @@ impl Statements {
             let insert = with_lf(include_str!("insert.sql"));
             tagged(&insert.replace("{time}", time).replace("{more}\n", more))
         };
+
         Self {
             load: tagged(include_str!("load.sql")),
             hold: tagged(include_str!("hold.sql")),

@@ -27,9 +27,11 @@ pub(crate) fn parse(text: &str) -> Result<PgConnectOptions, String> {
     if let Some(why) = server_url::fault(text, "postgres") {
         return Err(why);
     }
+
     let mut url = Url::parse(text).map_err(|_| UNREADABLE)?;
     let query: Vec<_> = url.query_pairs().into_owned().collect();
     url.set_query(None);
+
     let has_mode = query.iter().any(|(name, _)| plain(name) == "sslmode");
     // sqlx declares the modes from the weakest up.
     let rank = |mode| mode as u8;
@@ -40,10 +42,14 @@ pub(crate) fn parse(text: &str) -> Result<PgConnectOptions, String> {
         }
         Ok(mode)
     })?;
-    let options = read_options(&url).map_err(|_| UNREADABLE)?;
+
+    let mut options = read_options(&url).map_err(|_| UNREADABLE)?;
     // Only `sslmode` overrules a stricter `PGSSLMODE`.
     let mode = mode.filter(|mode| has_mode || rank(*mode) > rank(options.get_ssl_mode()));
-    Ok(mode.into_iter().fold(options, PgConnectOptions::ssl_mode))
+    if let Some(mode) = mode {
+        options = options.ssl_mode(mode);
+    }
+    Ok(options)
 }
 
 /// Reads the certificates and the key that a URL names, as they are now.
@@ -52,6 +58,7 @@ pub(crate) fn read_files(
     mut options: PgConnectOptions,
 ) -> Result<PgConnectOptions, String> {
     let query = known_options(&Url::parse(text).map_err(|_| UNREADABLE)?);
+
     if let Some(pem) = pem::read_option(&query, "sslrootcert")? {
         options = options.ssl_root_cert_from_pem(pem);
     }
@@ -84,6 +91,20 @@ fn known_options(url: &Url) -> Vec<(String, String)> {
 
 /// sqlx logs a malformed line of the password file, with the password. It is silenced in that case.
 fn read_options(url: &Url) -> Result<PgConnectOptions, sqlx::Error> {
+    // Without a subscriber, `tracing` forwards to the crate `log`. Setting even a temporary one
+    // would end that for good.
+    if tracing::dispatcher::get_default(Dispatch::is::<NoSubscriber>)
+        || url.password().is_some()
+        || !is_password_file_malformed()
+    {
+        return PgConnectOptions::from_url(url);
+    }
+
+    tracing::warn!("a line of the password file is not host:port:database:user:password");
+    with_default(NoSubscriber::default(), || PgConnectOptions::from_url(url))
+}
+
+fn is_password_file_malformed() -> bool {
     let files = [
         env::var_os("PGPASSFILE").map(Into::into),
         env::home_dir().map(|home| home.join(".pgpass")),
@@ -92,21 +113,14 @@ fn read_options(url: &Url) -> Result<PgConnectOptions, sqlx::Error> {
         let fields = line.replace(r"\:", "").split(':').count();
         fields < 5 && !line.trim().is_empty() && !line.starts_with('#')
     };
-    // A pipe can be read only once.
+
+    // Only regular files: a pipe can be read just once, and sqlx still needs it.
     let mut contents = files
         .into_iter()
         .flatten()
         .filter(|file| file.is_file())
         .flat_map(fs::read);
-    // A first subscriber would stop `tracing` from forwarding to the crate `log`, for good.
-    if tracing::dispatcher::get_default(Dispatch::is::<NoSubscriber>)
-        || url.password().is_some()
-        || !contents.any(|bytes| String::from_utf8_lossy(&bytes).lines().any(is_malformed))
-    {
-        return PgConnectOptions::from_url(url);
-    }
-    tracing::warn!("a line of the password file is not host:port:database:user:password");
-    with_default(NoSubscriber::default(), || PgConnectOptions::from_url(url))
+    contents.any(|bytes| String::from_utf8_lossy(&bytes).lines().any(is_malformed))
 }
 
 /// The name under which sqlx gets an option, and the mode of TLS that it asks for.
@@ -130,7 +144,8 @@ fn meaning<'a>(
         ("sslrootcert" | "sslca", _) => (Some("sslrootcert"), Some(VerifyCa)),
         ("sslcert", _) => (Some("sslcert"), Some(Require)),
         ("sslkey", _) => (Some("sslkey"), Some(Require)),
-        // JDBC and Node check the certificate, unless `sslmode` says otherwise. Then Prisma.
+        // JDBC and Node check the certificate, unless `sslmode` says otherwise.
+        // `sslaccept` is from Prisma.
         ("ssl", "" | "true" | "1") if has_mode => (None, Some(Require)),
         ("ssl", "" | "true" | "1") | ("sslaccept", "strict") => (None, Some(VerifyFull)),
         // sqlx has no channel binding. Checking the certificate also keeps out a man in the middle.
@@ -154,7 +169,7 @@ fn meaning<'a>(
         ("dbname", _) => (Some("dbname"), None),
         ("user", _) => (Some("user"), None),
         ("password", _) => (Some("password"), None),
-        // Or the next option would be lost with this one.
+        // A wrong separator would hide the next option in this value.
         _ if value.contains(['?', ';']) && value.contains('=') => {
             return Err("has a ? or a ; in it: write & between options");
         }
