@@ -89,6 +89,8 @@ pub(crate) enum Move {
     MailLink(User, Purpose),
     /// Somebody follows one of all links that were ever mailed.
     FollowLink(usize, Click),
+    /// The application ends all links with the user and the purpose of this one.
+    EndLinks(usize),
 
     // Staff: `play/impersonation.rs`.
     Impersonate(Device, User),
@@ -220,6 +222,7 @@ impl Move {
                 | Self::Confirm(..)
                 | Self::MailLink(..)
                 | Self::FollowLink(..)
+                | Self::EndLinks(_)
                 | Self::SendTwice(..)
         )
     }

@@ -6,7 +6,7 @@ use super::tables::TROUBLES;
 use crate::moves::{Click, Edit, Move, Purpose};
 use crate::story::{Step, Story, Trouble};
 
-pub(super) const NAMES: [&str; 2] = ["MailLink", "FollowLink"];
+pub(super) const NAMES: [&str; 3] = ["MailLink", "FollowLink", "EndLinks"];
 
 impl Generator {
     pub(super) fn weave_mail(&mut self, story: &mut Story) {
@@ -36,16 +36,20 @@ impl Generator {
     fn mail_move(&mut self, is_first: bool) -> Move {
         use Purpose::{Confirmation, Reset};
         let purpose = self.pick(&[Reset, Reset, Reset, Confirmation]);
-        match self.below(if is_first { 1 } else { 8 }) {
+        match self.below(if is_first { 1 } else { 9 }) {
             0 | 1 => Move::MailLink(self.user(), purpose),
             2 => Move::EditUser(self.user(), Edit::Address),
             3 => Move::FollowLink(self.any(), Click::Scan),
             4 => Move::FollowLink(self.any(), Click::Twice(self.rng.u8(..))),
+            5 => Move::EndLinks(self.any()),
             _ => Move::FollowLink(self.any(), Click::Spend(purpose)),
         }
     }
 }
 
 const fn is_mail(step: &Step) -> bool {
-    matches!(step.action, Move::MailLink(..) | Move::FollowLink(..))
+    matches!(
+        step.action,
+        Move::MailLink(..) | Move::FollowLink(..) | Move::EndLinks(_)
+    )
 }

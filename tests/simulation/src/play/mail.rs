@@ -43,6 +43,27 @@ impl Player<'_> {
         Ok(())
     }
 
+    pub(super) async fn end_links(&mut self, nth: usize) -> Checked {
+        let Some(number) = pick(&Vec::from_iter(0..self.model.links.len()), nth) else {
+            return Ok(());
+        };
+        let purpose = self.model.links[number].purpose;
+        let user = self.model.links[number].row.user;
+        narrate!(self, "the links of {user} are ended: {purpose:?}");
+
+        let row = self.model.row(user);
+        let handler = async move |session: SessionHandle, _| {
+            session.sessions().end_links(defined(purpose), &row).await
+        };
+        let reply = self.request(BLANK, Route::Post, handler).await?;
+
+        let happens = reply.expect("the end of links", &[])?;
+        self.model.end_links(happens, "end_links", |link| {
+            link.purpose == purpose && link.row.user == user && link.row.password == row.password
+        });
+        Ok(())
+    }
+
     pub(super) async fn follow_link(&mut self, nth: usize, click: Click) -> Checked {
         let Some(number) = pick(&Vec::from_iter(0..self.model.links.len()), nth) else {
             return Ok(());

@@ -255,6 +255,7 @@ impl<'a> Player<'a> {
 
             Move::MailLink(user, purpose) => self.mail_link(user, purpose).await,
             Move::FollowLink(nth, click) => self.follow_link(nth, click).await,
+            Move::EndLinks(nth) => self.end_links(nth).await,
 
             Move::Impersonate(browser, user) => self.impersonate(browser, user).await,
             Move::StopImpersonating(browser) => self.stop_impersonating(browser).await,
