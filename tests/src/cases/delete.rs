@@ -42,6 +42,7 @@ async fn can_be_deleted(given: &Context, id: session_core::SessionId) {
     given.load(id).await.live();
     assert!(given.delete(id).await, "it ended a live session");
     given.load(id).await.ended();
+
     for _ in 0..3 {
         assert!(!given.delete(id).await, "it had ended before");
         given.load(id).await.ended();
@@ -50,8 +51,10 @@ async fn can_be_deleted(given: &Context, id: session_core::SessionId) {
 
 async fn clause_13_delete_ends_once_and_says_so(given: Context) {
     expect_eq!(given.delete(fresh_id()).await, false);
+
     let visitor = given.visitor().await;
     can_be_deleted(&given, visitor.id).await;
+
     let (subject, user) = given.some_user().await;
     can_be_deleted(&given, user.id).await;
     expect_eq!(given.listed(&subject).await, []);
@@ -68,6 +71,7 @@ async fn clause_13_delete_works_whatever_the_limits_in_time(given: Context) {
     ] {
         let visitor = given.visitor_for(timeouts).await;
         can_be_deleted(&given, visitor.id).await;
+
         let user = given.user_for(&fresh_subject(), timeouts).await;
         can_be_deleted(&given, user.id).await;
     }
@@ -79,6 +83,7 @@ async fn clause_13_delete_works_on_a_session_never_touched_and_on_one_much_used(
     let new = new_record().with_predecessor(Some(before.id));
     let (id, admission) = try_sign_in(given.store(), &subject, &new, None).await;
     admission.admitted_alone();
+
     can_be_deleted(&given, id).await;
     given.load(before.id).await.live();
 
@@ -91,6 +96,7 @@ async fn clause_13_delete_works_on_a_session_never_touched_and_on_one_much_used(
             .change(before.id, set("round", round.to_string()))
             .await;
     }
+
     given
         .change(before.id, Change::new().clear().shorten(mins(5)))
         .await;
@@ -103,14 +109,17 @@ async fn clause_13_delete_works_on_a_huge_session(given: Context) {
     let large = json_of((1 << 20) - 16);
     let entries = ["a", "b", "c", "d"].map(|entry| (name(entry), large.clone()));
     let new = NewRecord::new(fresh_secret(), Timeouts::default()).with_entries(entries);
+
     given.create(id, &new).await.created();
     can_be_deleted(&given, id).await;
 }
 
 async fn clause_13_delete_works_a_millisecond_before_the_expiry(given: Context) {
     let timeouts = Timeouts::new(mins(5)).without_idle();
-    let (subject, visitor) = (fresh_subject(), given.visitor_for(timeouts).await);
+    let subject = fresh_subject();
+    let visitor = given.visitor_for(timeouts).await;
     let user = given.user_for(&subject, timeouts).await;
+
     given.advance(mins(5) - millis(1));
     can_be_deleted(&given, visitor.id).await;
     can_be_deleted(&given, user.id).await;
@@ -119,6 +128,7 @@ async fn clause_13_delete_works_a_millisecond_before_the_expiry(given: Context) 
 
 async fn clause_13_delete_of_an_expired_session_ends_nothing(given: Context) {
     let visitor = given.visitor_for(Timeouts::new(mins(5))).await;
+
     given.advance(mins(5));
     expect_eq!(given.delete(visitor.id).await, false);
     given.load(visitor.id).await.dead();
@@ -127,11 +137,14 @@ async fn clause_13_delete_of_an_expired_session_ends_nothing(given: Context) {
 async fn clause_13_of_concurrent_deletes_exactly_one_ends_the_session(given: Context) {
     for _ in 0..12 {
         let id = given.user(&fresh_subject()).await.id;
+
         let ended = together(16, |task| {
             let store = given.handle(task);
             async move { store.delete(id, Remember::Id).await.unwrap() }
-        });
-        let ended = ended.await.into_iter().filter(|ended| *ended).count();
+        })
+        .await;
+
+        let ended = ended.into_iter().filter(|ended| *ended).count();
         expect_eq!(ended, 1);
         given.load(id).await.ended();
     }
@@ -145,13 +158,16 @@ async fn clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to(g
             let next = fresh_secret();
             let change = renew_softly(session.secret, next).promote(session.secret);
             given.change(session.id, change).await;
+
             let left = match remember {
                 Remember::Id => vec![],
                 Remember::Secrets => vec![session.secret, next],
             };
             let delete = async |remember| given.store().delete(session.id, remember).await.unwrap();
+
             expect_eq!(delete(remember).await, true);
             expect_eq!(given.load(session.id).await.ended().secrets, left);
+
             for again in [Remember::Id, Remember::Secrets] {
                 expect_eq!(delete(again).await, false);
                 expect_eq!(given.load(session.id).await.ended().secrets, left);
@@ -160,16 +176,22 @@ async fn clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to(g
     }
 }
 
-/// Whoever was signed out by another begins anew.
+/// Without secrets in the tombstone, a client that somebody else signed out can start a new
+/// session.
 async fn clause_13_a_revoke_and_a_limit_leave_nothing_but_the_id_behind(given: Context) {
     let subject = fresh_subject();
     let evicted = given.user(&subject).await.id;
-    let (ticket, first) = (given.ticket(&subject).await, given.id_of(&subject));
+
+    let ticket = given.ticket(&subject).await;
+    let first = given.id_of(&subject);
     let admission = given.sign_in(&ticket, first, end_oldest(1)).await;
     expect_eq!(admission.admitted().1, [evicted]);
-    let (again, second) = (ticket.next_attempt(), given.id_of(&subject));
+
+    let again = ticket.next_attempt();
+    let second = given.id_of(&subject);
     let admission = given.sign_in(&again, second, None).await;
     expect_eq!(admission.admitted().1, [first]);
+
     given.store().revoke(&subject, None).await.unwrap();
     for id in [evicted, first, second] {
         expect_eq!(given.load(id).await.ended().secrets, []);

@@ -88,6 +88,7 @@ async fn scan_finds_every_live_session_in_the_order_of_ids(given: Context) {
             .await;
         ours.push((session.id, record));
     }
+
     ours.sort_by_key(|(id, _)| *id);
     for _ in 0..20 {
         given.delete(given.visitor().await.id).await;
@@ -124,8 +125,11 @@ async fn scan_keeps_to_its_limit(given: Context) {
     for _ in 0..5 {
         ours.push(given.visitor().await.id);
     }
-    let (ours, store) = (sorted(ours), &**given.store());
+
+    let ours = sorted(ours);
+    let store = &**given.store();
     let scan = store.abilities().scan.unwrap();
+
     for limit in 1..4 {
         let page = scan.scan(None, limit).await.unwrap();
         expect_eq!(page.len(), limit);
@@ -138,7 +142,9 @@ async fn scan_keeps_to_its_limit(given: Context) {
             );
         }
     }
-    // Others may lie between, but nothing before the next of ours is skipped.
+
+    // Sessions of other cases may lie between two of ours, but the next of ours must not be
+    // skipped.
     let next = scan.scan(Some(ours[0]), 1).await.unwrap();
     assert!(next[0].0 <= ours[1], "a scan skipped a live session");
 }
