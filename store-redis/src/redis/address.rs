@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use percent_encoding::percent_decode_str;
+
 /// A host and a port; or the path of a socket, which begins with `/`, and port 0.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Address {
@@ -58,44 +60,21 @@ impl Location {
             "redis-cluster" => ("cluster", false),
             "rediss-cluster" => ("cluster", true),
             "unix" | "redis+unix" | "valkey+unix" => ("unix", false),
-            // Other settings, or a login.
+            // This is no scheme, and may hold a password, so the error does not quote it.
             _ if scheme.contains(['=', '@', ':', ' ']) => {
                 return Err("it does not begin like redis://host".to_owned());
             }
             _ => return Err(format!("its scheme {scheme} is unknown")),
         };
-        // Such a character would end the part with the password, and the rest of it would show up
-        // in errors.
-        if rest
-            .rsplit_once('@')
-            .is_some_and(|(user, _)| user.contains(['/', '?', '#']))
-        {
-            let why =
-                "a /, ? or # in the user name or the password must be written as %2F, %3F or %23";
-            return Err(why.to_owned());
-        }
-        if rest.contains('#') {
-            let why = "it has a #, which is not supported: for #insecure, call `tls_unverified`, \
-                       or give store-url `tls_unverified=true`";
-            return Err(why.to_owned());
-        }
-        if let Some((_, query)) = rest.split_once('?') {
-            // Only the first is named: what follows may be part of a password.
-            let name = query.split(['=', '&']).next().unwrap_or_default();
-            return Err(format!(
-                "its option {name:?} is not supported: write rediss for TLS, user:password@host \
-                 for the login and /0 for the database, and see the builder, or the options of \
-                 store-url, for the rest"
-            ));
-        }
-        if rest.contains(char::is_control) {
-            return Err("it has a line break or another control character".to_owned());
-        }
+        check_characters(rest)?;
+
         // What is before the first slash: a user, and one or several servers.
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         let (user, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
         let (username, password) = user.split_once(':').unwrap_or((user, ""));
-        let (username, password) = (decoded(username)?, decoded(password)?);
+        let username = decoded(username)?;
+        let password = decoded(password)?;
+
         // What is after it: the database, and before that the name of the sentinels' master.
         let (topology, database) = match scheme {
             "unix" => {
@@ -116,10 +95,12 @@ impl Location {
                 (Topology::Single(address), path)
             }
         };
+
         let database = match database {
             "" => None,
             number => Some(number.parse().map_err(|_| "its database is not a number")?),
         };
+
         Ok(Self {
             topology,
             tls,
@@ -170,12 +151,14 @@ impl Address {
                 None => (text, None),
             },
         };
+
         if host.is_empty() {
             return Err("it has no host".to_owned());
         }
         if host.contains(|c: char| c.is_whitespace() || c.is_control() || "[]@".contains(c)) {
             return Err("a host has a character that is not allowed".to_owned());
         }
+
         let port = port.map_or(Ok(default_port), str::parse);
         Ok(Self::new(host, port.map_err(|_| "a port is not a number")?))
     }
@@ -193,11 +176,46 @@ impl fmt::Display for Address {
     }
 }
 
+/// Refuses options, a fragment and stray characters in the part of a URL after its scheme.
+fn check_characters(rest: &str) -> Result<(), String> {
+    // Such a character would cut the password short, and the rest of it would show up in errors.
+    if rest
+        .rsplit_once('@')
+        .is_some_and(|(user, _)| user.contains(['/', '?', '#']))
+    {
+        let why = "a /, ? or # in the user name or the password must be written as %2F, %3F or %23";
+        return Err(why.to_owned());
+    }
+
+    if rest.contains('#') {
+        let why = "it has a #, which is not supported: for #insecure, call `tls_unverified`, \
+                   or give store-url `tls_unverified=true`";
+        return Err(why.to_owned());
+    }
+
+    if let Some((_, query)) = rest.split_once('?') {
+        // Only the first option is named: what follows may be part of a password.
+        let name = query.split(['=', '&']).next().unwrap_or_default();
+        return Err(format!(
+            "its option {name:?} is not supported: write rediss for TLS, user:password@host \
+             for the login and /0 for the database, and see the builder, or the options of \
+             store-url, for the rest"
+        ));
+    }
+
+    if rest.contains(char::is_control) {
+        return Err("it has a line break or another control character".to_owned());
+    }
+    Ok(())
+}
+
 /// Parses the servers of a URL, which are separated by commas.
 fn addresses(hosts: &str, default_port: u16) -> Result<Vec<Address>, String> {
-    let parse = |host: &str| match host.starts_with('[') || host.matches(':').count() < 2 {
-        true => Address::parse(host, default_port),
-        false => Err("an IPv6 address needs brackets, such as [::1]".to_owned()),
+    let parse = |host: &str| {
+        if !host.starts_with('[') && host.matches(':').count() >= 2 {
+            return Err("an IPv6 address needs brackets, such as [::1]".to_owned());
+        }
+        Address::parse(host, default_port)
     };
     hosts.split(',').map(parse).collect()
 }
@@ -205,19 +223,12 @@ fn addresses(hosts: &str, default_port: u16) -> Result<Vec<Address>, String> {
 /// Decodes a percent-encoded part of a URL (RFC 3986, 2.1). Returns `None` if it is empty.
 fn decoded(part: &str) -> Result<Option<Box<str>>, String> {
     const WRONG: &str = "it has a % that is not followed by the code of a character";
-    let mut bytes = Vec::with_capacity(part.len());
-    let mut rest = part.bytes();
-    while let Some(byte) = rest.next() {
-        let mut digit = || rest.next().and_then(|byte| char::from(byte).to_digit(16));
-        bytes.push(match byte {
-            b'%' => {
-                let code = digit().zip(digit()).ok_or(WRONG)?;
-                u8::try_from(code.0 << 4 | code.1).map_err(|_| WRONG)?
-            }
-            byte => byte,
-        });
+    let text = percent_decode_str(part).decode_utf8().map_err(|_| WRONG)?;
+
+    // The decoder lets a malformed escape through. Each valid one turns three bytes into one.
+    if text.len() + 2 * part.matches('%').count() != part.len() {
+        return Err(WRONG.to_owned());
     }
-    let text = String::from_utf8(bytes).map_err(|_| WRONG)?;
     Ok((!text.is_empty()).then(|| text.into()))
 }
 
@@ -242,6 +253,15 @@ mod tests {
             Location::parse("redis://:secret@a/").unwrap().username,
             None
         );
+    }
+
+    #[test]
+    fn an_escape_is_decoded_once_and_a_malformed_one_is_refused() {
+        assert_eq!(decoded("%2541+%c3%A4ä").unwrap().as_deref(), Some("%41+ää"));
+
+        for malformed in ["%", "%4", "%+1", "%%41", "%41%", "%ä", "%ff"] {
+            assert!(decoded(malformed).is_err(), "{malformed}");
+        }
     }
 
     #[test]
