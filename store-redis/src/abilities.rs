@@ -33,11 +33,13 @@ impl Scan for RedisStore {
         let list = |after| Listed::after(after, store);
         let mut sessions = Vec::new();
         let mut after = after;
+
         let kept = store.pending_scan.lock().take();
         let mut rest = match (kept, after) {
             (Some(rest), Some(after)) if rest.after == after => rest,
             _ => list(after).await?,
         };
+
         while sessions.len() < limit {
             let next: Vec<_> = rest.ids.by_ref().take(limit - sessions.len()).collect();
             match next.last() {
@@ -48,10 +50,12 @@ impl Scan for RedisStore {
                 }
                 None => break,
             }
+
             let deadline = store.client.deadline();
             let loads = next.iter().map(|id| store.load_listed(*id, deadline));
             sessions.extend(try_join_all(loads).await?.into_iter().flatten());
         }
+
         if let Some((last, _)) = sessions.last() {
             // The ids after the last one checked also come after the last one returned.
             rest.after = *last;

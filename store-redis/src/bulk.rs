@@ -36,6 +36,7 @@ impl Shared {
             Some(scanner) => scanner,
             none => none.insert(KeyScanner::new(self).await?),
         };
+
         if cursor.unread.is_empty() {
             let found = if walk == Walk::WithSubject {
                 self.next_indexed(scanner).await?
@@ -70,11 +71,11 @@ impl Shared {
             let deadline = self.client.deadline();
             let reads = indices.iter().filter_map(|key| {
                 let key = str::from_utf8(key).ok()?;
-                let command = Command::new("ZRANGE", key, self.keys.shard_of(key)?, 8);
-                Some(
-                    self.client
-                        .run(command.arg(0).arg(-1).idempotent(), deadline),
-                )
+                let command = Command::new("ZRANGE", key, self.keys.shard_of(key)?, 8)
+                    .arg(0)
+                    .arg(-1)
+                    .idempotent();
+                Some(self.client.run(command, deadline))
             });
 
             for reply in try_join_all(reads).await? {

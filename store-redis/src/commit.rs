@@ -65,6 +65,7 @@ impl Server for Shared {
         if listed.iter().any(is_truncated) {
             (found, listed) = self.read_up_to(SECOND_READ, &scope, deadline).await?;
         }
+
         for (id, beginning) in listed {
             let summary = match Record::summary_of(&beginning) {
                 Ok(Some(summary)) => Ok(summary),
@@ -80,36 +81,38 @@ impl Server for Shared {
         Ok(found)
     }
 
-    async fn commit(&self, it: Decision, deadline: Deadline) -> Result<Committed, StoreError> {
-        let slot = slot_of_shard(it.id.shard());
-        if it.before.is_none() {
-            let percent = it.after.share_of(100);
-            if percent < 100 && self.client.percent_used(slot, deadline).await? > percent {
-                let reason = format!("more than {percent} % of the server's memory is in use");
-                return Err(StoreError::new(NAME, ErrorKind::Full).because(reason));
-            }
+    async fn commit(
+        &self,
+        decision: Decision,
+        deadline: Deadline,
+    ) -> Result<Committed, StoreError> {
+        let slot = slot_of_shard(decision.id.shard());
+        if decision.before.is_none() {
+            self.check_room(&decision.after, slot, deadline).await?;
         }
 
-        if let Some(short) = self.plain_set(&it, slot) {
-            match self.client.run(short, deadline).await {
+        if let Some(set) = self.plain_set(&decision, slot) {
+            match self.client.run(set, deadline).await {
                 Ok(Value::Okay) => return Ok(Committed::Done),
                 Ok(Value::Nil) => return Ok(Committed::Missed(None)),
                 Ok(_) => return Err(unexpected(true)),
-                // A full server refuses before it compares. The script compares first: "the id is
-                // taken" is still the outcome.
+                // A full server refuses `SET` before it compares. The script compares first, so an
+                // id that is taken is reported as `Exists`, not as `Full`.
                 Err(error) if error.kind() == ErrorKind::Full => {}
                 Err(error) => return Err(error),
             }
         }
-        let command = match &it.ticket {
+
+        let command = match &decision.ticket {
             Some(ticket) => {
                 self.shard_of(ticket.subject(), deadline).await?;
-                self.insertion(&it, ticket)
+                self.insertion(&decision, ticket)
             }
             None => self
-                .touch(&it, slot)
-                .unwrap_or_else(|| self.replacement(&it, slot)),
+                .touch(&decision, slot)
+                .unwrap_or_else(|| self.replacement(&decision, slot)),
         };
+
         let mut reply = match self.client.run(command, deadline).await? {
             Value::Okay => return Ok(Committed::Done),
             reply => ScriptReply::read(reply, true)?,
@@ -129,6 +132,21 @@ impl Server for Shared {
 }
 
 impl Shared {
+    /// Fails with `Full` if more memory is in use than a new record of this kind allows.
+    async fn check_room(
+        &self,
+        record: &Record,
+        slot: u16,
+        deadline: Deadline,
+    ) -> Result<(), StoreError> {
+        let percent = record.share_of(100);
+        if percent < 100 && self.client.percent_used(slot, deadline).await? > percent {
+            let reason = format!("more than {percent} % of the server's memory is in use");
+            return Err(StoreError::new(NAME, ErrorKind::Full).because(reason));
+        }
+        Ok(())
+    }
+
     /// Reads what a step has to know, and the first bytes of the sessions that it lists.
     async fn read_up_to(
         &self,
@@ -143,9 +161,12 @@ impl Shared {
         };
         let shard = scope.session.map(|id| id.shard()).or(shard);
         let shard = shard.unwrap_or(Shard::new(0));
+
         let session = scope.session.map(|id| self.keys.session(id));
         let fence = scope.fence.map(|subject| self.keys.fence(shard, subject));
-        let index = scope.sessions.map(|it| self.keys.index(shard, it));
+        let index = scope
+            .sessions
+            .map(|subject| self.keys.index(shard, subject));
         let keys: Vec<_> = session.into_iter().chain(fence).chain(index).collect();
         let command = self
             .script(&READ, shard, &keys)
@@ -160,12 +181,14 @@ impl Shared {
             let value = reply.next().unwrap_or_default();
             found.session = loaded(value, Some(found.now));
         }
+
         if scope.fence.is_some() {
             found.fence = match reply.next() {
                 Some(Value::BulkString(fence)) => Some(Fence::from_bytes(fence)),
                 _ => None,
             };
         }
+
         if scope.sessions.is_none() {
             return Ok((found, Vec::new()));
         }
@@ -176,27 +199,30 @@ impl Shared {
 
     /// The command of Redis that does the same as the script, if there is one: `SET` with a
     /// condition. It cannot tell the time, so it is only used if that need not be checked.
-    fn plain_set(&self, it: &Decision, slot: u16) -> Option<Command> {
-        if it.ticket.is_some() || it.is_news || self.clock.test().is_some() {
+    fn plain_set(&self, decision: &Decision, slot: u16) -> Option<Command> {
+        if decision.ticket.is_some() || decision.is_news || self.clock.test().is_some() {
             return None;
         }
-        let bytes = it.after.as_bytes().len();
-        let is_cheaper = || bytes <= MAX_COMPARED || patch(it).is_none();
-        let can_compare = || self.client.has_ifeq(slot) && !always_fits(it) && is_cheaper();
-        if it.before.is_some() && !can_compare() || self.tolerance(it).is_some() {
+
+        let bytes = decision.after.as_bytes().len();
+        let is_cheaper = || bytes <= MAX_COMPARED || patch(decision).is_none();
+        let can_compare = || self.client.has_ifeq(slot) && !always_fits(decision) && is_cheaper();
+        if decision.before.is_some() && !can_compare() || self.tolerance(decision).is_some() {
             return None;
         }
-        let key = self.keys.session(it.id);
-        let set = Command::new("SET", &key, it.id.shard(), 2 * bytes + 64);
-        let set = set.arg(it.after.as_bytes());
-        let set = match &it.before {
+
+        let key = self.keys.session(decision.id);
+        let set = Command::new("SET", &key, decision.id.shard(), 2 * bytes + 64);
+        let set = set.arg(decision.after.as_bytes());
+        let set = match &decision.before {
             None => set.arg("NX"),
             Some(before) => set.arg("IFEQ").arg(before.as_bytes()),
         };
-        if keeps_expiry(it) {
+
+        if keeps_expiry(decision) {
             return Some(set.arg("KEEPTTL"));
         }
-        let (how, at) = self.expiry(it);
+        let (how, at) = self.expiry(decision);
         Some(set.arg(how).arg(at))
     }
 
@@ -222,80 +248,90 @@ impl Shared {
     }
 
     /// The command that writes the next record of a session, or the first one of a visitor's.
-    fn replacement(&self, it: &Decision, slot: u16) -> Command {
-        let needs_time = !self.knows_time(it);
-        let terms = self.terms(it, it.tolerance().filter(|_| needs_time));
-        let command = self.script_at(&COMMIT, slot, &[self.keys.session(it.id)], needs_time);
-        let before = it.before.as_ref().map_or(&[][..], Record::as_bytes);
+    fn replacement(&self, decision: &Decision, slot: u16) -> Command {
+        let needs_time = !self.knows_time(decision);
+        let terms = self.terms(decision, decision.tolerance().filter(|_| needs_time));
+        let command = self.script_at(&COMMIT, slot, &[self.keys.session(decision.id)], needs_time);
+        let before = decision.before.as_ref().map_or(&[][..], Record::as_bytes);
         let command = command.arg(before.get(..BEGINNING).unwrap_or(before));
-        match patch(it) {
+
+        match patch(decision) {
             Some(patch) => {
                 let last = patch.offset + patch.after.len() - 1;
-                let beginning = it.after.as_bytes().get(..BEGINNING);
+                let beginning = decision.after.as_bytes().get(..BEGINNING);
                 let bytes = [beginning.unwrap_or_default(), patch.before, patch.after].concat();
                 let terms = format!("{terms}@{} {last}", patch.offset);
                 command.arg(bytes).arg(terms)
             }
-            None => command.arg(it.after.as_bytes()).arg(terms),
+            None => command.arg(decision.after.as_bytes()).arg(terms),
         }
     }
 
     /// The next expiry of a session's key, and the conditions of the write, as its script takes
     /// them.
-    fn terms(&self, it: &Decision, tolerance: Option<Duration>) -> String {
-        let always_fits = always_fits(it);
-        let stays = !always_fits && keeps_expiry(it);
-        if stays && !it.is_news && tolerance.is_none() {
+    fn terms(&self, decision: &Decision, tolerance: Option<Duration>) -> String {
+        let always_fits = always_fits(decision);
+        let stays = !always_fits && keeps_expiry(decision);
+        if stays && !decision.is_news && tolerance.is_none() {
             return String::new();
         }
-        let expiry = match stays {
-            true => "same".to_owned(),
-            false => self.expiry(it).1.to_string(),
+
+        let expiry = if stays {
+            "same".to_owned()
+        } else {
+            self.expiry(decision).1.to_string()
         };
-        let (written, tolerance) = (it.now.as_millis(), tolerance.map_or(ANY_SKEW, millis));
+        let written = decision.now.as_millis();
+        let tolerance = tolerance.map_or(ANY_SKEW, millis);
         let part = if always_fits { "header" } else { "entries" };
-        let publish = if it.is_news { "publish" } else { "" };
+        let publish = if decision.is_news { "publish" } else { "" };
         format!("{expiry} {written} {tolerance} {part} {publish}")
     }
 
     /// The command that inserts a session of a subject, and ends those that are evicted.
-    fn insertion(&self, it: &Decision, ticket: &Ticket) -> Command {
-        let (shard, subject) = (it.id.shard(), ticket.subject());
+    fn insertion(&self, decision: &Decision, ticket: &Ticket) -> Command {
+        let shard = decision.id.shard();
+        let subject = ticket.subject();
         let keys = [
-            self.keys.session(it.id),
+            self.keys.session(decision.id),
             self.keys.index(shard, subject),
             self.keys.fence(shard, subject),
         ];
-        let evicted: String = it.leaving.iter().map(SessionId::to_string).collect();
+        let evicted: String = decision.leaving.iter().map(SessionId::to_string).collect();
+
         self.script(&SIGN_IN, shard, &keys)
-            .arg(it.now.as_millis())
-            .arg(self.tolerance(it).map_or(ANY_SKEW, millis))
-            .arg(it.after.as_bytes())
+            .arg(decision.now.as_millis())
+            .arg(self.tolerance(decision).map_or(ANY_SKEW, millis))
+            .arg(decision.after.as_bytes())
             .arg(ticket.fence().as_bytes())
             .arg(self.keys.session_stem(shard))
-            .arg(it.mark.as_deref().unwrap_or("any"))
+            .arg(decision.mark.as_deref().unwrap_or("any"))
             .arg(evicted)
     }
 
-    /// The time by which the server's clock may differ from the time in the record; `None` if that
-    /// is known to be right. What differs then is the time that the command takes.
-    fn tolerance(&self, it: &Decision) -> Option<Duration> {
-        it.tolerance().filter(|_| !self.knows_time(it))
+    /// The time by which the server's clock may differ from the time in the record. `None` if our
+    /// estimate of that clock is fresh: a check would then only measure the command's latency.
+    fn tolerance(&self, decision: &Decision) -> Option<Duration> {
+        decision.tolerance().filter(|_| !self.knows_time(decision))
     }
 
     /// Returns whether the session's master has reported its time a moment ago. That may have been
     /// after the decision was dated, so the two are compared.
-    fn knows_time(&self, it: &Decision) -> bool {
-        let master = self.client.last_connection(slot_of_shard(it.id.shard()));
-        let now = self.estimate(it.id);
-        let error = now.since(it.now).max(it.now.since(now));
+    fn knows_time(&self, decision: &Decision) -> bool {
+        let master = self
+            .client
+            .last_connection(slot_of_shard(decision.id.shard()));
+        let now = self.estimate(decision.id);
+        let error = now.since(decision.now).max(decision.now.since(now));
         master.is_some_and(|master| master.is_open() && master.clock.is_known())
-            && it.tolerance().is_none_or(|tolerance| error <= tolerance)
+            && decision
+                .tolerance()
+                .is_none_or(|tolerance| error <= tolerance)
     }
 
     /// The expiry of the session's key, as `SET` takes it.
-    fn expiry(&self, it: &Decision) -> (&'static str, u64) {
-        let until = it.after.expires_at();
+    fn expiry(&self, decision: &Decision) -> (&'static str, u64) {
+        let until = decision.after.expires_at();
         match self.clock.test() {
             // Redis keeps a key during the millisecond of its expiry, hence one less.
             None => ("PXAT", until.as_millis().saturating_sub(1).max(1)),
@@ -311,15 +347,17 @@ struct Patch<'a> {
     after: &'a [u8],
 }
 
-/// The part that changes, beside the beginning, in a large record which keeps its length; `None` if
-/// it is most of it.
-fn patch(it: &Decision) -> Option<Patch<'_>> {
-    let (before, after) = (it.before.as_ref()?.as_bytes(), it.after.as_bytes());
+/// The changed part of a large record that keeps its length, not counting the first 64 bytes.
+/// `None` if so much has changed that it is cheaper to send the whole record.
+fn patch(decision: &Decision) -> Option<Patch<'_>> {
+    let before = decision.before.as_ref()?.as_bytes();
+    let after = decision.after.as_bytes();
     if before.len() != after.len() || after.len() < MIN_PATCHED {
         return None;
     }
-    // Compared in chunks, because that is fast. Without a difference, the second one stands for
-    // all.
+
+    // Comparing chunks is faster than comparing bytes. If only the beginning has changed, the patch
+    // is the second chunk, because the script needs one.
     let mut chunks = before
         .chunks(BEGINNING)
         .zip(after.chunks(BEGINNING))
@@ -327,6 +365,7 @@ fn patch(it: &Decision) -> Option<Patch<'_>> {
     let differ = |(before, after): (&[u8], &[u8])| before != after;
     let first = chunks.clone().position(differ).unwrap_or(0);
     let last = chunks.rposition(differ).unwrap_or(0);
+
     let end = after.len().min((last + 2) * BEGINNING);
     let offset = (first + 1) * BEGINNING;
     let patch = Patch {
@@ -338,14 +377,14 @@ fn patch(it: &Decision) -> Option<Patch<'_>> {
 }
 
 /// Returns whether a full server has to accept the write.
-fn always_fits(it: &Decision) -> bool {
-    let entries = it.after.entries_block();
-    let before = it.before.as_ref();
-    !it.needs_room || before.is_some_and(|before| before.entries_block() == entries)
+fn always_fits(decision: &Decision) -> bool {
+    let entries = decision.after.entries_block();
+    let before = decision.before.as_ref();
+    !decision.needs_room || before.is_some_and(|before| before.entries_block() == entries)
 }
 
-fn keeps_expiry(it: &Decision) -> bool {
-    it.before.as_ref().map(Record::expires_at) == Some(it.after.expires_at())
+fn keeps_expiry(decision: &Decision) -> bool {
+    decision.before.as_ref().map(Record::expires_at) == Some(decision.after.expires_at())
 }
 
 pub(crate) fn millis(duration: Duration) -> u64 {

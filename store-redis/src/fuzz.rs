@@ -26,10 +26,11 @@ pub fn redis(input: &[u8]) {
                 Topology::Cluster(addresses) | Topology::Sentinel(addresses, _) => addresses,
             };
             // A path may have any character.
-            for address in addresses.into_iter().filter(|it| !it.is_socket()) {
+            for address in addresses.into_iter().filter(|address| !address.is_socket()) {
                 assert_eq!(Address::parse(&address.to_string(), 0), Ok(address));
             }
         }
+
         let info = ServerInfo::new(text);
         let _ = (
             info.check(false),
@@ -38,8 +39,9 @@ pub fn redis(input: &[u8]) {
             info.percent_used(),
         );
     }
+
     let _ = Message::read(input);
-    // The driver reads the protocol; what it makes of the bytes is ours.
+    // The driver parses the protocol. Only our interpretation of its values is under test.
     if let Ok(reply) = redis::parse_redis_value(input) {
         let source = Address::parse("asked", 1).unwrap();
         let _ = SlotMap::read(&reply, &source);

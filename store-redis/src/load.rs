@@ -83,6 +83,7 @@ impl Shared {
             return self.outcome(beginning);
         }
         drop(beginning);
+
         let timed_out = || unavailable("too many large sessions are being read");
         let loading = Box::pin(deadline.within(self.load_large(id, deadline)));
         loading
@@ -110,6 +111,7 @@ impl Shared {
     ) -> Result<LoadOutcome, StoreError> {
         let loads = &self.large_loads;
         let queue = loads.queue(id);
+
         // A read that began before this call may miss a change that was acknowledged since.
         let too_early = queue.begun.load(Ordering::SeqCst);
         let _guard = queue.lock.acquire().await;
@@ -118,6 +120,7 @@ impl Shared {
         {
             return Ok(outcome.clone());
         }
+
         let number = queue.begun.fetch_add(1, Ordering::SeqCst) + 1;
         let read = async |permits: &Semaphore, bytes| {
             let _permit = permits.acquire().await;
@@ -127,6 +130,7 @@ impl Shared {
         if value.len() == MEDIUM {
             value = read(&loads.whole, WHOLE).await?;
         }
+
         let outcome = self.outcome(value)?;
         *queue.last.lock() = Some((number, outcome.clone()));
         Ok(outcome)
@@ -148,11 +152,11 @@ impl Shared {
     }
 
     fn outcome(&self, value: Vec<u8>) -> Result<LoadOutcome, StoreError> {
-        match value.is_empty() {
-            true => Ok(LoadOutcome::Absent),
-            // Without a test clock, it cannot have expired, because the server removes expired
-            // keys.
-            false => loaded(Value::BulkString(value), self.clock.test()),
+        if value.is_empty() {
+            return Ok(LoadOutcome::Absent);
         }
+
+        // Without a test clock, it cannot have expired, because the server removes expired keys.
+        loaded(Value::BulkString(value), self.clock.test())
     }
 }

@@ -15,6 +15,8 @@ use crate::load::LargeLoads;
 use crate::redis::address::{Location, Topology};
 use crate::redis::connection::Connector;
 use crate::redis::connection::in_use::InUse;
+#[cfg(feature = "tls-no-provider")]
+use crate::redis::connection::tls::{Certificates, Tls};
 use crate::redis::error::{NAME, config, suggest_tls};
 use crate::redis::protocol::keys::{Keys, META, slot_of};
 use crate::redis::routing::client::{Client, Servers};
@@ -62,7 +64,7 @@ pub struct RedisStoreBuilder {
     database: Option<u32>,
     sentinel_login: Option<(Option<Box<str>>, Box<str>)>,
     #[cfg(feature = "tls-no-provider")]
-    certificates: crate::redis::connection::tls::Certificates,
+    certificates: Certificates,
     replicas: u32,
     evictions: Vec<Box<str>>,
     feed: bool,
@@ -93,6 +95,7 @@ impl RedisStore {
         let mut facts = StoreFacts::new(NAME);
         facts.clock = ClockSource::Server;
         facts.time_limit = Duration::from_secs(3);
+
         RedisStoreBuilder {
             url: url.into(),
             prefix: "session:".into(),
@@ -102,7 +105,7 @@ impl RedisStore {
             database: None,
             sentinel_login: None,
             #[cfg(feature = "tls-no-provider")]
-            certificates: crate::redis::connection::tls::Certificates::default(),
+            certificates: Certificates::default(),
             replicas: 0,
             evictions: Vec::new(),
             feed: true,
@@ -278,6 +281,7 @@ impl RedisStoreBuilder {
                 error
             }
         };
+
         let keys = Keys::new(&self.prefix).map_err(config)?;
         let client = Arc::new(self.client(location)?);
         if let Some(logins) = &self.logins {
@@ -298,17 +302,20 @@ impl RedisStoreBuilder {
             feed: None,
             pending_scan: parking_lot::Mutex::default(),
         };
-        // The feed comes first: calls can do with one connection if the server grants no second
-        // one.
+
+        // The feed connects first. If the server limits connections, calls can share a single one,
+        // but the feed cannot do without its own.
         if self.feed {
             let client = Arc::clone(&store.client);
             let feed = FeedListener::start(client, store.channel.clone()).await;
             store.feed = Some(feed.map_err(explain)?);
         }
+
         if let Err(error) = store.agree(store.client.deadline()).await {
-            let (missing, error) = (slot_of(META), explain(error));
-            store.client.serves_without(missing, &error).await?;
+            let error = explain(error);
+            store.client.serves_without(slot_of(META), &error).await?;
         }
+
         store.client.connector.in_use.begin();
         Ok(RedisStore(Arc::new(store)))
     }
@@ -319,6 +326,7 @@ impl RedisStoreBuilder {
         if self.password.is_some() && self.logins.is_some() {
             tracing::warn!("`password_from` or `login_from` overrides `password`");
         }
+
         // The options come before the URL, which is often shared with other programs.
         let username = self.username.as_deref().or(location.username.as_deref());
         let password = self.password.as_deref().or(location.password.as_deref());
@@ -326,24 +334,17 @@ impl RedisStoreBuilder {
             login: Connector::login(username, password, database),
             logins: self.logins.clone(),
             #[cfg(feature = "tls-no-provider")]
-            tls: match location.tls {
-                true => Some(crate::redis::connection::tls::Tls::new(&self.certificates)?),
-                false if self.certificates.demand_tls() => {
-                    return Err(config(
-                        "`tls_roots`, `tls_identity` and `tls_server_name` need a URL with TLS: \
-                         write rediss, rediss-sentinel or rediss-cluster",
-                    ));
-                }
-                false => None,
-            },
+            tls: self.tls(&location)?,
             is_cluster,
             in_use: Arc::new(InUse::new(self.evictions.clone())),
             timeout: self.facts.time_limit / 2,
             acknowledged: self.acknowledged(),
         };
+
         if location.tls && cfg!(not(feature = "tls-no-provider")) {
             return Err(config("TLS needs the feature `tls` of store-redis"));
         }
+
         // Nothing is opened here: each server is connected to when it is first needed.
         let servers = match location.topology {
             Topology::Single(address) => {
@@ -357,6 +358,7 @@ impl RedisStoreBuilder {
                     }
                     None => Connector::login(None, None, 0),
                 };
+
                 // They are asked one after the other, so each has less time.
                 let connector = Connector {
                     login,
@@ -368,11 +370,28 @@ impl RedisStoreBuilder {
                 Servers::One(Arc::new(Node::new(Locator::Sentinels(sentinels))))
             }
         };
+
         Ok(Client {
             connector,
             servers,
             timeout: self.facts.time_limit,
         })
+    }
+
+    /// The settings of TLS, if the URL asks for it.
+    #[cfg(feature = "tls-no-provider")]
+    fn tls(&self, location: &Location) -> Result<Option<Tls>, StoreError> {
+        if location.tls {
+            return Tls::new(&self.certificates).map(Some);
+        }
+
+        if self.certificates.demand_tls() {
+            return Err(config(
+                "`tls_roots`, `tls_identity` and `tls_server_name` need a URL with TLS: \
+                 write rediss, rediss-sentinel or rediss-cluster",
+            ));
+        }
+        Ok(None)
     }
 
     /// The number of replicas that a change waits for, and the longest wait in milliseconds. It is

@@ -46,6 +46,7 @@ impl Listed {
                 is_truncated = true;
             }
         }
+
         let ids: Vec<_> = ids.into_iter().collect();
         Ok(Self {
             after: after.unwrap_or(SessionId::from_bytes([0; 16])),
@@ -92,9 +93,11 @@ impl<'a> KeyScanner<'a> {
                 None => return Ok(None),
             },
         };
+
         let mut scan = redis::cmd("SCAN");
         scan.arg(cursor).arg("MATCH").arg(pattern);
         scan.arg("COUNT").arg(SCAN_COUNT);
+
         let reply = client.await_reply(connection.query(&scan)).await?;
         let (next, found) = <(u64, Vec<Vec<u8>>)>::from_redis_value(reply).map_err(unavailable)?;
         self.at = (next != 0).then_some((connection, next));

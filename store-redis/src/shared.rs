@@ -93,6 +93,7 @@ impl Shared {
             .script_at(&AGREE, slot_of(META), &keys, true)
             .arg(&fingerprint)
             .idempotent();
+
         let mut reply = self.run_script(command, deadline).await?;
         match reply.bytes()? {
             agreed if agreed == fingerprint.as_bytes() => {

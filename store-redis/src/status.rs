@@ -30,8 +30,14 @@ impl Status for RedisStore {
         if let Servers::One(master) = &client.servers {
             return self.status_of(master).await;
         }
-        let (masters, deadline) = (client.masters().await?, Deadline::after(MASTER_TIMEOUT));
-        let replies = join_all(masters.iter().map(|it| deadline.within(self.status_of(it)))).await;
+
+        let masters = client.masters().await?;
+        let deadline = Deadline::after(MASTER_TIMEOUT);
+        let queries = masters
+            .iter()
+            .map(|master| deadline.within(self.status_of(master)));
+        let replies = join_all(queries).await;
+
         let mut status = StoreStatus::default();
         for (master, reply) in masters.iter().zip(replies) {
             match reply.unwrap_or_else(|| Err(timed_out())) {
@@ -50,9 +56,11 @@ impl Status for RedisStore {
                 }
             }
         }
+
+        // With a master down, the cluster may refuse all slots. One successful load rules that out.
         if status.obstacles.is_some() {
-            let nobody = || SessionId::generate(Shard::random());
-            let load = |_| Box::pin(self.0.load(nobody(), client.deadline()));
+            let random_id = || SessionId::generate(Shard::random());
+            let load = |_| Box::pin(self.0.load(random_id(), client.deadline()));
             select_ok((0..SAMPLES).map(load)).await?;
         }
         Ok(status)
@@ -66,6 +74,7 @@ impl RedisStore {
         let info = connection.info(Some("memory")).await;
         let info = info.map_err(of_connecting)?;
         let info = ServerInfo::new(&info);
+
         let mut status = StoreStatus::default();
         status
             .warnings

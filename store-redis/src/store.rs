@@ -78,6 +78,7 @@ impl SessionStore for RedisStore {
                 Remember::Id => "",
                 Remember::Secrets => "replaced",
             });
+
         let reply = store.run_script(command, store.client.deadline()).await?;
         Ok(!reply.ids()?.is_empty())
     }
@@ -137,6 +138,7 @@ impl SessionStore for RedisStore {
             store.keys.index(shard, subject),
             store.keys.fence(shard, subject),
         ];
+
         // A fence need only differ from all that were raised before it.
         let fence = format!("{:016x}", Revision::random().to_u64());
         let command = store
@@ -145,6 +147,7 @@ impl SessionStore for RedisStore {
             .arg(millis(store.facts.ticket_life))
             .arg(except.map_or(String::new(), |id| id.to_string()))
             .arg(store.keys.session_stem(shard));
+
         let reply = store.run_script(command, deadline).await?;
         reply.ids()
     }

@@ -153,6 +153,7 @@ pub trait Scan: fmt::Debug + Send + Sync {
         let Some(last) = last else {
             return Ok(Some(count));
         };
+
         // A position is the first 64 bits of an id, of which the shard is the first 16.
         let position = u128::from_be_bytes(*last.as_bytes()) >> 64;
         let sampled = position.saturating_sub(u128::from(*shards.start()) << 48) + 1;
@@ -180,10 +181,15 @@ async fn count_pages(
     store: &(impl Scan + ?Sized),
     pages: usize,
 ) -> Result<(u64, Option<SessionId>), StoreError> {
-    let (mut count, mut last) = (0, None);
+    let mut count = 0;
+    let mut last = None;
     for _ in 0..pages {
         let page = store.scan(last, PAGE).await?;
-        count += page.iter().filter(|(_, it)| !it.is_reserved()).count();
+        count += page
+            .iter()
+            .filter(|(_, record)| !record.is_reserved())
+            .count();
+
         last = page.get(PAGE - 1).map(|(id, _)| *id);
         if last.is_none() {
             break;

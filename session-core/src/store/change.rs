@@ -245,9 +245,9 @@ impl Change {
 
     /// The approximate size of the edits, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        let edits = self.edits.iter();
         let value = |value: &JsonText| value.as_str().len();
-        edits
+        self.edits
+            .iter()
             .map(|(name, edit)| name.as_str().len() + edit.as_ref().map_or(0, value))
             .sum()
     }

@@ -166,6 +166,7 @@ pub async fn apply<S: Server>(
         let seen = Ok(LoadOutcome::Live(seen.clone()));
         Snapshot::new(begun).with_session(seen)
     });
+
     let apply = |at: &mut Snapshot| {
         // The requests of one page all record its use. If one of them did so since this call began,
         // that is enough.
@@ -177,6 +178,7 @@ pub async fn apply<S: Server>(
         }
         rules::apply(at, server.facts(), id, change)
     };
+
     let scope = Scope::session(id);
     step(server, id, scope, None, seen, apply, deadline).await
 }
@@ -195,10 +197,12 @@ pub async fn sign_in<S: Server>(
     limit: Option<SignInLimit>,
     deadline: Deadline,
 ) -> Result<SignInOutcome, StoreError> {
-    let (facts, subject) = (server.facts(), ticket.subject());
-    // The two are read together, which a server may only do in one shard.
+    let facts = server.facts();
+    let subject = ticket.subject();
+    // The session and the subject's fence are read together, so they must be in one shard.
     facts.check_shard(id, subject)?;
-    // Without a limit, the subject's other sessions do not matter. With one, nobody can guess them.
+
+    // Without a limit, the subject's other sessions do not matter. With one, they must be read.
     let is_free = is_always_admitted(ticket, limit);
     let nothing = is_free.then(|| Snapshot::new(server.estimate(id)));
     let scope = Scope {
@@ -206,6 +210,7 @@ pub async fn sign_in<S: Server>(
         fence: Some(subject),
         sessions: (!is_free).then_some(subject),
     };
+
     let sign_in = |at: &mut Snapshot| rules::sign_in(at, facts, ticket, id, new, limit);
     step(server, id, scope, Some(ticket), nothing, sign_in, deadline).await
 }
@@ -222,28 +227,40 @@ async fn step<S: Server, T>(
     deadline: Deadline,
 ) -> Result<T, StoreError> {
     let begun = now();
-    let subject = scope.sessions.map(|it| server.facts().sharding.id_of(it));
-    let turn_of = subject.unwrap_or(id);
+    let mut is_guess = guess.is_some();
+    let mut next = guess;
+
     // Each sign-in changes the list that all others of the subject have read, so they take the lock
-    // from the beginning.
+    // from the beginning. Other calls take it after their first miss.
+    let subject = scope
+        .sessions
+        .map(|subject| server.facts().sharding.id_of(subject));
+    let turn_of = subject.unwrap_or(id);
     let mut needs_turn = subject.is_some();
-    let (mut is_guess, mut next) = (guess.is_some(), guess);
-    let (mut turn, mut is_contended) = (None, false);
-    // A call that has timed out behind others says nothing about the server. If that does
-    // hang, the first in the queue reports it.
-    let classify = |error: StoreError, is_contended| match is_contended && deadline.has_passed() {
-        true => error.contention(),
-        false => error,
+    let mut turn = None;
+
+    // A call that has timed out behind others says nothing about the server. If the server does
+    // hang, the first call in the queue reports it.
+    let mut is_contended = false;
+    let classify = |error: StoreError, is_contended: bool| {
+        if is_contended && deadline.has_passed() {
+            error.contention()
+        } else {
+            error
+        }
     };
+
     while !deadline.has_passed() {
         if needs_turn && turn.is_none() {
             let waiting = deadline.within(server.turns().turn(turn_of));
             turn = Box::pin(waiting).await.flatten();
             if turn.as_ref().is_none_or(Turn::had_to_wait) {
-                (is_contended, next) = (true, None);
+                is_contended = true;
+                next = None;
                 continue;
             }
         }
+
         let mut snapshot = match next.take() {
             Some(snapshot) => snapshot,
             // Boxed, because it is rare, and would make the future of each call larger.
@@ -253,6 +270,7 @@ async fn step<S: Server, T>(
                 read.map_err(|error| classify(error, is_contended))?
             }
         };
+
         let outcome = decide(&mut snapshot);
         let Some(written) = snapshot.written.take() else {
             if is_guess {
@@ -261,6 +279,7 @@ async fn step<S: Server, T>(
             }
             return outcome;
         };
+
         let decision = Decision {
             id: written.id,
             before: written.before,
@@ -273,21 +292,25 @@ async fn step<S: Server, T>(
             needs_room: written.needs_room,
             begun,
         };
+
         let committed = server.commit(decision, deadline).await;
         match committed.map_err(|error| classify(error, is_contended))? {
             Committed::Done => return outcome,
             Committed::Missed(found) => {
-                (is_guess, next) = (false, found.map(|found| *found));
+                is_guess = false;
+                next = found.map(|found| *found);
                 // One miss may only be due to an old copy.
                 is_contended |= std::mem::replace(&mut needs_turn, true);
             }
             // Decide again on the same sessions: the decision was taken out of the snapshot above.
             // They may have changed since they were read, so they are a guess.
             Committed::ClockDiffers(now) => {
-                (is_guess, next) = (true, Some(Snapshot { now, ..snapshot }));
+                is_guess = true;
+                next = Some(Snapshot { now, ..snapshot });
             }
         }
     }
+
     let overtaken = StoreError::new(server.facts().name, ErrorKind::Unavailable);
     let overtaken = overtaken.because("other calls kept changing the same sessions");
     Err(classify(overtaken, is_contended))

@@ -18,20 +18,25 @@ pub struct ServerInstants(u16);
 impl ServerInstants {
     /// The instants that a change of `before`, or the beginning of a session, has set in `after`.
     fn set_in(before: Option<&Record>, after: &Record) -> Self {
-        let (before, after) = (before.map(Record::header), after.header());
+        let before = before.map(Record::header);
+        let after = after.header();
         let was = |instant: fn(&Header) -> Timestamp| before.as_ref().map(instant);
         let is_set = |was: Option<Timestamp>, is: Timestamp| was != Some(is) && is < Timestamp::MAX;
+
         let mut set = vec![
-            is_set(was(|it| it.created_at), after.created_at),
-            is_set(was(|it| it.last_seen_at), after.last_seen_at),
-            is_set(was(|it| it.deadline), after.deadline),
+            is_set(was(|header| header.created_at), after.created_at),
+            is_set(was(|header| header.last_seen_at), after.last_seen_at),
+            is_set(was(|header| header.deadline), after.deadline),
         ];
+
         for slot in &after.slots {
             let slots = before.iter().flat_map(|before| &before.slots);
             let was = slots.clone().find(|was| was.hash == slot.hash);
-            let instants: [fn(&Slot) -> Timestamp; 2] = [|it| it.issued_at, |it| it.accepted_until];
+            let instants: [fn(&Slot) -> Timestamp; 2] =
+                [|slot| slot.issued_at, |slot| slot.accepted_until];
             set.extend(instants.map(|instant| is_set(was.map(instant), instant(slot))));
         }
+
         let bits = set.iter().zip(0..).map(|(is, bit)| u16::from(*is) << bit);
         Self(bits.sum())
     }
@@ -81,7 +86,10 @@ impl Record {
     pub fn shifted(self, stamped: ServerInstants, delta: i64) -> Self {
         let mut bytes = self.as_bytes().to_vec();
         for offset in stamped.offsets() {
-            if let Some(field) = bytes.get_mut(offset..).and_then(|it| it.first_chunk_mut()) {
+            if let Some(field) = bytes
+                .get_mut(offset..)
+                .and_then(|rest| rest.first_chunk_mut())
+            {
                 let instant = Timestamp::from_millis(u64::from_be_bytes(*field));
                 *field = instant.shifted(delta).as_millis().to_be_bytes();
             }
@@ -225,6 +233,7 @@ pub mod sign_in {
             let outcome = store.begin(step, deadline).await?;
             return outcome.ok_or_else(|| overtaken(store));
         }
+
         // Sign-ins of one user at the same time would only overtake each other.
         let _turn = deadline.within(turns.turn(subject.clone())).await;
         let mut gone = Vec::new();
@@ -250,6 +259,7 @@ pub mod sign_in {
                 Err(SignInRefusal::LimitReached) => None,
                 Err(SignInRefusal::Revoked) => return Ok(SignInOutcome::Revoked),
             };
+
             let decision = Decision { mark, leaving };
             let decided = SignInStep {
                 decision: Some(&decision),
@@ -265,6 +275,7 @@ pub mod sign_in {
                 Some(refused) => return Ok(refused),
             }
         }
+
         // If sessions have been evicted already, the call did have an effect.
         Err(if gone.is_empty() {
             overtaken(store)
@@ -304,22 +315,26 @@ pub mod sign_in {
         step: SignInStep<'_>,
         deadline: Deadline,
     ) -> Result<Option<SignInOutcome>, StoreError> {
-        let (facts, ticket, id) = (server.facts(), step.ticket, step.id);
+        let facts = server.facts();
+        let SignInStep { ticket, id, .. } = step;
         let Some(Decision { mark, leaving }) = step.decision else {
             let signing_in = commit::sign_in(server, ticket, id, step.record, None, deadline);
             return signing_in.await.map(Some);
         };
+
         let scope = Scope {
             session: Some(id),
             fence: Some(ticket.subject()),
             sessions: Some(ticket.subject()),
         };
         let mut found = server.read(scope, deadline).await?;
+
         // The caller's decision only holds for the sessions that it saw. If they have changed, it
         // must decide again.
         if found.mark.as_ref() != Some(mark) {
             return Ok(None);
         }
+
         // Everything but the limit, which the caller has judged.
         let record = match rules::sign_in(&mut found, facts, ticket, id, step.record, None)? {
             SignInOutcome::Admitted { record, .. } => record,
@@ -328,6 +343,7 @@ pub mod sign_in {
         let Some(leaving) = leaving else {
             return Ok(Some(SignInOutcome::LimitReached));
         };
+
         let decision = commit::Decision {
             id,
             before: None,

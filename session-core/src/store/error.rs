@@ -210,6 +210,7 @@ impl fmt::Display for StoreError {
         {
             write!(f, " at {server}")?;
         }
+
         match self.applied {
             Applied::No => Ok(()),
             Applied::Unknown => f.write_str(" (the change may have been applied)"),

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::store::wait::now;
 use crate::time::Timestamp;
 
-/// The largest difference between the wall clock's and the monotonic clock's pace that is drift.
+/// If the wall clock and the monotonic clock diverge by less than this, it is drift, not a jump.
 const DRIFT: Duration = Duration::from_secs(1);
 
 /// The time that a server last reported, carried forward by the monotonic clock. This machine's
@@ -50,10 +50,13 @@ impl Estimate {
     /// Corrects the estimate by the time that the server `reported`, in a reply that has just come.
     pub(crate) fn observe(&self, reported: Timestamp, round_trip: Duration, wall: Timestamp) {
         let received = now();
-        let (server, wall) = ((wall, received), (wall, received));
-        let readings = self.0.get_or_init(|| Mutex::new(Readings { server, wall }));
+        let wall = (wall, received);
+        let readings = self
+            .0
+            .get_or_init(|| Mutex::new(Readings { server: wall, wall }));
         let mut readings = readings.lock();
         let guess = readings.server.0 + (received - readings.server.1);
+
         // The server read its clock at some time during the round trip.
         let corrected = guess.clamp(reported, reported + round_trip);
         if corrected != guess {

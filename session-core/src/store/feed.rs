@@ -159,6 +159,7 @@ impl Merged {
                 item = Box::pin(first.next()) => (0, item?),
                 item = Box::pin(second.next()) => (1, item?),
             };
+
             match item {
                 FeedItem::Echo(nonce) if !self.is_whole(nonce, of) => {}
                 FeedItem::Gap => {
@@ -178,6 +179,7 @@ impl Merged {
             self.halves.remove(at);
             return true;
         }
+
         if self.halves.len() == HALVES {
             self.halves.pop_front();
         }

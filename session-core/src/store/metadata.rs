@@ -59,7 +59,9 @@ pub async fn list<T: Metadata>(
     let stored = records.map(|(id, record)| Stored {
         id,
         expires_at: record.expires_at(),
-        value: (record.get(T::ENTRY)).and_then(|text| serde_json::from_str(text).ok()),
+        value: record
+            .get(T::ENTRY)
+            .and_then(|text| serde_json::from_str(text).ok()),
     });
     Ok(stored.collect())
 }
@@ -101,6 +103,7 @@ pub(crate) async fn insert_within<T: Metadata>(
     let name = EntryName::new(T::ENTRY).map_err(|error| invalid(store, error))?;
     let text = JsonText::encode(value).map_err(|error| invalid(store, error))?;
     let record = record(life).with_entries([(name, text)]);
+
     match store.sign_in(ticket, id, &record, limit).await? {
         SignInOutcome::Admitted { .. } => Ok(()),
         _ => Err(StoreError::new(store.facts().name, ErrorKind::Unavailable)

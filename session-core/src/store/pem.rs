@@ -24,6 +24,7 @@ pub fn decode(file: &[u8]) -> Vec<u8> {
         [0xfe, 0xff, ..] => utf_16(u16::from_be_bytes),
         _ => String::from_utf8_lossy(file).into_owned(),
     };
+
     // A bundle has the mark of each file that it was joined from.
     text.replace('\u{feff}', "").into_bytes()
 }
@@ -39,6 +40,7 @@ pub fn read_option(options: &[(String, String)], name: &str) -> Result<Option<Ve
     let Some((_, path)) = files.rfind(|(option, _)| plain(option) == plain(name)) else {
         return Ok(None);
     };
+
     match fs::read(path) {
         Ok(file) => Ok(Some(decode(&file))),
         Err(error) => Err(format!("the file of {name} cannot be read: {error}")),
@@ -52,6 +54,8 @@ pub fn explain(message: &str) -> Option<String> {
     const CAUSES: &str = "the CA file is not given, empty, not PEM, or that of another authority";
     match redact_pem(message) {
         shown if shown != message => Some(shown.to_owned()),
-        _ => (message.contains("UnknownIssuer")).then(|| format!("{message}: {CAUSES}")),
+        _ => message
+            .contains("UnknownIssuer")
+            .then(|| format!("{message}: {CAUSES}")),
     }
 }

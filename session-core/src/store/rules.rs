@@ -94,6 +94,7 @@ pub fn create<V: View>(
         return Ok(CreateOutcome::Exists);
     }
     facts.check_size(new)?;
+
     let record = new.begin(None, at.now());
     at.insert(id, &record, &[])?;
     Ok(CreateOutcome::Created(record))
@@ -109,10 +110,12 @@ pub fn apply<V: View>(
     let Some(previous) = at.live(id)? else {
         return Ok(ApplyOutcome::Absent);
     };
+
     let record = match previous.apply(change, at.now(), &facts.bounds) {
         Ok(record) => record,
         Err(refusal) => return Ok(facts.refused(refusal)?),
     };
+
     if record != previous {
         at.replace(id, change, &previous, &record)?;
     }
@@ -129,23 +132,28 @@ pub fn sign_in<V: View>(
     new: &NewRecord,
     limit: Option<SignInLimit>,
 ) -> Result<SignInOutcome, V::Error> {
-    let (now, subject) = (at.now(), ticket.subject());
+    let now = at.now();
+    let subject = ticket.subject();
     facts.check_shard(id, subject)?;
+
     if ticket.is_stale(now, facts.ticket_life) || at.is_revoked(ticket)? {
         return Ok(SignInOutcome::Revoked);
     }
     if is_taken(at, id)? {
         return Ok(SignInOutcome::Exists);
     }
+
     // Reading all sessions of a subject takes time, so it is only done if they matter.
-    let live = match is_always_admitted(ticket, limit) {
-        true => Vec::new(),
-        false => at.sessions_of(subject)?,
+    let live = if is_always_admitted(ticket, limit) {
+        Vec::new()
+    } else {
+        at.sessions_of(subject)?
     };
     let ended = match admit(ticket, new.predecessor(), &live, limit, now) {
         Ok(ended) => ended,
         Err(refusal) => return Ok(refusal.into()),
     };
+
     facts.check_size(new)?;
     let record = new.begin(Some(ticket), now);
     at.insert(id, &record, &ended)?;
@@ -160,6 +168,7 @@ pub fn revoke<V: View>(
     except: Option<SessionId>,
 ) -> Result<Vec<SessionId>, V::Error> {
     at.raise_fence(subject)?;
+
     let mut ended = at.ids_of(subject)?;
     ended.retain(|id| Some(*id) != except);
     for id in &ended {

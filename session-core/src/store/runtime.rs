@@ -72,9 +72,10 @@ impl Spawner {
     /// As [`shared`].
     #[must_use]
     pub fn runtime(&self) -> Handle {
-        match self.is_private() {
-            true => Handle::try_current().unwrap_or_else(|_| shared()),
-            false => shared(),
+        if self.is_private() {
+            Handle::try_current().unwrap_or_else(|_| shared())
+        } else {
+            shared()
         }
     }
 
@@ -104,13 +105,15 @@ impl Spawner {
 pub fn shared() -> Handle {
     match Handle::try_current() {
         Ok(current) if is_multi_threaded(&current) || is_clock_mocked() => current,
-        // Without file descriptors, for example. The next call tries again.
+        // The background runtime can fail to start, for lack of file descriptors for example. The
+        // next call tries again.
         _ => background().unwrap_or_else(Handle::current),
     }
 }
 
 fn background() -> Option<Handle> {
     static RUNTIME: Mutex<Option<Runtime>> = Mutex::new(None);
+
     let mut runtime = RUNTIME.lock();
     if runtime.is_none() {
         let threads = thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 4));
@@ -125,7 +128,8 @@ fn is_multi_threaded(runtime: &Handle) -> bool {
     runtime.runtime_flavor() != RuntimeFlavor::CurrentThread
 }
 
-/// The deadlines of such a caller mean nothing on another runtime.
+/// Returns whether the caller has paused or moved tokio's clock. Its deadlines then mean nothing on
+/// another runtime.
 #[expect(clippy::disallowed_methods, reason = "it compares the clocks")]
 fn is_clock_mocked() -> bool {
     let before = std::time::Instant::now();
@@ -199,16 +203,20 @@ impl Daemon {
         if Arc::strong_count(&self.settled) > 1 {
             return;
         }
+
         let (task, work) = &mut *self.state.lock();
         if task.as_ref().is_some_and(Task::is_usable) || Handle::try_current().is_err() {
             return;
         }
+
         *task = None;
-        let (runtime, work) = (self.spawner.runtime(), work());
+        let runtime = self.spawner.runtime();
+        let work = work();
         let settled = is_multi_threaded(&runtime).then(|| Arc::clone(&self.settled));
         *task = Some(Task::spawn(&runtime, async move {
             let _settled = settled;
-            // Work that returns or panics would do so again, for every caller.
+            // The task outlives its work. Otherwise every caller would restart work that has
+            // returned or panicked, only for it to do so again.
             let _ = AssertUnwindSafe(work).catch_unwind().await;
             pending::<()>().await;
         }));

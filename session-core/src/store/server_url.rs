@@ -11,12 +11,15 @@ pub fn fault(url: &str, scheme: &str) -> Option<String> {
     let Some((_, rest)) = url.split_once("://") else {
         return Some(format!("the URL does not begin with {scheme}://"));
     };
+
     let (login_and_host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
     let host = login_and_host.rsplit('@').next().unwrap_or_default();
     if host.contains(',') {
         return problem("the URL names several hosts: give the one of the primary");
     }
-    // The part before the first colon is then taken for the host, and the rest for the port.
+
+    // If a password has a `/`, `?` or `#`, the user name reads as the host, and the beginning of
+    // the password as the port.
     let port = host.rsplit(':').next().unwrap_or_default();
     let is_port = port.parse::<u16>().is_ok() || !host.contains(':') || host.ends_with([']', ':']);
     if is_port && has_stray_password(path) {
@@ -71,19 +74,27 @@ pub fn obey_options<M: Copy>(
     if url.contains('#') {
         return Err(FRAGMENT.to_owned());
     }
+
     // After a `?` or a `&` in a password, the rest of it looks like an option.
-    let mut may_be_password = url.split_once('?').is_some_and(|(_, it)| it.contains('@'));
+    let mut may_be_password = url
+        .split_once('?')
+        .is_some_and(|(_, query)| query.contains('@'));
     let mut modes = Vec::new();
     for (number, (name, value)) in (1..).zip(options) {
-        let mode = apply(name, value).map_err(|why| match may_be_password {
-            true => format!(
-                "option {number} of the URL {why}; in a password, write ? as %3F and & as %26"
-            ),
-            false => format!("the URL's option {name:?} {why}"),
+        let mode = apply(name, value).map_err(|why| {
+            if may_be_password {
+                format!(
+                    "option {number} of the URL {why}; in a password, write ? as %3F and & as %26"
+                )
+            } else {
+                format!("the URL's option {name:?} {why}")
+            }
         })?;
+
         modes.extend(mode.map(|mode| (mode, name)));
         may_be_password |= plain(name) == "password";
     }
+
     let is_turned_off = modes.iter().any(|(mode, _)| rank(*mode) == 0);
     match modes.into_iter().max_by_key(|(mode, _)| rank(*mode)) {
         Some((mode, name)) if is_turned_off && rank(mode) > 0 => Err(format!(

@@ -56,6 +56,7 @@ pub fn admit(
     if is_always_admitted(ticket, limit) {
         return Ok(Vec::new());
     }
+
     // Rule 1.
     let is_later = |(_, record): &(SessionId, Record)| {
         attempt_under(record, ticket).is_some_and(|attempt| attempt > ticket.attempt)
@@ -63,6 +64,7 @@ pub fn admit(
     if live.iter().any(is_later) {
         return Err(SignInRefusal::Revoked);
     }
+
     let (earlier, mut others): (Vec<_>, Vec<_>) = live.iter().partition(|(_, record)| {
         attempt_under(record, ticket).is_some_and(|attempt| attempt < ticket.attempt)
     });
@@ -70,16 +72,19 @@ pub fn admit(
     let Some(limit) = limit else {
         return Ok(ended);
     };
+
     // Rules 2 to 4: the oldest go first, and the lost ones before them.
     others.sort_by_key(|(id, record)| (record.created_at(), *id));
     let mut remaining = Remaining::new(&others, predecessor);
     let max = limit.max.get();
+
     for (at, (_, record)) in others.iter().enumerate() {
         let can_end = remaining.counts(at) && remaining.lowers_count(at);
         if remaining.count >= max && is_lost(record, now) && can_end {
             remaining.end(at, &mut ended);
         }
     }
+
     if limit.policy == LimitPolicy::EndOldest {
         for at in 0..others.len() {
             if remaining.count >= max && remaining.counts(at) {
@@ -87,6 +92,7 @@ pub fn admit(
             }
         }
     }
+
     // Rule 5.
     if remaining.count < max {
         Ok(ended)
@@ -127,8 +133,11 @@ struct Session<'a> {
 
 impl<'a> Remaining<'a> {
     fn new(sessions: &[&'a (SessionId, Record)], newest_replaces: Option<SessionId>) -> Self {
-        let by_id = sessions.iter().enumerate();
-        let by_id: HashMap<_, _> = by_id.map(|(at, (id, _))| (*id, at)).collect();
+        let by_id: HashMap<_, _> = sessions
+            .iter()
+            .enumerate()
+            .map(|(at, (id, _))| (*id, at))
+            .collect();
         let mut sessions: Vec<_> = sessions
             .iter()
             .map(|(id, record)| Session {
@@ -138,6 +147,7 @@ impl<'a> Remaining<'a> {
                 has_ended: false,
             })
             .collect();
+
         let replaced = sessions
             .iter()
             .filter_map(|session| session.record.predecessor());
@@ -146,6 +156,7 @@ impl<'a> Remaining<'a> {
                 session.replaced_by += 1;
             }
         }
+
         let count = sessions
             .iter()
             .filter(|session| session.replaced_by == 0)
@@ -179,6 +190,7 @@ impl<'a> Remaining<'a> {
     /// Ends a session that counts, and its predecessors that would count from then on.
     fn end(&mut self, at: usize, ended: &mut Vec<SessionId>) {
         self.count -= 1;
+
         let mut next = Some(at);
         while let Some(at) = next {
             next = self.replaced(at);

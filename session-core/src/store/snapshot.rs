@@ -111,9 +111,11 @@ impl View for Snapshot {
     }
 
     fn sessions_of(&self, _: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let sessions = self.sessions.iter();
-        let readable = sessions.map(|(id, record)| skip_corrupt(*id, record.clone().map(Some)));
-        readable.filter_map(Result::transpose).collect()
+        self.sessions
+            .iter()
+            .map(|(id, record)| skip_corrupt(*id, record.clone().map(Some)))
+            .filter_map(Result::transpose)
+            .collect()
     }
 
     fn ids_of(&self, _: &Subject) -> Result<Vec<SessionId>, StoreError> {
@@ -121,11 +123,14 @@ impl View for Snapshot {
     }
 
     fn is_revoked(&self, ticket: &Ticket) -> Result<bool, StoreError> {
-        Ok(self.fence.as_ref().is_some_and(|it| it != ticket.fence()))
+        Ok(self
+            .fence
+            .as_ref()
+            .is_some_and(|fence| fence != ticket.fence()))
     }
 
     fn raise_fence(&mut self, subject: &Subject) -> Result<(), StoreError> {
-        // The time, so that a fence is greater than one that was purged.
+        // A fence is at least the current time, so that it never repeats one that was purged.
         let present = self.fence.as_ref().and_then(Fence::to_u64);
         let next = present.map_or(0, |fence| fence.saturating_add(1));
         let next = Fence::from_u64(next.max(self.now.as_millis()));
@@ -142,6 +147,7 @@ impl View for Snapshot {
         for id in leaving {
             self.end(*id, Remember::Id)?;
         }
+
         self.written = Some(Written {
             id,
             before: None,
@@ -179,6 +185,7 @@ impl View for Snapshot {
                 secrets: Vec::new(),
             },
         };
+
         self.ended.push((id, ended));
         Ok(true)
     }

@@ -67,7 +67,11 @@ impl StateMachine {
         if let Some(record) = self.live(id, now) {
             return LoadOutcome::Live(record);
         }
-        let ended = self.ended.get(&id).filter(|it| now < it.at + REMEMBERED);
+
+        let ended = self
+            .ended
+            .get(&id)
+            .filter(|ended| now < ended.at + REMEMBERED);
         ended.map_or(LoadOutcome::Absent, |ended| {
             LoadOutcome::Ended(ended.clone())
         })
@@ -76,7 +80,10 @@ impl StateMachine {
     /// The record of a live session.
     #[must_use]
     pub fn live(&self, id: SessionId, now: Timestamp) -> Option<Record> {
-        self.sessions.get(&id).filter(|it| it.is_live(now)).cloned()
+        self.sessions
+            .get(&id)
+            .filter(|record| record.is_live(now))
+            .cloned()
     }
 
     /// Returns whether no new session may have this id.
@@ -105,6 +112,7 @@ impl StateMachine {
         let Some(record) = self.live(id, now) else {
             return false;
         };
+
         self.sessions.remove(&id);
         self.ended.insert(id, Ended::of(&record, now, remember));
         true
@@ -165,10 +173,18 @@ impl StateMachine {
     /// sessions.
     pub fn purge(&mut self, batch: usize, now: Timestamp) -> Vec<(SessionId, Record)> {
         self.ended.retain(|_, ended| now < ended.at + REMEMBERED);
-        let expired = self.sessions.iter().filter(|(_, it)| !it.is_live(now));
-        let expired: Vec<_> = expired.map(|(id, _)| *id).take(batch).collect();
-        let removed = expired.iter().map(|id| self.sessions.remove_entry(id));
-        removed.flatten().collect()
+
+        let expired: Vec<_> = self
+            .sessions
+            .iter()
+            .filter(|(_, record)| !record.is_live(now))
+            .map(|(id, _)| *id)
+            .take(batch)
+            .collect();
+        expired
+            .iter()
+            .filter_map(|id| self.sessions.remove_entry(id))
+            .collect()
     }
 
     /// The fence of a subject.
@@ -228,11 +244,15 @@ impl View for Step<'_> {
             max if record.is_visitors() => max.saturating_mul(4) / 5,
             max => record.share_of(max).saturating_add(leaving.len()),
         };
-        let sessions = self.state.sessions.values();
-        let live = sessions.filter(|it| it.is_live(self.now));
+        let live = self
+            .state
+            .sessions
+            .values()
+            .filter(|record| record.is_live(self.now));
         if self.state.max_sessions != usize::MAX && live.count() >= max {
             return Err(StoreError::new(self.store, ErrorKind::Full));
         }
+
         for id in leaving {
             self.state.delete(*id, Remember::Id, self.now);
         }

@@ -72,7 +72,7 @@ impl StoreStatus {
     /// ```
     #[must_use]
     pub fn share(used: usize, capacity: usize) -> f64 {
-        // In ten thousandths, which every float has exactly.
+        // Counted in ten-thousandths, so that the integer converts to a float without loss.
         let share = used.min(capacity) as u128 * 10_000 / (capacity as u128).max(1);
         f64::from(u32::try_from(share).unwrap_or_default()) / 10_000.0
     }
@@ -119,6 +119,7 @@ impl StoreError {
                 message = format!("{message}: {text}");
             }
         }
+
         message.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 }

@@ -102,6 +102,7 @@ impl<K: Eq + Hash> Turns<K> {
                 had_to_wait: false,
             });
         }
+
         let permit = tokio::time::timeout(TURN_TIMEOUT, queue.acquire_owned());
         Some(Turn {
             _permit: permit.await.ok()?.ok()?,
@@ -112,14 +113,17 @@ impl<K: Eq + Hash> Turns<K> {
     /// Returns whether somebody has a turn at `key`, or waits for one.
     pub(crate) fn is_taken(&self, key: &K) -> bool {
         let queues = self.0.lock();
-        queues.get(key).is_some_and(|it| it.strong_count() > 0)
+        queues
+            .get(key)
+            .is_some_and(|queue| queue.strong_count() > 0)
     }
 
     /// Returns whether somebody has a turn at any other key, or waits for one.
     pub(crate) fn is_any_taken_besides(&self, key: &K) -> bool {
         let queues = self.0.lock();
-        let mut queues = queues.iter();
-        queues.any(|(other, it)| other != key && it.strong_count() > 0)
+        queues
+            .iter()
+            .any(|(other, queue)| other != key && queue.strong_count() > 0)
     }
 
     fn queue(&self, key: K) -> Arc<Semaphore> {
@@ -127,10 +131,12 @@ impl<K: Eq + Hash> Turns<K> {
         if let Some(queue) = queues.get(&key).and_then(Weak::upgrade) {
             return queue;
         }
+
         // Queues without callers are removed when the map would have to grow.
         if queues.len() == queues.capacity() {
             queues.retain(|_, queue| queue.strong_count() > 0);
         }
+
         let queue = Arc::new(Semaphore::new(1));
         queues.insert(key, Arc::downgrade(&queue));
         queue

@@ -23,6 +23,7 @@ impl<'a> Message<'a> {
             let id = rest.parse().ok()?;
             Some(Self::Item(id, item(id)))
         };
+
         match what {
             "ended" => of(FeedItem::Ended),
             "renewed" => of(FeedItem::Renewed),
@@ -67,6 +68,7 @@ impl<'a> Echoes<'a> {
         if *self.masters.get(index)?.name != *name {
             return None;
         }
+
         let known = self.waiting.iter().position(|(known, _)| *known == nonce);
         let at = known.unwrap_or_else(|| {
             if self.waiting.len() == MAX_PENDING {
@@ -76,11 +78,13 @@ impl<'a> Echoes<'a> {
             self.waiting.push_back((nonce, all));
             self.waiting.len() - 1
         });
+
         let (_, waits_for) = self.waiting.get_mut(at)?;
         *waits_for.get_mut(index)? = false;
         if waits_for.contains(&true) {
             return None;
         }
+
         self.waiting.remove(at);
         Some(FeedItem::Echo(nonce))
     }

@@ -66,6 +66,7 @@ impl FeedListener {
         let slot_map = channel.slot_map.lock().clone();
         let slot_map =
             slot_map.ok_or_else(|| unavailable("the feed is not connected to every master"))?;
+
         let sending = slot_map.masters().map(|master| async {
             let connection = client.connection_to(master).await?;
             let sent = async {
@@ -74,6 +75,7 @@ impl FeedListener {
                     channel.is_outdated.notify_waiters();
                     return Err(unavailable("another master has taken over"));
                 }
+
                 let message = Message::nonce(nonce, &master.name);
                 let published = connection.publish(&channel.name, message).await;
                 published.map_err(unavailable)
@@ -132,16 +134,22 @@ impl Subscription {
                 let listening = client.connector.listen(&master.address, &channel.name);
                 Ok((master.clone(), listening.await?))
             });
-            let (mut connections, mut is_complete) = (Vec::new(), true);
-            let mut last = unavailable("no server is known");
+
+            let mut connections = Vec::new();
+            let mut is_complete = true;
+            let mut last_error = unavailable("no server is known");
             for opened in join_all(opening).await {
                 match opened {
                     Ok(connection) => connections.push(connection),
-                    Err(error) => (last, is_complete) = (error, false),
+                    Err(error) => {
+                        last_error = error;
+                        is_complete = false;
+                    }
                 }
             }
+
             if connections.is_empty() {
-                return Err(last);
+                return Err(last_error);
             }
             Ok(Self {
                 slot_map,
@@ -149,6 +157,7 @@ impl Subscription {
                 is_complete,
             })
         };
+
         let opened = timeout(client.timeout, opening).await;
         opened.map_err(|_| timed_out())?
     }
@@ -156,8 +165,9 @@ impl Subscription {
     /// Publishes messages until a connection is lost or another master has taken over.
     async fn listen(self, channel: &Messages, publisher: &FeedPublisher) {
         // The messages of all connections arrive in one stream, each with the number of its
-        // connection. `None` is the end of one, and so of the whole.
-        let (mut sinks, mut messages) = (Vec::new(), SelectAll::new());
+        // connection. A closed connection yields `None`, which ends the subscription.
+        let mut sinks = Vec::new();
+        let mut messages = SelectAll::new();
         let mut masters = Vec::new();
         for (index, (master, pubsub)) in self.connections.into_iter().enumerate() {
             let (sink, stream) = pubsub.split();
@@ -166,6 +176,7 @@ impl Subscription {
             let stream = stream.map(move |message| Some((index, message)));
             messages.push(stream.chain(once(ready(None))).boxed());
         }
+
         let receiving = async {
             let mut echoes = Echoes::of(&masters);
             while let Some(Some((index, message))) = messages.next().await {
@@ -182,6 +193,7 @@ impl Subscription {
                 }
             }
         };
+
         // A lost connection and an idle one look alike, so they are pinged.
         let checking = async {
             if self.is_complete {
@@ -190,6 +202,7 @@ impl Subscription {
                 sleep(PARTIAL_RETRY_PAUSE).await;
             }
         };
+
         tokio::select! {
             () = receiving => {}
             () = checking => {}
@@ -202,6 +215,7 @@ impl Subscription {
 async fn check_servers(client: &Client, slot_map: &SlotMap, mut sinks: Vec<PubSubSink>) {
     loop {
         sleep(CHECK_INTERVAL).await;
+
         let pings = sinks.iter_mut().map(|sink| async {
             let ping = timeout(client.timeout, sink.ping::<redis::Value>()).await;
             matches!(ping, Ok(Ok(_)))
@@ -209,6 +223,7 @@ async fn check_servers(client: &Client, slot_map: &SlotMap, mut sinks: Vec<PubSu
         if join_all(pings).await.contains(&false) {
             return;
         }
+
         match timeout(client.timeout, client.slot_map()).await {
             Ok(Ok(now)) if now != *slot_map => return,
             _ => {}

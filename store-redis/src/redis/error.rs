@@ -86,29 +86,35 @@ pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
         (DriverKind::Server(ServerErrorKind::TryAgain), _) => return Failure::TryAgain,
         _ => {}
     }
+
     if matches!(error.kind(), DriverKind::Io | DriverKind::Parse) {
         return Failure::Broken(in_doubt(writes).because(error));
     }
+
     let detail = error.detail().unwrap_or_default();
     // Some services have removed or renamed the commands that run scripts.
     if detail.starts_with("unknown command") {
         return Failure::Final(config(error));
     }
+
     if detail.contains("not allowed from script") {
         let why = "the service forbids a command in scripts, as ElastiCache Serverless may";
         let error = config(format!("{why}: {error}"));
         return Failure::Final(if writes { error.unknown() } else { error });
     }
+
     // A script needed a key of a moving slot that the other node has.
     if detail.contains("non local key") {
         return Failure::TryAgain;
     }
+
     // A script's user lacks a permission, which was probably removed since the store connected:
     // that checks most of them.
     if DENIALS.iter().any(|denial| detail.contains(denial)) {
         let error = config(error);
         return Failure::Final(if writes { error.unknown() } else { error });
     }
+
     match refusal(&error) {
         Some(("CLUSTERDOWN", kind)) => {
             Failure::Unserved(StoreError::new(NAME, kind).because(error))
@@ -121,7 +127,9 @@ pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
 
 /// Finds the error in [`REFUSALS`].
 fn refusal(error: &RedisError) -> Option<(&'static str, ErrorKind)> {
-    let (code, detail) = (error.code(), error.detail().unwrap_or_default());
+    let code = error.code();
+    let detail = error.detail().unwrap_or_default();
+
     // Before version 7, a script's error was wrapped in another one.
     let is = |refusal: &str| code == Some(refusal) || detail.contains(&format!("-{refusal} "));
     REFUSALS.into_iter().find(|(refusal, _)| is(refusal))
@@ -151,10 +159,11 @@ fn without_password(error: RedisError) -> RedisError {
 pub(crate) fn of_login(error: RedisError) -> StoreError {
     let detail = error.detail().unwrap_or_default();
     let is_lost = matches!(error.kind(), DriverKind::Io | DriverKind::Parse);
-    let is_transient = is_lost || detail.contains("max number of clients");
-    match is_transient {
-        true => unavailable(error),
-        false => config(without_password(error)),
+
+    if is_lost || detail.contains("max number of clients") {
+        unavailable(error)
+    } else {
+        config(without_password(error))
     }
 }
 

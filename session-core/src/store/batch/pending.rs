@@ -59,6 +59,7 @@ impl<S: BatchSender> Batch<S> {
         if self.callers.iter().all(|caller| caller.is_waiting(now)) {
             return;
         }
+
         let operations = std::mem::take(&mut self.operations);
         let callers = std::mem::take(&mut self.callers);
         for (operation, caller) in operations.into_iter().zip(callers) {

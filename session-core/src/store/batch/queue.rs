@@ -143,9 +143,11 @@ impl<S: BatchSender> Queue<S> {
     /// places.
     pub(super) fn take(&mut self, sender: &S, limits: &Batching) -> Batch<S> {
         let most = limits.batch_operations.max(1);
-        let (mut batch, mut bytes) = (Batch::new(), 0_usize);
+        let mut batch = Batch::new();
+        let mut bytes = 0_usize;
         let mut sessions = HashSet::new();
         let mut passed_over = Vec::new();
+
         while let Some(next) = self.waiting.pop_front() {
             let is_first = batch.operations().is_empty();
             let fits = batch.operations().len() < most
@@ -154,15 +156,18 @@ impl<S: BatchSender> Queue<S> {
                 self.waiting.push_front(next);
                 break;
             }
+
             let session = sender.session(&next.operation);
             if session.is_some_and(|session| !sessions.insert(session)) {
                 passed_over.push(next);
                 continue;
             }
+
             bytes += next.bytes;
             self.waiting_bytes -= next.bytes;
             batch.push(next.operation, next.caller);
         }
+
         for skipped in passed_over.into_iter().rev() {
             self.waiting.push_front(skipped);
         }

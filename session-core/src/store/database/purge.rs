@@ -20,7 +20,7 @@ impl<D: Database> PurgeExpired for DatabaseStore<D> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let mut purged = Vec::new();
         match self.purge(batch, &mut purged).await {
-            // The removed ones must reach the caller: nobody else gets them.
+            // Sessions that were removed before an error are still returned, or they would be lost.
             Err(error) if purged.is_empty() => Err(error),
             _ => Ok(purged),
         }

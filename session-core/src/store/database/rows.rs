@@ -9,7 +9,7 @@ use crate::store::facts::StoreFacts;
 use crate::store::feed::FeedItem;
 use crate::store::outcome::{Ended, LoadOutcome};
 use crate::store::record::{REMEMBERED, Record};
-use crate::store::snapshot::{Scope, Snapshot};
+use crate::store::snapshot::{Scope, Snapshot, Written};
 use crate::ticket::Fence;
 use crate::time::Timestamp;
 use crate::token::SecretHash;
@@ -33,6 +33,7 @@ pub(super) fn snapshot<'a>(
 ) -> Snapshot {
     let mut snapshot = Snapshot::new(now);
     let fence = scope.fence.map(|subject| facts.sharding.id_of(subject));
+
     for row in rows {
         let id = SessionId::from_bytes(row.id);
         if Some(id) == fence {
@@ -67,20 +68,27 @@ pub(super) fn written(facts: &StoreFacts, decided: &Snapshot) -> Vec<Row> {
         expires_at: millis(until),
         data: [&[kind], rest].concat(),
     };
+
     let ended = decided.ended.iter().map(|(id, ended)| {
         let secrets = ended.secrets.iter().flat_map(SecretHash::as_bytes);
         let secrets: Vec<u8> = secrets.copied().collect();
         row(id, ended.at + REMEMBERED, TOMBSTONE, &secrets)
     });
-    let record = decided.written.as_ref().map(|it| Row {
-        subject: it.after.subject().map(str::to_owned),
-        ..row(&it.id, it.after.expires_at(), SESSION, it.after.as_bytes())
-    });
+
+    let record = decided
+        .written
+        .as_ref()
+        .map(|Written { id, after, .. }| Row {
+            subject: after.subject().map(str::to_owned),
+            ..row(id, after.expires_at(), SESSION, after.as_bytes())
+        });
+
     let fence = decided.raised.as_ref().map(|(subject, fence)| {
         let until = decided.now + facts.ticket_life + MARGIN;
         let id = facts.sharding.id_of(subject);
         row(&id, until, FENCE, fence.as_bytes())
     });
+
     ended.chain(record).chain(fence).collect()
 }
 
@@ -103,8 +111,8 @@ pub(super) fn swap(decided: &Snapshot, margin: Duration) -> Option<Swap> {
 /// The notifications for other servers about what was decided.
 pub(super) fn feed_items(decided: &Snapshot) -> impl Iterator<Item = FeedItem> {
     let ended = decided.ended.iter().map(|(id, _)| FeedItem::Ended(*id));
-    let written = decided.written.as_ref().filter(|it| it.is_news);
-    ended.chain(written.map(|it| FeedItem::Renewed(it.id)))
+    let written = decided.written.as_ref().filter(|written| written.is_news);
+    ended.chain(written.map(|written| FeedItem::Renewed(written.id)))
 }
 
 /// Returns whether a row may be removed.
@@ -115,12 +123,15 @@ pub(super) const fn is_due(row: &Row, now: Timestamp) -> bool {
 /// Returns whether an expired session may still be alive, because a change that is under way has
 /// used it in time.
 pub(super) fn is_in_doubt(facts: &StoreFacts, row: &Row, now: Timestamp) -> bool {
-    is_due(row, now) && summary(facts, row).is_ok_and(|it| now < it.deadline())
+    is_due(row, now) && summary(facts, row).is_ok_and(|record| now < record.deadline())
 }
 
 /// Returns whether the database has returned less of a session than its [`summary`] needs.
 pub(super) fn is_truncated(row: &Row) -> bool {
-    matches!(row.data.split_first(), Some((&SESSION, beginning)) if matches!(Record::summary_of(beginning), Ok(None)))
+    let Some((&SESSION, beginning)) = row.data.split_first() else {
+        return false;
+    };
+    matches!(Record::summary_of(beginning), Ok(None))
 }
 
 /// The session in a row, without the application's entries.
@@ -129,8 +140,9 @@ fn summary(facts: &StoreFacts, row: &Row) -> Result<Record, StoreError> {
         Some((&SESSION, beginning)) => Record::summary_of(beginning),
         _ => Err(Corrupt("it is not a session")),
     };
-    let summary = summary.and_then(|it| it.ok_or(Corrupt("it is truncated")));
-    summary.map_err(|reason| StoreError::corrupt(facts.name, reason))
+    summary
+        .and_then(|record| record.ok_or(Corrupt("it is truncated")))
+        .map_err(|reason| StoreError::corrupt(facts.name, reason))
 }
 
 /// The session in a row, even if it has expired; `None` if the row holds something else.
@@ -153,6 +165,7 @@ fn loaded(facts: &StoreFacts, row: &Row) -> Result<LoadOutcome, StoreError> {
             secrets: secrets.map(SecretHash::from_bytes).collect(),
         }));
     }
+
     let session = session(facts, row)?;
     Ok(session.map_or(LoadOutcome::Absent, LoadOutcome::Live))
 }

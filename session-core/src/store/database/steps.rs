@@ -105,8 +105,8 @@ pub(super) struct Steps<D> {
 }
 
 impl<D: Database> Steps<D> {
-    /// Does everything but commit. The transaction comes with whether there is something to commit.
-    /// `writes` is set once it writes.
+    /// Reads, decides and writes, but does not commit. Returns the transaction, and whether it has
+    /// changes. Sets `writes` before the first write, so that the caller can classify a failure.
     async fn prepared(
         &self,
         steps: &[Arc<Step>],
@@ -115,19 +115,23 @@ impl<D: Database> Steps<D> {
         let shards: BTreeSet<_> = steps.iter().map(|step| step.shard).collect();
         let shards: Vec<_> = shards.into_iter().collect();
         let mut transaction = self.database.begin(&shards).await?;
+
         let mut found = BTreeMap::new();
-        for some in selected(steps) {
-            for row in read(&mut transaction, &some).await? {
-                // Those that were asked for by their ids come first, and are whole.
+        for select in selected(steps) {
+            for row in read(&mut transaction, &select).await? {
+                // Rows that are read by id come first. Keep those: the others may be truncated.
                 found.entry(row.id).or_insert(row);
             }
         }
+
         // The time after the wait for the locks: a session that expired meanwhile stays expired.
         let now = match steps.first().map(|step| &step.facts.clock) {
             None | Some(ClockSource::Server) => transaction.now().await?,
             Some(clock) => clock.local().now(),
         };
-        let (mut written, mut feed_items) = (BTreeSet::new(), Vec::new());
+
+        let mut written = BTreeSet::new();
+        let mut feed_items = Vec::new();
         for step in steps {
             // Each step sees what the ones before it have decided.
             let scope = step.needs.scope();
@@ -140,28 +144,17 @@ impl<D: Database> Steps<D> {
                 }
             }
         }
+
         writes.store(!written.is_empty(), Ordering::Relaxed);
 
-        // Only now is it known how much the steps write. The batcher sends their halves.
+        // Only now is it known how much the steps write. After this error, the batcher splits them.
         let rows: Vec<_> = written.iter().filter_map(|id| found.remove(id)).collect();
         let total: usize = rows.iter().map(|row| FIXED_BYTES + row.data.len()).sum();
         if steps.len() > 1 && (rows.len() > self.limits.rows || total > self.limits.bytes) {
             return Err("the changes do not fit into one transaction".into());
         }
 
-        let (mut part, mut bytes) = (Vec::new(), 0);
-        for row in rows {
-            let more = FIXED_BYTES + row.data.len();
-            if bytes + more > MAX_WRITE_BYTES && !part.is_empty() {
-                transaction.write(&part).await?;
-                (part, bytes) = (Vec::new(), 0);
-            }
-            bytes += more;
-            part.push(row);
-        }
-        if !part.is_empty() {
-            transaction.write(&part).await?;
-        }
+        write_in_parts(&mut transaction, rows).await?;
         if !feed_items.is_empty() {
             transaction.publish(&feed_items).await?;
         }
@@ -216,14 +209,17 @@ impl<D: Database> Steps<D> {
                 // The database may refuse a single row, such as one that is too large for it: the
                 // rows of other callers must not fail with it. A missing privilege concerns them
                 // all.
-                match writes.load(Ordering::Relaxed) && error.kind() != ErrorKind::Config {
-                    true => BatchFailure::OneOfThem(error),
-                    false => BatchFailure::All(error),
+                if writes.load(Ordering::Relaxed) && error.kind() != ErrorKind::Config {
+                    BatchFailure::OneOfThem(error)
+                } else {
+                    BatchFailure::All(error)
                 }
             });
+
         let Some((transaction, has_changes)) = prepared? else {
             return Ok(Attempt::Blocked);
         };
+
         match within(self.name, deadline, unless_overtaken(transaction.commit())).await {
             // Even without changes: the steps may have decided on rows that were out of date.
             Ok(None) => Ok(Attempt::Conflicted),
@@ -234,11 +230,34 @@ impl<D: Database> Steps<D> {
     }
 }
 
+/// Writes rows, at most [`MAX_WRITE_BYTES`] at a time.
+async fn write_in_parts(transaction: &mut impl Transaction, rows: Vec<Row>) -> Result<(), Failure> {
+    let mut part = Vec::new();
+    let mut bytes = 0;
+    for row in rows {
+        let row_bytes = FIXED_BYTES + row.data.len();
+        if bytes + row_bytes > MAX_WRITE_BYTES && !part.is_empty() {
+            transaction.write(&part).await?;
+            part.clear();
+            bytes = 0;
+        }
+
+        bytes += row_bytes;
+        part.push(row);
+    }
+
+    if !part.is_empty() {
+        transaction.write(&part).await?;
+    }
+    Ok(())
+}
+
 /// The rows that these steps make of their callers' copies; `None` unless one statement can write
 /// them all.
 fn swaps(steps: &[Arc<Step>], max_bytes: usize) -> Option<Vec<Swap>> {
     let copies = steps.iter().map(|step| step.needs.seen.as_ref());
     let copies: Vec<&Record> = copies.collect::<Option<_>>()?;
+
     let swaps = steps.iter().zip(copies).map(|(step, seen)| {
         let live = Ok(LoadOutcome::Live(seen.clone()));
         let mut guess = Snapshot::new(seen.last_seen_at()).with_session(live);
@@ -247,19 +266,30 @@ fn swaps(steps: &[Arc<Step>], max_bytes: usize) -> Option<Vec<Swap>> {
         (step.decide)(&mut guess).then(|| rows::swap(&guess, step.facts.time_limit))?
     });
     let swaps: Vec<Swap> = swaps.collect::<Option<_>>()?;
-    let ids: BTreeSet<_> = swaps.iter().map(|it| it.id).collect();
-    let bytes: usize = swaps.iter().map(|it| FIXED_BYTES + it.data.len()).sum();
+
+    let ids: BTreeSet<_> = swaps.iter().map(|swap| swap.id).collect();
+    let bytes: usize = swaps.iter().map(|swap| FIXED_BYTES + swap.data.len()).sum();
     (ids.len() == swaps.len() && (bytes <= max_bytes || swaps.len() == 1)).then_some(swaps)
 }
 
 /// The rows to read for some steps.
 fn selected(steps: &[Arc<Step>]) -> Vec<Select> {
-    let (mut ids, mut subjects) = (BTreeSet::new(), BTreeSet::new());
+    let mut ids = BTreeSet::new();
+    let mut subjects = BTreeSet::new();
     for Step { needs, facts, .. } in steps.iter().map(Arc::as_ref) {
-        let fence = needs.fence.as_ref().map(|it| facts.sharding.id_of(it));
+        let fence = needs
+            .fence
+            .as_ref()
+            .map(|subject| facts.sharding.id_of(subject));
         ids.extend(needs.session.iter().chain(&fence).map(|id| *id.as_bytes()));
-        subjects.extend(needs.sessions.iter().map(|it| it.as_str().to_owned()));
+        subjects.extend(
+            needs
+                .sessions
+                .iter()
+                .map(|subject| subject.as_str().to_owned()),
+        );
     }
+
     let ids = Some(ids).filter(|ids| !ids.is_empty());
     let ids = ids.map(|ids| Select::Ids(ids.into_iter().collect()));
     let subjects = subjects.into_iter().map(Select::Subject);
@@ -275,7 +305,8 @@ pub(super) async fn read(
     if !matches!(select, Select::Subject(_)) || !rows.iter().any(rows::is_truncated) {
         return Ok(rows);
     }
-    // The labels of some sign-ins are long.
+
+    // Long labels can exceed the part that a read by subject returns. Read those rows in full.
     let (truncated, mut rows): (Vec<_>, Vec<_>) = rows.into_iter().partition(rows::is_truncated);
     let whole = Select::Ids(truncated.iter().map(|row| row.id).collect());
     rows.extend(transaction.read(&whole).await?);
@@ -372,18 +403,21 @@ impl<D: Database> BatchSender for Finds<D> {
         (): (),
         wanted: &[Find],
     ) -> Result<Vec<Result<Self::Answer, StoreError>>, BatchFailure> {
-        let ids: BTreeSet<_> = wanted.iter().map(|it| *it.id.as_bytes()).collect();
+        let ids: BTreeSet<_> = wanted.iter().map(|find| *find.id.as_bytes()).collect();
+
         // The time before the read, so that a session that is being used at its last moment is
         // never taken for expired.
-        let local = match wanted.first().map(|it| &it.clock) {
+        let local = match wanted.first().map(|find| &find.clock) {
             None | Some(ClockSource::Server) => None,
             Some(clock) => Some(clock.local().now()),
         };
+
         let found = retry(|| self.0.database.find(ids.iter().copied().collect())).await;
         let (now, rows) =
             found.map_err(|failure| BatchFailure::All(unavailable(self.0.name, failure)))?;
         let now = local.unwrap_or(now);
+
         let row = |id: SessionId| rows.iter().find(|row| row.id == *id.as_bytes()).cloned();
-        Ok(wanted.iter().map(|it| Ok((row(it.id), now))).collect())
+        Ok(wanted.iter().map(|find| Ok((row(find.id), now))).collect())
     }
 }

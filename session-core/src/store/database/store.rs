@@ -193,6 +193,7 @@ impl<D: Database> DatabaseStore<D> {
                 is_decided
             }),
         });
+
         let taking = async {
             if self.contended.is_taken(&shard)
                 || !self.steps.call(Arc::clone(&step), deadline).await?
@@ -202,6 +203,7 @@ impl<D: Database> DatabaseStore<D> {
             Ok(())
         };
         taking.await.map_err(StoreError::in_use)?;
+
         let outcome = outcome.lock().take();
         outcome.unwrap_or_else(|| Err(timed_out(self.facts.name)))
     }
@@ -209,11 +211,13 @@ impl<D: Database> DatabaseStore<D> {
     /// Takes a step in a transaction of its own, until the deadline. So a shard whose lock is held
     /// takes one connection, and delays no other shard.
     async fn step_alone(&self, step: Arc<Step>) -> Result<(), StoreError> {
-        let (shard, deadline) = (step.shard, step.deadline);
+        let shard = step.shard;
+        let deadline = step.deadline;
         let turn = deadline.within(self.contended.turn(shard)).await.flatten();
         let mut error = timed_out(self.facts.name);
         let alone = [step];
         let mut backoff = Backoff::new();
+
         while turn.is_some() && !deadline.has_passed() {
             match self.steps.sender().take(&alone, deadline).await {
                 Ok(Attempt::Committed) => return Ok(()),
@@ -226,12 +230,13 @@ impl<D: Database> DatabaseStore<D> {
                 }
             }
         }
+
         // One shard that stays locked is no outage. Several are.
         let has_waited = deadline.has_passed() && error.applied() == Applied::No;
-        match has_waited && !self.contended.is_any_taken_besides(&shard) {
-            true => Err(error.contention()),
-            false => Err(error),
+        if has_waited && !self.contended.is_any_taken_besides(&shard) {
+            return Err(error.contention());
         }
+        Err(error)
     }
 
     /// Ends sessions in one transaction, and returns those that were live; `None` if it was rolled
@@ -287,13 +292,17 @@ impl<D: Database> DatabaseStore<D> {
                     .await?
             }
             None => {
-                let fence = needs.fence.as_ref().map(|it| self.facts.sharding.id_of(it));
+                let fence = needs
+                    .fence
+                    .as_ref()
+                    .map(|subject| self.facts.sharding.id_of(subject));
                 let id = needs.session.or(fence);
                 let id = id.unwrap_or(SessionId::from_bytes([0; 16]));
                 let (row, now) = self.find(id, deadline).await?;
                 (row.into_iter().collect(), now)
             }
         };
+
         if rows
             .iter()
             .any(|row| rows::is_in_doubt(&self.facts, row, now))
@@ -303,6 +312,7 @@ impl<D: Database> DatabaseStore<D> {
                 .step_with(facts, deadline, shard, needs, 0, query)
                 .await;
         }
+
         query(&mut rows::snapshot(&self.facts, &needs.scope(), &rows, now))
     }
 
@@ -359,7 +369,8 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
-        let (facts, record) = (self.facts.clone(), record.clone());
+        let facts = self.facts.clone();
+        let record = record.clone();
         let bytes = record.bytes();
         let create = move |at: &mut Snapshot| rules::create(at, &facts, id, &record);
         self.step(id.shard(), Needs::session(id), bytes, create)
@@ -383,7 +394,9 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
             seen: seen.filter(|_| may_swap).cloned(),
             ..Needs::session(id)
         };
-        let (facts, change) = (self.facts.clone(), change.clone());
+
+        let facts = self.facts.clone();
+        let change = change.clone();
         let bytes = change.bytes();
         let apply = move |at: &mut Snapshot| rules::apply(at, &facts, id, &change);
         self.step(id.shard(), needs, bytes, apply).await
@@ -413,6 +426,7 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
             fence: Some(subject.clone()),
             ..Needs::default()
         };
+
         let ticket = |at: &mut Snapshot| Ok((at.fence.clone(), at.now));
         let shard = self.facts.sharding.shard_of(subject);
         let (fence, now) = self.read(shard, needs, ticket).await?;
@@ -434,7 +448,10 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
             sessions: (!is_always_admitted(ticket, limit)).then(|| subject.clone()),
             seen: None,
         };
-        let (facts, ticket, record) = (self.facts.clone(), ticket.clone(), record.clone());
+
+        let facts = self.facts.clone();
+        let ticket = ticket.clone();
+        let record = record.clone();
         let bytes = record.bytes();
         let sign_in =
             move |at: &mut Snapshot| rules::sign_in(at, &facts, &ticket, id, &record, limit);
@@ -446,8 +463,9 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
             sessions: Some(subject.clone()),
             ..Needs::default()
         };
-        let of = subject.clone();
-        let list = move |at: &mut Snapshot| at.sessions_of(&of);
+
+        let owner = subject.clone();
+        let list = move |at: &mut Snapshot| at.sessions_of(&owner);
         let shard = self.facts.sharding.shard_of(subject);
         self.read(shard, needs, list).await
     }
@@ -462,8 +480,9 @@ impl<D: Database> SessionStore for DatabaseStore<D> {
             sessions: Some(subject.clone()),
             ..Needs::default()
         };
-        let of = subject.clone();
-        let revoke = move |at: &mut Snapshot| rules::revoke(at, &of, except);
+
+        let owner = subject.clone();
+        let revoke = move |at: &mut Snapshot| rules::revoke(at, &owner, except);
         let shard = self.facts.sharding.shard_of(subject);
         self.step(shard, needs, 0, revoke).await
     }
@@ -476,7 +495,8 @@ impl<D: Database> Scan for DatabaseStore<D> {
         after: Option<SessionId>,
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let (mut after, mut sessions) = (after, Vec::new());
+        let mut after = after;
+        let mut sessions = Vec::new();
         while sessions.len() < limit {
             let deadline = Deadline::after(self.facts.time_limit);
             let select = Select::After {
@@ -488,6 +508,7 @@ impl<D: Database> Scan for DatabaseStore<D> {
                 let id = SessionId::from_bytes(row.id);
                 sessions.extend(skip_corrupt(id, rows::session(&self.facts, row))?);
             }
+
             match rows.last() {
                 Some(last) if rows.len() == PAGE_ROWS => {
                     after = Some(SessionId::from_bytes(last.id));
@@ -495,6 +516,7 @@ impl<D: Database> Scan for DatabaseStore<D> {
                 _ => break,
             }
         }
+
         sessions.truncate(limit);
         Ok(sessions)
     }

@@ -158,7 +158,7 @@ struct Connection<D: Driver> {
     /// [`Shared::primaries`] before it was opened.
     primaries: u64,
     check_at: Deadline,
-    /// Does nothing, on the runtime that drives the socket: both are usable for equally long.
+    /// An idle task on the runtime that drives the socket. It shows whether that is still usable.
     canary: Task,
     _open: Arc<()>,
 }
@@ -213,12 +213,14 @@ impl<D: Driver> Pool<D> {
     /// The driver's, if no connection is open; `Unavailable` for a write to a read-only server.
     pub async fn acquire(&self, purpose: Purpose) -> Result<Lease<D>, StoreError> {
         self.0.spawner.note_caller();
+
         let mut retries = 0..RETRIES;
         loop {
             let slot = self.slot(purpose).await?;
             if let Some(connection) = self.reuse(purpose).await {
                 return Ok(Lease::new(self.clone(), connection, slot, true));
             }
+
             // Boxed, because the futures are large and rarely needed.
             let pool = self.clone();
             let mut opening = Box::pin(async move { pool.connect().await });
@@ -230,6 +232,7 @@ impl<D: Driver> Pool<D> {
                     return Ok(Lease::new(self.clone(), connection, slot, true));
                 }
             };
+
             match opened {
                 Ok(connection) if connection.serves(purpose) => {
                     return Ok(Lease::new(self.clone(), connection, slot, false));
@@ -286,18 +289,21 @@ impl<D: Driver> Pool<D> {
         while let Some(idle) = self.take_idle() {
             let mut connection = idle.connection;
             let is_due = connection.check_at.has_passed();
-            // A new one may lead to the server that has taken over, or another one already does.
+            // A read-only connection is replaced when its check is due, because a new one may reach
+            // the new primary; and at once if another connection has reached a primary since.
             let has_successor = connection.primaries != self.0.primaries.load(Ordering::SeqCst);
             let is_outdated = connection.role == Role::ReadOnly && (is_due || has_successor);
             if is_outdated || !connection.canary.is_usable() {
                 continue;
             }
+
             if !connection.serves(purpose) {
                 return None;
             }
             if !is_due && !idle.trusted_until.has_passed() {
                 return Some(connection);
             }
+
             let deadline = Deadline::after(CHECK_TIMEOUT.min(self.0.timeout / 4));
             let check = Box::pin(D::role(&mut connection.inner));
             match deadline.within(check).await {
@@ -337,7 +343,8 @@ impl<D: Driver> Pool<D> {
         opening: impl Future<Output = Result<Connection<D>, ConnectError>> + Send + 'static,
         slot: Slot,
     ) {
-        let (pool, deadline) = (self.clone(), Deadline::after(self.0.timeout));
+        let pool = self.clone();
+        let deadline = Deadline::after(self.0.timeout);
         self.0.spawner.runtime().spawn(async move {
             if let Some(Ok(connection)) = deadline.within(opening).await {
                 pool.keep(connection);
@@ -356,13 +363,16 @@ impl<D: Driver> Pool<D> {
 
     async fn connect(&self) -> Result<Connection<D>, ConnectError> {
         let primaries = self.0.primaries.load(Ordering::SeqCst);
+        let pool = self.clone();
+        let runtime = self.0.spawner.runtime();
+
         // A socket belongs to the runtime that opens it. The set aborts its task if it is dropped.
-        let (pool, runtime) = (self.clone(), self.0.spawner.runtime());
         let mut opening = JoinSet::new();
         opening.spawn_on(async move { pool.0.driver.connect().await }, &runtime);
         let opened = opening.join_next().await.and_then(Result::ok);
         let (inner, role) =
             opened.ok_or_else(|| Self::unavailable("connecting was interrupted"))??;
+
         if role == Role::Primary {
             self.0.primaries.fetch_add(1, Ordering::SeqCst);
         }

@@ -25,6 +25,7 @@ impl<D: Driver> Pool<D> {
         if Handle::try_current().is_err() {
             return;
         }
+
         let pool = Arc::downgrade(&self.0);
         self.0.spawner.runtime().spawn(async move {
             let has_replied = wait(&pool, &mut connection).await;
@@ -45,11 +46,13 @@ impl<D: Driver> Pool<D> {
         let Ok(_permit) = self.0.probing.try_acquire() else {
             return true;
         };
+
         let deadline = Deadline::after(self.0.timeout);
         let slot = Deadline::after(self.0.timeout / 4).within(self.slot(Purpose::Read));
-        // If even reads get no reply, they hardly wait for a commit. One more connection finds
-        // out.
+        // If even the slots for reads are stuck, the cause is unlikely to be a slow commit. Probe
+        // on an extra connection then, which is not kept.
         let slot = slot.await.and_then(Result::ok);
+
         let probing = async {
             let reused = match slot {
                 Some(_) => self.reuse(Purpose::Read).await,
@@ -59,6 +62,7 @@ impl<D: Driver> Pool<D> {
                 Some(connection) => connection,
                 None => self.connect().await.ok()?,
             };
+
             let reply = self.0.driver.is_running(&mut connection.inner, age).await?;
             if slot.is_some() {
                 self.keep(connection);
@@ -75,6 +79,7 @@ async fn wait<D: Driver>(pool: &Weak<Shared<D>>, connection: &mut Connection<D>)
     let role = connection.role;
     let mut reply = pin!(D::role(&mut connection.inner));
     let mut age = Duration::ZERO;
+
     loop {
         let is_running = async {
             sleep(PROBE_INTERVAL).await;
@@ -85,6 +90,7 @@ async fn wait<D: Driver>(pool: &Weak<Shared<D>>, connection: &mut Connection<D>)
                 None => false,
             }
         };
+
         tokio::select! {
             reply = &mut reply => return reply == Some(role),
             is_running = is_running => if !is_running {

@@ -42,10 +42,12 @@ impl Record {
         if change.guard().is_some_and(|guard| guard != self.revision()) {
             return Err(Refusal::Conflict);
         }
+
         // Many requests of one browser touch its session at the same time.
         if now <= self.last_seen_at() && change.is_pure_touch() {
             return Ok(self.clone());
         }
+
         // Most changes leave the header as it is, except for times at fixed offsets. Only the
         // others pack it again.
         let repacked = if changes_beyond_instants(change) {
@@ -58,6 +60,7 @@ impl Record {
             None
         };
         let header = repacked.as_deref().unwrap_or(self.header_block());
+
         // Entries that nobody edits are copied as one block.
         let bytes = if change.has_edits() {
             let entries = self.merged(change);
@@ -86,6 +89,7 @@ impl Record {
                 target.copy_from_slice(&field.to_be_bytes());
             }
         };
+
         if let Some(life) = change.shortening()
             && now + life < self.deadline()
         {
@@ -104,6 +108,7 @@ impl Record {
         let stored = Entries::new(self.entries_block());
         let mut merged = Vec::with_capacity(2 * change.edits().len() + 1);
         let mut next = 0;
+
         let keep = |rows: Range<usize>, merged: &mut Vec<_>| {
             if change.clears() {
                 let reserved = rows.filter(|row| is_reserved(stored.name_bytes(*row)));
@@ -112,6 +117,7 @@ impl Record {
                 merged.push(stored.run(rows));
             }
         };
+
         let edits = entries::packed_order(change.edits().iter(), |(name, _)| name.is_reserved());
         for (name, value) in edits {
             let name = name.as_str();
@@ -119,10 +125,12 @@ impl Record {
                 Ok(at) => (at, at + 1),
                 Err(at) => (at, at),
             };
+
             keep(next..before, &mut merged);
             next = after;
             merged.extend(value.as_ref().map(|value| Run::New(name, value.as_str())));
         }
+
         keep(next..stored.len(), &mut merged);
         merged
     }
@@ -158,6 +166,7 @@ fn check(change: &Change, entries: &[Run<'_>], bounds: &Bounds) -> Result<(), To
         return Ok(());
     }
     sets.try_for_each(|value| bounds.check_value(value))?;
+
     let count = entries.iter().map(|run| run.count()).sum();
     let bytes = entries.iter().map(|run| run.data_len()).sum();
     match bounds.check_session(count, bytes) {

@@ -80,8 +80,8 @@ impl NewRecord {
 
     /// The approximate size of the entries, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        let entries = self.entries.iter();
-        entries
+        self.entries
+            .iter()
             .map(|(name, value)| name.as_str().len() + value.as_str().len())
             .sum()
     }
@@ -103,12 +103,14 @@ impl NewRecord {
             nonce: ticket.nonce,
             attempt: ticket.attempt,
         });
+
         // The secret of an anonymous session counts as presented, because the client can hold no
         // other.
         let state = match owner {
             Some(_) => SecretState::Unpresented,
             None => SecretState::Current,
         };
+
         let header = Header {
             revision: self.revision,
             created_at: now,
@@ -120,6 +122,7 @@ impl NewRecord {
             owner,
             predecessor: self.predecessor,
         };
+
         let entries: Vec<_> = self
             .entries
             .iter()

@@ -36,6 +36,7 @@ impl<'a> Entries<'a> {
         if block.len() < COUNT || entries.table.len() != count.saturating_mul(ROW) {
             return Err(Corrupt("its entries are truncated"));
         }
+
         let text =
             str::from_utf8(entries.data).map_err(|_| Corrupt("an entry is not UTF-8 text"))?;
         let mut last: Option<&str> = None;
@@ -45,18 +46,22 @@ impl<'a> Entries<'a> {
             if name_end < end || value_end < name_end {
                 return Err(Corrupt("its entries overlap"));
             }
+
             // Each name and value must end at a character boundary.
             let (Some(name), Some(_)) = (text.get(end..name_end), text.get(name_end..value_end))
             else {
                 return Err(Corrupt("an entry is not UTF-8 text"));
             };
+
             check_name(name).map_err(|_| Corrupt("the name of an entry is not valid"))?;
             if last.is_some_and(|last| sort_key(last.as_bytes()) >= sort_key(name.as_bytes())) {
                 return Err(Corrupt("its entries are out of order"));
             }
+
             last = Some(name);
             end = value_end;
         }
+
         if end == entries.data.len() {
             Ok(entries)
         } else {
@@ -99,7 +104,8 @@ impl<'a> Entries<'a> {
 
     /// The row of a name; or, as an error, the row before which it would be inserted.
     pub(super) fn search(self, name: &[u8]) -> Result<usize, usize> {
-        let (mut low, mut high) = (0, self.len());
+        let mut low = 0;
+        let mut high = self.len();
         while low < high {
             let middle = low.midpoint(high);
             match sort_key(self.name_bytes(middle)).cmp(&sort_key(name)) {
@@ -116,10 +122,12 @@ impl<'a> Entries<'a> {
             let row = self.search(name.as_bytes()).ok()?;
             return str::from_utf8(self.value_bytes(row)).ok();
         }
+
         // The lengths of the names exclude nearly all rows.
         let mut start = 0;
         for row in self.table.as_chunks::<ROW>().0 {
-            let (name_end, value_end) = (u32_at(row, 0), u32_at(row, 4));
+            let name_end = u32_at(row, 0);
+            let value_end = u32_at(row, 4);
             if start + name.len() == name_end && self.data.get(start..name_end)? == name.as_bytes()
             {
                 return str::from_utf8(self.data.get(name_end..value_end)?).ok();
@@ -136,6 +144,7 @@ impl<'a> Entries<'a> {
             .take_while(|row| self.name_bytes(*row) < RESERVED_PREFIX.as_bytes())
             .count();
         let split = reserved + others_before;
+
         (reserved..split)
             .chain(0..reserved)
             .chain(split..self.len())
@@ -161,6 +170,7 @@ impl<'a> Entries<'a> {
         if beginning.len() < COUNT.saturating_add(table) {
             return None;
         }
+
         let entries = Self::new(beginning);
         for row in 0..entries.len() {
             let (name_end, value_end) = entries.ends(row);
@@ -179,7 +189,8 @@ impl<'a> Entries<'a> {
 
     /// Adjacent rows, to be copied.
     pub(super) fn run(self, rows: Range<usize>) -> Run<'a> {
-        let (start, end) = (self.start(rows.start), self.start(rows.end));
+        let start = self.start(rows.start);
+        let end = self.start(rows.end);
         Run::Stored {
             table: self
                 .table
@@ -256,6 +267,7 @@ pub(super) fn pack_into<'a>(runs: impl Iterator<Item = Run<'a>> + Clone, rest: &
         put(rest, &number.to_be_bytes());
     };
     push(rest, runs.clone().map(Run::count).sum());
+
     let mut at = 0;
     for run in runs.clone() {
         match run {
@@ -275,6 +287,7 @@ pub(super) fn pack_into<'a>(runs: impl Iterator<Item = Run<'a>> + Clone, rest: &
         }
         at += run.data_len();
     }
+
     for run in runs {
         match run {
             Run::Stored { data, .. } => {

@@ -62,6 +62,7 @@ impl Header {
         if flags & !(layout::OWNER | layout::PREDECESSOR) != 0 || layout::u8_at(bytes, 3) != 0 {
             return Err(Corrupt("it has unknown flags"));
         }
+
         let mut len = layout::owner_at(bytes);
         if layout::has_owner(bytes) {
             let subject = layout::subject(bytes).ok_or(Corrupt("its subject is truncated"))?;
@@ -75,6 +76,7 @@ impl Header {
         if layout::entries_at(bytes) != len || bytes.len() < len {
             return Err(Corrupt("its header is truncated"));
         }
+
         // Durations share this bound, because "none" is stored as the largest instant.
         let is_instant = |at| layout::u64_at(bytes, at) <= Timestamp::MAX.as_millis();
         let fixed = [
@@ -84,11 +86,13 @@ impl Header {
             at::IDLE,
             at::RENEWAL,
         ];
+
         let mut slots = (layout::FIXED..layout::owner_at(bytes)).step_by(layout::SLOT);
         let are_slots = slots.all(|slot| {
             let has_known_state = bytes.get(slot..).is_some_and(layout::has_known_state);
             is_instant(slot + 32) && is_instant(slot + 40) && has_known_state
         });
+
         if are_slots && fixed.into_iter().all(is_instant) {
             Ok(())
         } else {
@@ -113,7 +117,8 @@ impl Header {
 
     /// The packed header.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
-        let (mut flags, mut len) = (0, layout::FIXED + layout::SLOT * self.slots.len());
+        let mut flags = 0;
+        let mut len = layout::FIXED + layout::SLOT * self.slots.len();
         if let Some(owner) = &self.owner {
             flags |= layout::OWNER;
             len += 13 + owner.subject.as_str().len();
@@ -122,11 +127,13 @@ impl Header {
             flags |= layout::PREDECESSOR;
             len += 16;
         }
+
         let mut bytes = Vec::with_capacity(len);
         // There are at most four secrets, and 600 bytes in all.
         let slots = u8::try_from(self.slots.len()).unwrap_or(u8::MAX);
         bytes.extend_from_slice(&[layout::VERSION, slots, flags, 0]);
         bytes.extend_from_slice(&u32::try_from(len).unwrap_or(u32::MAX).to_be_bytes());
+
         // This order is fixed: the scripts on Redis read the revision and the times by their
         // offsets.
         let numbers = [
@@ -138,9 +145,11 @@ impl Header {
             layout::duration_millis(self.renewal),
         ];
         bytes.extend_from_slice(numbers.map(u64::to_be_bytes).as_flattened());
-        self.slots
-            .iter()
-            .for_each(|slot| layout::write_slot(&mut bytes, slot));
+
+        for slot in &self.slots {
+            layout::write_slot(&mut bytes, slot);
+        }
+
         if let Some(owner) = &self.owner {
             let subject = owner.subject.as_str().as_bytes();
             bytes.extend_from_slice(&owner.nonce.to_be_bytes());

@@ -123,6 +123,7 @@ pub(super) fn subject(bytes: &[u8]) -> Option<&str> {
     if !has_owner(bytes) {
         return None;
     }
+
     let at = owner_at(bytes) + 12;
     let len = usize::from(u8_at(bytes, at));
     str::from_utf8(bytes.get(at + 1..at + 1 + len)?).ok()

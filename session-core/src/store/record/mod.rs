@@ -71,6 +71,7 @@ impl Record {
             return Err(Corrupt("it has more than four secrets"));
         }
         Entries::checked(entries_block)?;
+
         let header = header.to_bytes();
         let bytes = layout::packed(header.len() + entries_block.len(), |rest| {
             layout::put(rest, &header);
@@ -99,6 +100,7 @@ impl Record {
         if header.slots.len() > layout::MAX_SLOTS {
             return Err(Corrupt("it has more than four secrets"));
         }
+
         let record = Self::build(header, entries);
         Entries::checked(record.entries_block())?;
         Ok(record)
@@ -312,6 +314,7 @@ impl Record {
             return Ok(None);
         }
         layout::check_version(beginning)?;
+
         let Some((header, entries)) = beginning.split_at_checked(layout::entries_at(beginning))
         else {
             return Ok(None);

@@ -125,6 +125,7 @@ pub fn unpack_secrets(bytes: &[u8]) -> Result<Vec<Slot>, Corrupt> {
     if !packed.iter().all(|slot| layout::has_known_state(slot)) {
         return Err(Corrupt::NEWER);
     }
+
     let slots: Vec<_> = packed.iter().map(layout::read_slot).collect();
     if pack_secrets(&slots) != bytes {
         return Err(Corrupt("its secrets have times that no record has"));
@@ -162,6 +163,7 @@ pub(super) fn promote(slots: &mut [Slot], secret: &SecretHash, now: Timestamp) {
     let Some(promoted) = slots.iter().position(is_first) else {
         return;
     };
+
     for slot in slots.iter_mut().take(promoted) {
         if slot.state == SecretState::Current {
             slot.state = SecretState::Former;
@@ -170,6 +172,7 @@ pub(super) fn promote(slots: &mut [Slot], secret: &SecretHash, now: Timestamp) {
             slot.accepted_until = now + OVERLAP;
         }
     }
+
     if let Some(slot) = slots.get_mut(promoted) {
         slot.state = SecretState::Current;
         slot.accepted_until = Timestamp::MAX;
@@ -201,15 +204,18 @@ pub(super) fn renew(slots: &mut Vec<Slot>, renewal: &Renewal, now: Timestamp) ->
     let awaits = |slot: &Slot| {
         slot.state == SecretState::Unpresented && now < slot.issued_at + UNPRESENTED_GRACE
     };
+
     if renewal.soft && (!replaceable || slots.iter().any(awaits)) {
         return true;
     }
     if !replaceable {
         return false;
     }
+
     if !renewal.soft {
         revoke_all(slots, now);
     }
+
     if slots.len() == MAX_SLOTS {
         let oldest = slots
             .iter()

@@ -104,10 +104,12 @@ impl Command {
         if options.asking {
             pipeline.cmd("ASKING");
         }
+
         let Some(script) = self.script.filter(|_| options.with_text) else {
             pipeline.add_command(self.words.clone());
             return;
         };
+
         pipeline.cmd("EVAL").arg(script.text);
         // After the command name and the script's hash.
         for word in self.words().skip(2) {

@@ -20,6 +20,7 @@ impl ScriptReply {
         let Value::Array(values) = value else {
             return Err(unexpected(writes));
         };
+
         let mut reply = Self {
             now: Timestamp::MIN,
             rest: values.into_iter(),
@@ -98,6 +99,7 @@ pub(crate) fn loaded(value: Value, now: Option<Timestamp>) -> Result<LoadOutcome
         Value::BulkString(bytes) => bytes,
         _ => return Err(unexpected(false)),
     };
+
     let Some((&ENDED, rest)) = bytes.split_first() else {
         let record = Record::from_bytes(bytes).map_err(|why| StoreError::corrupt(NAME, why))?;
         return Ok(match now {
@@ -105,6 +107,7 @@ pub(crate) fn loaded(value: Value, now: Option<Timestamp>) -> Result<LoadOutcome
             _ => LoadOutcome::Live(record),
         });
     };
+
     let Some(ended) = ended(rest) else {
         return Err(StoreError::new(NAME, ErrorKind::Corrupt)
             .because("the tombstone of an ended session is truncated"));

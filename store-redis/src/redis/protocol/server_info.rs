@@ -92,6 +92,7 @@ impl<'a> ServerInfo<'a> {
         else {
             return 0;
         };
+
         let used = self.number("used_memory").unwrap_or(0);
         usize::try_from(used.saturating_mul(100).div_ceil(max)).unwrap_or(usize::MAX)
     }
@@ -109,6 +110,7 @@ impl<'a> ServerInfo<'a> {
                 "the server's version {version} is older than 6.2 (on Azure, use Managed Redis)"
             )));
         }
+
         let is_cluster = self.number("cluster_enabled") == Some(1);
         if is_cluster != needs_cluster {
             let why = if is_cluster {
@@ -118,6 +120,7 @@ impl<'a> ServerInfo<'a> {
             };
             return Err(config(why));
         }
+
         self.check_role()
     }
 
@@ -128,6 +131,7 @@ impl<'a> ServerInfo<'a> {
         if policy == "noeviction" || allowed.iter().any(|allowed| **allowed == *policy) {
             return None;
         }
+
         Some(match policy {
             "unknown" => "the server does not report its maxmemory-policy: if it is noeviction, use `allow_eviction(\"unknown\")`, \
                 or give store-url `allow_eviction=unknown`"

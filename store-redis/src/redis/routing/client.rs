@@ -79,8 +79,10 @@ impl Client {
         let mut node = self.node_before(deadline, command.slot()).await?;
         let mut has_retried = false;
         let mut redirections = 0;
+
         while redirections < MAX_REDIRECTIONS {
             redirections += 1;
+
             // If the node is unreachable, another one may have taken over its slots.
             let connection = match self.connection_before(deadline, &node).await {
                 Ok(connection) => connection,
@@ -90,9 +92,12 @@ impl Client {
                     continue;
                 }
             };
+
             let sending = pin!(connection.send(command, options, deadline));
-            let timed =
-                (connection.clock).timed(sending, |it| time_in(it.as_ref().ok()?.as_ref().ok()?));
+            let timed = connection.clock.timed(sending, |outcome| match outcome {
+                Ok(Ok(reply)) => time_in(reply),
+                _ => None,
+            });
             let error = match timed.await {
                 Ok(Ok(reply)) => return Ok(reply),
                 Ok(Err(error)) => error,
@@ -106,6 +111,7 @@ impl Client {
                 }
                 Err(error) => return Err(error),
             };
+
             // We go on only if the server says that it did nothing, or if the lost command changes
             // no session.
             let was_asking = std::mem::take(&mut options.asking);
@@ -119,7 +125,7 @@ impl Client {
                     let (cluster, address) = self.redirect_target(&there, &connection)?;
                     node = cluster.moved(command.slot(), address);
                 }
-                // It is moving: only this command goes there, because the key has gone ahead.
+                // The slot is moving, and this key has moved already: only this command goes there.
                 Failure::Ask(there) => {
                     let (cluster, address) = self.redirect_target(&there, &connection)?;
                     node = cluster.node_at(address);
@@ -156,6 +162,7 @@ impl Client {
                 Failure::Final(error) => return Err(error),
             }
         }
+
         Err(unavailable("too many redirections between nodes"))
     }
 
@@ -191,6 +198,7 @@ impl Client {
         {
             return Ok(percent_used);
         }
+
         let query = async {
             let connection = self.connection_for(slot).await?;
             let mut reply = connection.percent_used().await;
@@ -200,6 +208,7 @@ impl Client {
             }
             reply.map_err(of_connecting)
         };
+
         let reply = with_deadline(deadline, Box::pin(query)).await;
         reply.map_err(|error| self.connector.in_use.adapt(error))
     }
@@ -214,8 +223,8 @@ impl Client {
         self.known_node_for(slot)?.last()
     }
 
-    /// Succeeds if the master of a slot did not answer, as this error says, but others of its
-    /// cluster do.
+    /// Decides whether the store can start although the master of `slot` has failed with `error`.
+    /// It can if that master is only unreachable, and another master of its cluster answers.
     pub(crate) async fn serves_without(
         &self,
         slot: u16,
@@ -234,6 +243,7 @@ impl Client {
                 return Ok(());
             }
         }
+
         Err(error.clone())
     }
 
@@ -303,6 +313,7 @@ impl Client {
         if let Servers::Cluster(_) = &self.servers {
             return SlotMap::known_to(master).await;
         }
+
         let info = master.info(Some("replication")).await;
         let info = info.map_err(unavailable)?;
         ServerInfo::new(&info).check_role()?;

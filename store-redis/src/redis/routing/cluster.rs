@@ -49,6 +49,7 @@ impl Cluster {
         if let Some(node) = self.known_master_of(slot) {
             return Ok(node);
         }
+
         self.refresh(connector).await?;
         self.known_master_of(slot)
             .ok_or_else(|| unavailable("no node of the cluster serves the slot"))
@@ -94,9 +95,11 @@ impl Cluster {
     /// Updates the map, by asking one node after the other until one answers. If another call is
     /// doing so, waits for it instead.
     async fn refresh(&self, connector: &Connector) -> Result<(), StoreError> {
-        let (map, connector) = (Arc::clone(&self.map), connector.clone());
+        let map = Arc::clone(&self.map);
+        let connector = connector.clone();
         let mut known: Vec<_> = map.read().nodes.keys().cloned().collect();
         known.extend(self.seeds.iter().cloned());
+
         let refreshing = async move {
             let mut last = unavailable("no node of the cluster is known");
             for address in known {
@@ -135,6 +138,7 @@ impl Map {
                 }
             }
         }
+
         self.masters = masters;
         self.nodes
             .retain(|address, _| slot_map.masters().any(|master| master.address == *address));
@@ -148,6 +152,7 @@ async fn query_slot_map(connector: &Connector, address: &Address) -> Result<Slot
         let node = connector.open(address).await?;
         SlotMap::known_to(&node).await
     };
+
     // A node that hangs must leave time to ask the others.
     tokio::time::timeout(timeout, query)
         .await

@@ -57,12 +57,15 @@ impl Node {
         if let Some(connection) = self.open() {
             return Ok(connection);
         }
-        let (locator, current) = (Arc::clone(&self.locator), Arc::clone(&self.current));
+
+        let locator = Arc::clone(&self.locator);
+        let current = Arc::clone(&self.current);
         let connector = connector.clone();
         let connecting = async move {
             if let Some(connection) = current.open() {
                 return Ok(connection);
             }
+
             let address = locator.address().await?;
             let mut connection = connector.connect(&address).await;
             // The server may grant no further connection while the last one is open.
@@ -71,12 +74,15 @@ impl Node {
                 connection = connector.connect(&address).await;
             }
             let connection = Arc::new(connection?);
+
             if let Locator::Sentinels(_) = *locator {
                 tokio::spawn(close_when_replaced(Arc::downgrade(&connection), locator));
             }
+
             let last = current.0.lock().replace(Arc::clone(&connection));
             if let Some(last) = last.filter(|last| last.address() != connection.address()) {
-                let (from, to) = (last.address(), connection.address());
+                let from = last.address();
+                let to = connection.address();
                 tracing::warn!(%from, %to, "Redis has failed over: the sentinels name another master");
             }
             Ok(connection)
@@ -100,10 +106,10 @@ impl Node {
     }
 }
 
-/// After `SENTINEL FAILOVER`, the old master accepts writes for ten more seconds, and loses them.
-/// So not even the calls that are in flight may succeed.
+/// Closes a connection once the sentinels name another master. After `SENTINEL FAILOVER`, the old
+/// master accepts writes for ten more seconds and loses them, so even calls in flight must fail.
 ///
-/// It watches for as long as the connection exists: a late reply opens one again that was given up.
+/// It also watches a connection that has timed out, because a late reply puts that back in use.
 async fn close_when_replaced(connection: Weak<Connection>, locator: Arc<Locator>) {
     loop {
         sleep(SENTINEL_INTERVAL).await;
@@ -111,6 +117,7 @@ async fn close_when_replaced(connection: Weak<Connection>, locator: Arc<Locator>
         let Some(connection) = connection.upgrade() else {
             return;
         };
+
         if master.is_ok_and(|master| master != *connection.address()) {
             return connection.close();
         }
@@ -130,11 +137,17 @@ impl Current {
     /// Closes the last connection unless a call is using it, and returns whether it did.
     fn close_unused(&self) -> bool {
         let last = self.0.lock();
-        let unused = last.as_ref().filter(|it| Arc::strong_count(it) == 1);
+        let unused = last
+            .as_ref()
+            .filter(|connection| Arc::strong_count(connection) == 1);
         unused.inspect(|connection| connection.close()).is_some()
     }
 
     fn open(&self) -> Option<Arc<Connection>> {
-        self.0.lock().as_ref().filter(|it| it.is_ready()).cloned()
+        self.0
+            .lock()
+            .as_ref()
+            .filter(|connection| connection.is_ready())
+            .cloned()
     }
 }

@@ -34,12 +34,17 @@ impl Sentinels {
     /// The address of the master: from the sentinel that answered last, or else the first that
     /// does.
     pub(crate) async fn master(&self) -> Result<Address, StoreError> {
-        let known = self.last.lock().clone().filter(|it| it.is_open());
+        let known = self.last.lock().clone().filter(|last| last.is_open());
+
+        // If the open connection fails, its sentinel is probably down, so it is tried again last.
         let mut others = Vec::from_iter(self.addresses.iter().map(|address| (address, None)));
-        // If it fails, it is the least likely to answer on a new connection.
-        others
-            .sort_by_key(|(address, _)| known.as_ref().is_some_and(|it| it.address() == *address));
-        let known = known.iter().map(|it| (it.address(), Some(it)));
+        others.sort_by_key(|(address, _)| {
+            known
+                .as_ref()
+                .is_some_and(|last| last.address() == *address)
+        });
+        let known = known.iter().map(|last| (last.address(), Some(last)));
+
         let mut failure = config("the URL has no sentinel");
         for (address, open) in Vec::from_iter(known.chain(others)) {
             let querying = async {
@@ -51,6 +56,7 @@ impl Sentinels {
                 *self.last.lock() = Some(sentinel);
                 Ok(master)
             };
+
             // A sentinel that hangs must leave time to ask the others.
             failure = match tokio::time::timeout(self.connector.timeout, querying).await {
                 Ok(Ok(master)) => return Ok(master),
@@ -76,6 +82,7 @@ impl Sentinels {
                 error => error,
             }
         })?;
+
         if reply == Value::Nil {
             return Err(config("the sentinels know no master of this name"));
         }

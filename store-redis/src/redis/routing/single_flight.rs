@@ -50,6 +50,7 @@ impl<T: Clone + Send + Sync + 'static> SingleFlight<T> {
         {
             return flight.clone();
         }
+
         let (sender, flight) = watch::channel(None);
         runtime.spawn(async move { sender.send_replace(Some(work.await)) });
         *latest = Some(flight.clone());

@@ -70,6 +70,7 @@ impl SlotMap {
         let Value::Array(ranges) = reply else {
             return None;
         };
+
         let ranges = ranges.iter().map(|range| Range::read(range, source));
         let mut ranges: Vec<_> = ranges.collect::<Option<_>>()?;
         ranges.sort_unstable_by_key(|range| range.first);
@@ -120,11 +121,13 @@ impl Range {
         let [host, Value::Int(port), Value::BulkString(name), ..] = &**master else {
             return None;
         };
+
         let host = match host {
             Value::BulkString(host) if !host.is_empty() => str::from_utf8(host).ok()?,
             // An empty host means the node that was asked.
             _ => &source.host,
         };
+
         Some(Self {
             first: u16::try_from(*first).ok()?,
             last: u16::try_from(*last).ok()?,
