@@ -18,7 +18,10 @@ pub(crate) fn planted() -> Vec<Planted> {
         caught(
             "DeleteAlwaysSaysYes",
             || suite(DeletesIf(|_, _| true, true)),
-            &["clause_13_delete_ends_once_and_says_so"],
+            &[
+                "clause_13_delete_ends_once_and_says_so",
+                "clause_13_delete_many_ends_each_session_once_and_says_which",
+            ],
         ),
         caught(
             "DeleteNeedsAnIdleTimeout",
