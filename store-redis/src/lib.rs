@@ -25,9 +25,11 @@
 //! its master.
 //!
 //! Everything else is a script on one slot of a cluster, which works because a session's id
-//! contains the shard of its subject. No command has keys of several slots. If a session of 1 KB or
-//! more keeps its length, as it does when a counter or a time changes, the script is sent only what
-//! differs.
+//! contains the shard of its subject. If a session of 1 KB or more keeps its length, as it does
+//! when a counter or a time changes, the script is sent only what differs.
+//!
+//! Only `delete_many` sends a script with keys of several slots, and never to a cluster. If a proxy
+//! refuses that script, the sessions are ended one by one.
 //!
 //! Every call ends within the [timeout](RedisStoreBuilder::time_limit). A command that may have
 //! been executed is never sent again: if its reply is lost, the call fails with `Unavailable`, and
