@@ -17,7 +17,7 @@ pub(crate) struct InUse {
     /// The eviction policies that are allowed.
     pub(crate) evictions: Vec<Box<str>>,
     has_begun: AtomicBool,
-    /// The servers with another policy that the log has reported.
+    /// The servers whose policy is not allowed, so that each is logged only once.
     evicting: Mutex<HashSet<Address>>,
 }
 
@@ -39,9 +39,10 @@ impl InUse {
 
     /// The error for the caller: a changed password, or a revoked permission, is an outage.
     pub(crate) fn adapt(&self, error: StoreError) -> StoreError {
-        match self.has_begun() {
-            true => error.in_use(),
-            false => error,
+        if self.has_begun() {
+            error.in_use()
+        } else {
+            error
         }
     }
 
@@ -56,6 +57,7 @@ impl InUse {
                 None => evicting.remove(server),
             }
         };
+
         match &warning {
             Some(warning) if has_changed => tracing::error!(%server, "{warning}"),
             None if has_changed => tracing::info!(%server, "the server keeps all sessions again"),

@@ -70,10 +70,11 @@ impl Connector {
             .set_protocol(ProtocolVersion::RESP2)
             .set_lib_name("store-redis", env!("CARGO_PKG_VERSION"))
             .set_db(database.into());
+
         if let Some(username) = username {
             login = login.set_username(username);
         }
-        // Without a password, the server would take a user for the default one.
+        // Without a password, no `AUTH` is sent, and the server would use its default user.
         if let Some(password) = password.or(username.map(|_| "")) {
             login = login.set_password(password);
         }
@@ -84,27 +85,8 @@ impl Connector {
     pub(crate) async fn connect(&self, address: &Address) -> Result<Connection, StoreError> {
         let connecting = async {
             let mut connection = Connection::new(self, address, self.socket(address).await?);
-            let info = (connection.clock).timed(connection.info(None), |info| {
-                ServerInfo::new(info.as_ref().ok()?).time()
-            });
-            let info = info.await.map_err(of_connecting)?;
-            let info = ServerInfo::new(&info);
-            info.check(self.is_cluster)?;
-            if !self.in_use.has_begun()
-                && let Some(why) = info.eviction(&self.in_use.evictions)
-            {
-                return Err(config(why));
-            }
-            if !self.in_use.has_begun()
-                && let Some(warning) = info.weak_consistency()
-            {
-                tracing::warn!("{warning}");
-            }
-            *connection.ifeq.get_mut() = info.has_ifeq().then(Ifeq::from_now);
-            if self.acknowledged.is_some() {
-                // Without this permission, every change would be made and reported as failed.
-                connection.query(&wait(0, 0)).await.map_err(of_connecting)?;
-            }
+            self.check_server(&mut connection).await?;
+
             // If the server grants no second connection, the first one serves everything.
             if let Ok(socket) = self.socket(address).await
                 && socket.query(&redis::cmd("PING")).await.is_ok()
@@ -114,6 +96,33 @@ impl Connector {
             Ok(connection)
         };
         self.with_timeout(address, connecting).await
+    }
+
+    /// Refuses a server that is unfit for sessions, and notes its clock and its capabilities.
+    async fn check_server(&self, connection: &mut Connection) -> Result<(), StoreError> {
+        let info = connection.clock.timed(connection.info(None), |info| {
+            ServerInfo::new(info.as_ref().ok()?).time()
+        });
+        let info = info.await.map_err(of_connecting)?;
+        let info = ServerInfo::new(&info);
+
+        info.check(self.is_cluster)?;
+        if !self.in_use.has_begun() {
+            if let Some(why) = info.eviction(&self.in_use.evictions) {
+                return Err(config(why));
+            }
+            if let Some(warning) = info.weak_consistency() {
+                tracing::warn!("{warning}");
+            }
+        }
+
+        // Without the permission to `WAIT`, every change would be made and reported as failed.
+        if self.acknowledged.is_some() {
+            connection.query(&wait(0, 0)).await.map_err(of_connecting)?;
+        }
+
+        *connection.ifeq.get_mut() = info.has_ifeq().then(Ifeq::from_now);
+        Ok(())
     }
 
     /// Connects to a server without checking its configuration.
@@ -144,6 +153,7 @@ impl Connector {
             socket,
             replicas: self.acknowledged,
         };
+
         // Larger batches would leave the server without work while their replies are handed out.
         let limits = Batching {
             in_flight: 4,
@@ -154,14 +164,14 @@ impl Connector {
     }
 
     async fn socket(&self, address: &Address) -> Result<Socket, StoreError> {
-        // Connecting may take half of a call's time. A server that takes much longer hangs: the
-        // next call must not wait for it.
+        // `self.timeout` is half of a call's timeout. So a server that hangs is given up before
+        // the call fails, and the next call gets a new connection.
         let reply_timeout = self.timeout * 3 / 2;
         let open = |login, stream| Socket::open(login, self.logins.clone(), stream, reply_timeout);
         self.log_in(address, open).await
     }
 
-    /// Opens a stream and logs in; once more, if the login of a provider fails.
+    /// Opens a stream and logs in. If a provider's login fails, it is tried once more.
     async fn log_in<T, F: Future<Output = Result<T, StoreError>>>(
         &self,
         address: &Address,
@@ -172,7 +182,7 @@ impl Connector {
             return open(self.login.clone(), stream).await;
         };
 
-        // The first stream comes before the lookup, so that a server that is down causes none.
+        // The first stream is open already, so the provider is not asked while the server is down.
         let first = Mutex::new(Some(stream));
         let connect = |(user, password): Login| {
             let mut login = self.login.clone().set_password(password);
@@ -188,6 +198,7 @@ impl Connector {
                 open(login, stream).await
             }
         };
+
         logins
             .log_in(connect, |_| true)
             .await
@@ -209,6 +220,7 @@ impl Connector {
         let opened = TcpStream::connect((&*address.host, address.port)).await;
         let stream = opened.map_err(unavailable)?;
         stream.set_nodelay(true).map_err(unavailable)?;
+
         #[cfg(feature = "tls-no-provider")]
         if let Some(tls) = &self.tls {
             return Ok(Box::new(tls.secure(&address.host, stream).await?));
@@ -245,7 +257,7 @@ pub(crate) struct Connection {
     is_retired: AtomicBool,
     /// The used percentage of the memory, and the time until which that reply is used.
     memory: Mutex<(usize, Deadline)>,
-    /// The time from which both sockets are pinged.
+    /// The time at which the next ping of both sockets is due.
     ping_at: Mutex<Deadline>,
     /// The last use by the wall clock, which goes on while a process is frozen, as on AWS Lambda.
     used_at: Mutex<Timestamp>,
@@ -312,6 +324,7 @@ impl Connection {
 
         let now = Deadline::after(Duration::ZERO);
         let is_open = self.is_open_at(now);
+
         let mut ping_at = self.ping_at.lock();
         if is_open && *ping_at <= now {
             *ping_at = Deadline::after(MAX_IDLE / 2);
@@ -334,20 +347,23 @@ impl Connection {
         let Some(known) = &mut *ifeq else {
             return false;
         };
+
         if known.refresh_at.has_passed() {
-            let (connection, next) = (Arc::clone(&self), Ifeq::from_now());
+            let next = Ifeq::from_now();
             known.refresh_at = next.refresh_at;
-            self.reads.sender().socket.runtime.spawn(async move {
-                let info = next
-                    .valid_until
-                    .within(connection.info(Some("replication")));
-                if let Some(Ok(info)) = info.await {
-                    let is_alone = ServerInfo::new(&info).is_alone();
-                    *connection.ifeq.lock() = is_alone.then_some(next);
-                }
-            });
+            let runtime = &self.reads.sender().socket.runtime;
+            runtime.spawn(Arc::clone(&self).refresh_ifeq(next));
         }
         !known.valid_until.has_passed()
+    }
+
+    /// Extends the use of `SET … IFEQ` if the server still has no replicas, and ends it otherwise.
+    async fn refresh_ifeq(self: Arc<Self>, next: Ifeq) {
+        let query = self.info(Some("replication"));
+        if let Some(Ok(info)) = next.valid_until.within(query).await {
+            let is_alone = ServerInfo::new(&info).is_alone();
+            *self.ifeq.lock() = is_alone.then_some(next);
+        }
     }
 
     /// Keeps further calls from using the connection. Those in flight go on.
@@ -369,15 +385,16 @@ impl Connection {
         options: SendOptions,
         deadline: Deadline,
     ) -> Result<RedisResult<Value>, StoreError> {
-        let batcher = match command.is_plain_read() {
-            true => &self.reads,
-            false => self.writes.as_ref().unwrap_or(&self.reads),
+        let batcher = if command.is_plain_read() {
+            &self.reads
+        } else {
+            self.writes.as_ref().unwrap_or(&self.reads)
         };
-        let reply = batcher.call((Arc::clone(command), options), deadline).await;
-        reply.map_err(|error| match command.writes() {
-            true => error,
-            false => error.unchanged(),
-        })
+
+        match batcher.call((Arc::clone(command), options), deadline).await {
+            Err(error) if !command.writes() => Err(error.unchanged()),
+            reply => reply,
+        }
     }
 
     /// Returns the used percentage of the server's memory. The reply may be a second old.
@@ -385,15 +402,18 @@ impl Connection {
         if let Some(known_percent_used) = self.known_percent_used() {
             return Ok(known_percent_used);
         }
+
+        // While this call asks, others go on with the last reply. That may be hours old, so they
+        // do so only if it is low enough not to refuse any new session.
         let valid_until = Deadline::after(MAX_AGE);
-        // Meanwhile, other calls use the last reply, but only if it admits even visitors: it may be
-        // hours old.
         if let (..=80, until) = &mut *self.memory.lock() {
             *until = valid_until;
         }
+
         let info = self.info(Some("memory")).await?;
         let info = ServerInfo::new(&info);
         self.in_use.check_eviction(&self.address, &info);
+
         let percent_used = info.percent_used();
         *self.memory.lock() = (percent_used, valid_until);
         Ok(percent_used)

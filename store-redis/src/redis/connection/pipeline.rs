@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use redis::{Cmd, Pipeline, RedisError, RedisResult, Value};
+use redis::{Cmd, Pipeline, RedisResult, Value};
 use session_core::store::batch::{BatchFailure, BatchSender};
 use session_core::store::wait::Deadline;
 use session_core::store::{Applied, SessionId, StoreError};
@@ -10,6 +10,11 @@ use session_core::store::{Applied, SessionId, StoreError};
 use crate::redis::connection::socket::Socket;
 use crate::redis::error::{NAME, in_doubt, unavailable};
 use crate::redis::protocol::command::{Command, SendOptions};
+
+type Operation = (Arc<Command>, SendOptions);
+
+/// The result of one command. The inner error is the driver's or the server's, the outer is ours.
+type Reply = Result<RedisResult<Value>, StoreError>;
 
 /// Sends batches on a connection.
 ///
@@ -28,7 +33,7 @@ pub(crate) fn wait(replicas: u32, millis: u64) -> Cmd {
 }
 
 impl BatchSender for PipelineSender {
-    type Operation = (Arc<Command>, SendOptions);
+    type Operation = Operation;
     type Answer = RedisResult<Value>;
     type Connection = ();
 
@@ -48,7 +53,8 @@ impl BatchSender for PipelineSender {
         None
     }
 
-    /// The server answers soon, and each write to the socket costs as much as several commands.
+    /// A write to the socket costs as much as several commands, so a few commands are better off
+    /// waiting for a batch in flight to return.
     fn worth_sending(&self, in_flight: usize) -> usize {
         4 * in_flight
     }
@@ -57,55 +63,79 @@ impl BatchSender for PipelineSender {
         Ok(())
     }
 
-    async fn send(
-        &self,
-        (): (),
-        operations: &[Self::Operation],
-    ) -> Result<Vec<Result<RedisResult<Value>, StoreError>>, BatchFailure> {
+    async fn send(&self, (): (), operations: &[Operation]) -> Result<Vec<Reply>, BatchFailure> {
+        let written_before = self.socket.written();
+
+        match self.exchange(operations).await {
+            Ok(replies) => Ok(replies),
+            // The connection was lost before anything was written, so no command has an effect.
+            Err(error) if self.socket.written() == written_before => {
+                Err(BatchFailure::All(unavailable(error)))
+            }
+            // Any command may have run. Each caller decides whether it can repeat its own.
+            Err(error) => Ok(vec![Ok(Err(error)); operations.len()]),
+        }
+    }
+}
+
+impl PipelineSender {
+    /// Sends the commands and returns their replies. An error means that the connection is lost.
+    async fn exchange(&self, operations: &[Operation]) -> RedisResult<Vec<Reply>> {
         let has_writes = operations.iter().any(|(command, _)| command.writes());
         let replicas = self.replicas.filter(|_| has_writes);
-        let written_before = self.socket.written();
-        let lost = |error: RedisError| match self.socket.written() == written_before {
-            // The connection was lost before anything was written to it, so no command has an
-            // effect.
-            true => Err(BatchFailure::All(unavailable(error))),
-            false => Ok(vec![Ok(Err(error)); operations.len()]),
-        };
+
         // Most calls find nothing else in flight, and a pipeline would copy the command.
-        if let ([(command, options)], None) = (operations, replicas)
+        if let [(command, options)] = operations
             && *options == SendOptions::default()
+            && replicas.is_none()
         {
-            let reply = self.socket.send_one(command.as_sent()).await;
-            return reply.map_or_else(lost, |reply| Ok(vec![Ok(reply.extract_error())]));
+            let value = self.socket.send_one(command.as_sent()).await?;
+            return Ok(vec![Ok(value.extract_error())]);
         }
-        let mut pipeline = Pipeline::with_capacity(operations.len() + 1);
-        for (command, options) in operations {
-            command.add_to(&mut pipeline, *options);
+
+        let pipeline = pipeline_of(operations, replicas);
+        let mut values = self.socket.send_all(&pipeline).await?.into_iter();
+
+        let mut replies = Vec::with_capacity(operations.len());
+        for (_, options) in operations {
+            // The reply to `ASKING` can be skipped: if that failed, so does the command.
+            let value = values.nth(usize::from(options.asking));
+            replies.push(Ok(value.unwrap_or_default().extract_error()));
         }
-        if let Some((replicas, millis)) = replicas {
-            pipeline.add_command(wait(replicas, millis));
+
+        if let Some((required, _)) = replicas
+            && !is_replicated(values.next(), required)
+        {
+            mark_writes_in_doubt(operations, &mut replies);
         }
-        let mut replies = match self.socket.send_all(&pipeline).await {
-            Ok(replies) => replies.into_iter(),
-            Err(error) => return lost(error),
-        };
-        let results = operations.iter().map(|(_, options)| {
-            // The command itself fails if its `ASKING` did.
-            let reply = replies.nth(usize::from(options.asking));
-            Ok(reply.unwrap_or_default().extract_error())
-        });
-        let mut results: Vec<_> = results.collect();
-        if let Some((replicas, _)) = replicas {
-            let reached = replies.next().unwrap_or_default().extract_error();
-            if !matches!(reached, Ok(Value::Int(reached)) if reached >= i64::from(replicas)) {
-                for (reply, (command, _)) in results.iter_mut().zip(operations) {
-                    if command.writes() && matches!(reply, Ok(Ok(_))) {
-                        let why = "too few replicas have received the change";
-                        *reply = Err(in_doubt(true).because(why));
-                    }
-                }
-            }
+        Ok(replies)
+    }
+}
+
+/// The commands, followed by one `WAIT` for all of them if there are replicas to wait for.
+fn pipeline_of(operations: &[Operation], replicas: Option<(u32, u64)>) -> Pipeline {
+    let mut pipeline = Pipeline::with_capacity(operations.len() + 1);
+    for (command, options) in operations {
+        command.add_to(&mut pipeline, *options);
+    }
+
+    if let Some((replicas, millis)) = replicas {
+        pipeline.add_command(wait(replicas, millis));
+    }
+    pipeline
+}
+
+/// Returns whether the reply to `WAIT` reports enough replicas.
+fn is_replicated(reply: Option<Value>, required: u32) -> bool {
+    let reached = reply.unwrap_or_default().extract_error();
+    matches!(reached, Ok(Value::Int(reached)) if reached >= i64::from(required))
+}
+
+/// Turns each successful write into an error: the master has it, but a fail-over may lose it.
+fn mark_writes_in_doubt(operations: &[Operation], replies: &mut [Reply]) {
+    for ((command, _), reply) in operations.iter().zip(replies) {
+        if command.writes() && matches!(reply, Ok(Ok(_))) {
+            *reply = Err(in_doubt(true).because("too few replicas have received the change"));
         }
-        Ok(results)
     }
 }

@@ -8,7 +8,6 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Cmd, Pipeline, RedisConnectionInfo, RedisResult, Value};
 use session_core::StoreError;
@@ -65,10 +64,12 @@ impl Socket {
         };
         // The driver reads a few kilobytes at a time, and the reply to a batch has many.
         let monitored = BufReader::with_capacity(READ_AHEAD, monitored);
+
         // The callers have their own timeouts.
         let config = AsyncConnectionConfig::new().set_response_timeout(None);
         let opening = MultiplexedConnection::new_with_config(&login, monitored, config).await;
         let (driver, serving) = opening.map_err(of_login)?;
+
         let renewing = renew_login(driver.clone(), Arc::clone(&traffic), login, logins);
         let serving = async {
             tokio::select! {
@@ -76,6 +77,7 @@ impl Socket {
                 () = renewing => {}
             }
         };
+
         let runtime = Handle::current();
         Ok(Self {
             driver,
@@ -98,7 +100,7 @@ impl Socket {
     /// Sends a ping without waiting for the reply.
     pub(crate) fn ping(&self) {
         let mut driver = self.driver.clone();
-        // If there is no reply, the connection is soon no longer open.
+        // A missing reply is noticed by `is_open`, once the reply timeout has passed.
         self.runtime
             .spawn(async move { driver.send_packed_command(&redis::cmd("PING")).await });
     }
@@ -147,7 +149,7 @@ async fn renew_login(
             continue;
         }
 
-        // The lookup has a longer timeout than the server.
+        // The provider may take so long that the connection becomes idle meanwhile.
         let login = logins.current().await;
         if is_idle() {
             continue;
@@ -169,7 +171,7 @@ async fn renew_login(
 /// The traffic on a stream.
 struct Traffic {
     reply_timeout: Duration,
-    /// Set when the driver has reported it.
+    /// Set once the driver has reported that the connection is lost.
     is_lost: AtomicBool,
     written: AtomicU64,
     usable: Mutex<Usable>,
@@ -224,6 +226,8 @@ impl AsyncWrite for MonitoredStream {
     ) -> Poll<io::Result<usize>> {
         let traffic = &self.traffic;
         traffic.written.fetch_add(1, Ordering::Relaxed);
+
+        // The reply timeout runs from the first write that is still unanswered.
         let mut usable = traffic.usable.lock();
         if !usable.awaits_reply {
             *usable = Usable {
@@ -232,6 +236,7 @@ impl AsyncWrite for MonitoredStream {
             };
         }
         drop(usable);
+
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 

@@ -44,32 +44,12 @@ pub(crate) struct Tls {
 
 impl Tls {
     pub(crate) fn new(certificates: &Certificates) -> Result<Self, StoreError> {
-        let mut roots = RootCertStore::empty();
-        match &certificates.roots {
-            Some(pem) => {
-                for certificate in chain(pem)? {
-                    roots.add(certificate).map_err(config)?;
-                }
-            }
-            None => {
-                roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            }
-        }
-        // The provider of the process, if the application has installed one.
-        let provider = CryptoProvider::get_default().cloned();
-        #[cfg(feature = "tls")]
-        let provider =
-            provider.or_else(|| Some(rustls::crypto::aws_lc_rs::default_provider().into()));
-        let provider = provider.ok_or_else(|| {
-            config(
-                "TLS needs a crypto provider: call `install_default` on yours first, as in \
-                 `rustls::crypto::ring::default_provider().install_default()`, or turn on the \
-                 feature `tls` of store-redis",
-            )
-        })?;
+        let roots = trusted_roots(certificates)?;
+        let provider = crypto_provider()?;
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(config)?;
+
         // Some hosted servers have certificates that they signed themselves.
         let builder = if certificates.is_unverified {
             if certificates.roots.is_some() {
@@ -82,6 +62,7 @@ impl Tls {
         } else {
             builder.with_root_certificates(roots)
         };
+
         let client = match &certificates.identity {
             Some((pem, key)) => {
                 let key = PrivateKeyDer::from_pem_slice(&decode(key));
@@ -92,6 +73,7 @@ impl Tls {
             }
             None => builder.with_no_client_auth(),
         };
+
         Ok(Self {
             connector: TlsConnector::from(Arc::new(client)),
             server_name: certificates.server_name.clone(),
@@ -105,6 +87,7 @@ impl Tls {
     ) -> Result<TlsStream<TcpStream>, StoreError> {
         let name = self.server_name.as_deref().unwrap_or(host).to_owned();
         let name = ServerName::try_from(name).map_err(config)?;
+
         let connected = self.connector.connect(name, stream).await;
         connected.map_err(|error| match explain(&error.to_string()) {
             Some(why) => config(why),
@@ -113,6 +96,36 @@ impl Tls {
             None => unavailable(error),
         })
     }
+}
+
+fn trusted_roots(certificates: &Certificates) -> Result<RootCertStore, StoreError> {
+    let mut roots = RootCertStore::empty();
+    match &certificates.roots {
+        Some(pem) => {
+            for certificate in chain(pem)? {
+                roots.add(certificate).map_err(config)?;
+            }
+        }
+        None => {
+            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        }
+    }
+    Ok(roots)
+}
+
+/// The provider that the application has installed, or else that of the feature `tls`.
+fn crypto_provider() -> Result<Arc<CryptoProvider>, StoreError> {
+    let provider = CryptoProvider::get_default().cloned();
+    #[cfg(feature = "tls")]
+    let provider = provider.or_else(|| Some(rustls::crypto::aws_lc_rs::default_provider().into()));
+
+    provider.ok_or_else(|| {
+        config(
+            "TLS needs a crypto provider: call `install_default` on yours first, as in \
+             `rustls::crypto::ring::default_provider().install_default()`, or turn on the \
+             feature `tls` of store-redis",
+        )
+    })
 }
 
 /// Accepts every certificate. Signatures are checked, so that the connection is encrypted for the
