@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: our stores, their drivers, and other projects' stores, measured side by
 //! side.
 
+use std::process::Command;
 use std::time::Duration;
 
 use crate::process;
@@ -8,14 +9,14 @@ use crate::tools::{MARIADB, POSTGRES, REDIS, VALGRIND, VALKEY};
 use crate::workspace::Workspace;
 
 /// The timeout of a whole run, including the build with other projects' stores.
-const LIMIT: Duration = Duration::from_secs(60 * 60);
+pub(crate) const LIMIT: Duration = Duration::from_secs(60 * 60);
 
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// The measurements to make: memory, redis/load, postgres/write/2KB/64, sqlite, http,
     /// http/process, http/network/redis, http/distance, cluster, cluster/writes, tokens, bytes,
-    /// growth; without it everything but growth
+    /// growth; without it everything but growth. A part can list several: redis,postgres/load
     filter: Option<String>,
     /// A short form, for a look
     #[arg(long)]
@@ -27,6 +28,12 @@ pub(crate) struct Options {
     /// The seed of the order in which sessions and subjects have their turns
     #[arg(long)]
     seed: Option<u64>,
+    /// The number of sessions in each store, for store calls, bytes and growth
+    #[arg(long)]
+    sessions: Option<u64>,
+    /// The number of workers of each site on actix-web; two without it
+    #[arg(long)]
+    workers: Option<u64>,
 }
 
 /// Runs it, prints the tables, and keeps them in `target/bench`.
@@ -39,17 +46,9 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     for tool in [REDIS, POSTGRES, MARIADB, VALGRIND] {
         tool.ensure(&workspace)?;
     }
-    let manifest = workspace.root.join("benches/peers/Cargo.toml");
-    let results = workspace.target.join("bench");
-    let mut command = workspace.cargo(&["run", "--release", "--manifest-path"]);
-    command
-        .arg(manifest)
-        // What the workspace has built in this profile need not be built again.
-        .arg("--target-dir")
-        .arg(&workspace.target)
-        .arg("--")
-        .arg("--results")
-        .arg(results);
+
+    let mut command = program(&workspace);
+    command.arg("--results").arg(workspace.target.join("bench"));
     match VALKEY.ensure(&workspace) {
         Ok(program) => _ = command.env("SESSION_BENCH_VALKEY", program),
         Err(why) => println!("{why}: it is left out"),
@@ -61,8 +60,27 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if options.processor_time {
         command.arg("--processor-time");
     }
-    if let Some(seed) = options.seed {
-        command.arg("--seed").arg(seed.to_string());
+    for (flag, number) in [
+        ("--seed", options.seed),
+        ("--sessions", options.sessions),
+        ("--workers", options.workers),
+    ] {
+        if let Some(number) = number {
+            command.arg(flag).arg(number.to_string());
+        }
     }
+
     process::show_for(&mut command, LIMIT)
+}
+
+/// The command that builds the optimised benchmarks and runs them. Further arguments are theirs.
+pub(crate) fn program(workspace: &Workspace) -> Command {
+    let mut command = workspace.cargo(&["run", "--release", "--manifest-path"]);
+    command
+        .arg(workspace.root.join("benches/peers/Cargo.toml"))
+        // What the workspace has built in this profile need not be built again.
+        .arg("--target-dir")
+        .arg(&workspace.target)
+        .arg("--");
+    command
 }

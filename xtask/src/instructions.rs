@@ -1,12 +1,10 @@
 //! The instructions that the session layer adds to a signed-in browser's request.
 //!
-//! They are counted in the build that the tests use, because an optimised one would take minutes.
+//! They are counted in the optimised build of `cargo xtask bench`.
 //! `benches/README.md` has the method.
 
-use std::time::Duration;
-
-use crate::process;
 use crate::steps::{Context, Report};
+use crate::{bench, process};
 
 /// What the layer adds to each request, as a multiple of the bare router's instructions. Lower a
 /// figure when its request gets cheaper; raise it only for a cost that is worth it.
@@ -14,8 +12,6 @@ const RECORDED: [(&str, f64); 3] = [("/ignore", 1.17), ("/read", 2.85), ("/count
 
 /// The growth at which the step fails.
 const GROWTH: f64 = 1.1;
-
-const LIMIT: Duration = Duration::from_secs(300);
 
 pub(crate) fn check(context: &Context) -> Report {
     match count(context) {
@@ -30,8 +26,8 @@ pub(crate) fn check(context: &Context) -> Report {
 
 /// Returns a line for each request, which begins with its route and its ratio.
 fn count(context: &Context) -> Result<String, String> {
-    let mut benches = context.binary("benches")?.command(&Vec::new());
-    process::output(benches.arg("--instructions"), LIMIT)
+    let mut benches = bench::program(&context.workspace);
+    process::output(benches.arg("--instructions"), bench::LIMIT)
 }
 
 fn judge(text: &str, route: &str, recorded: f64) -> Result<(), String> {

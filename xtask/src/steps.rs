@@ -253,14 +253,6 @@ pub(crate) const STEPS: &[Step] = &[
         run: suites::browser,
     },
     Step {
-        name: "instructions",
-        why: "a request that ignores, reads or writes its session has not grown by a tenth",
-        tier: Tier::Ci,
-        stage: Stage::Tests,
-        needs: &[VALGRIND],
-        run: instructions::check,
-    },
-    Step {
         name: "operations",
         why: "the manual's key rotations work under load, and its alerts fire on what real servers export",
         tier: Tier::Release,
@@ -419,6 +411,14 @@ pub(crate) const STEPS: &[Step] = &[
         stage: Stage::Last,
         needs: &[REDIS],
         run: suites::comparison,
+    },
+    Step {
+        name: "instructions",
+        why: "a request that ignores, reads or writes its session has not grown by a tenth",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[VALGRIND],
+        run: instructions::check,
     },
     Step {
         name: "recipes",
