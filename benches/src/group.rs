@@ -189,7 +189,8 @@ impl Group {
     }
 }
 
-/// A filter such as `redis/load/2KB/64`, which selects the measurements.
+/// A filter such as `redis/load/2KB/64`, which selects the measurements. A part can list
+/// alternatives: `redis,postgres/load`.
 #[derive(Clone, Debug, Default)]
 pub struct Filter(Vec<String>);
 
@@ -205,10 +206,10 @@ impl Filter {
     /// Returns whether the filter may select something with a name that begins with these parts.
     #[must_use]
     pub fn chooses(&self, name: &[&str]) -> bool {
-        self.0
-            .iter()
-            .zip(name)
-            .all(|(wanted, part)| *wanted == part.to_lowercase().replace(' ', ""))
+        self.0.iter().zip(name).all(|(wanted, part)| {
+            let part = part.to_lowercase().replace(' ', "");
+            wanted.split(',').any(|wanted| wanted == part)
+        })
     }
 
     /// Returns whether the filter begins with this name.
@@ -242,6 +243,7 @@ mod tests {
             "",
             "redis",
             "redis/load",
+            "memory,redis/load,write",
             "Redis/load/2KB",
             "redis/load/2kb/64",
         ] {
@@ -250,6 +252,7 @@ mod tests {
         for filter in [
             "memory",
             "redis/write",
+            "redis/write,create",
             "redis/load/16KB",
             "redis/load/2KB/1",
         ] {

@@ -4,12 +4,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use session_core::store::record::{EntryName, SessionSecret};
+use session_core::JsonText;
+use session_core::store::record::EntryName;
 use session_core::store::{
-    ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord, Record, SessionId,
-    SessionStore, Shard,
+    ApplyOutcome, Change, Freshness, LoadOutcome, Record, SessionId, SessionStore,
 };
-use session_core::{JsonText, Timeouts};
 use store_layers::{Cached, Encrypted, EncryptionKey};
 use store_memory::MemoryStore;
 use store_mysql::MySqlStore;
@@ -19,6 +18,7 @@ use store_sqlite::SqliteStore;
 
 use crate::payload::COUNTER;
 use crate::subject::{Contender, Role, Setup, Subject};
+use crate::template::{Template, id_for};
 
 /// A store of this workspace.
 #[derive(Debug)]
@@ -27,36 +27,36 @@ pub(crate) struct Ours<S> {
     ids: Vec<SessionId>,
     /// For each session, the copy that its next change starts from.
     seen: Vec<Mutex<Option<Record>>>,
-    entries: Vec<(EntryName, JsonText)>,
+    template: Template,
 }
 
 impl<S: SessionStore> Ours<S> {
-    /// A store that has to be filled.
-    #[must_use]
-    pub(crate) fn new(store: S, setup: &Setup) -> Self {
+    /// A store that has to be filled, with one session for each user.
+    pub(crate) async fn new(store: S, setup: &Setup) -> Self {
+        let template = Template::new(&setup.payload).await;
         Self {
-            store,
             ids: (0..setup.sessions)
-                .map(|_| SessionId::generate(Shard::random()))
+                .map(|user| id_for(&store, user))
                 .collect(),
             seen: (0..setup.sessions).map(|_| Mutex::default()).collect(),
-            entries: setup.payload.parsed(),
+            store,
+            template,
         }
     }
 
-    async fn insert(&self, id: SessionId) -> Record {
-        let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
-            .with_entries(self.entries.iter().cloned());
-        match self.store.create(id, &record).await.unwrap() {
-            CreateOutcome::Created(record) => record,
-            CreateOutcome::Exists => panic!("a new id is in use"),
+    async fn apply(&self, at: usize, change: Change) {
+        let seen = self.seen[at].lock().clone();
+        let outcome = self.store.apply(self.ids[at], &change, seen.as_ref()).await;
+        match outcome.unwrap() {
+            ApplyOutcome::Applied { record, .. } => *self.seen[at].lock() = Some(record),
+            refused => panic!("a write was refused: {refused:?}"),
         }
     }
 }
 
 impl<S: SessionStore> Subject for Ours<S> {
     async fn prepare(&self, at: usize) {
-        let record = self.insert(self.ids[at]).await;
+        let record = self.template.sign_in(&self.store, at, self.ids[at]).await;
         *self.seen[at].lock() = Some(record);
         // A cache then has a copy.
         self.load(at).await;
@@ -68,25 +68,18 @@ impl<S: SessionStore> Subject for Ours<S> {
     }
 
     async fn write(&self, at: usize, value: usize) {
-        let seen = self.seen[at].lock().clone();
         let value = JsonText::encode(&value).unwrap();
         // Each call of a `Session` builds its own name as well.
         let counter = EntryName::new(COUNTER).unwrap();
-        // As a request makes it, but for one a minute that also records the use of the session.
-        let change = Change::new().set(counter, value);
-        match self
-            .store
-            .apply(self.ids[at], &change, seen.as_ref())
-            .await
-            .unwrap()
-        {
-            ApplyOutcome::Applied { record, .. } => *self.seen[at].lock() = Some(record),
-            refused => panic!("a write was refused: {refused:?}"),
-        }
+        self.apply(at, Change::new().set(counter, value)).await;
+    }
+
+    async fn touch(&self, at: usize) {
+        self.apply(at, Change::new().touch()).await;
     }
 
     async fn create(&self) {
-        self.insert(SessionId::generate(Shard::random())).await;
+        self.template.create(&self.store).await;
     }
 }
 
@@ -99,7 +92,7 @@ pub(crate) fn roomy() -> MemoryStore {
 #[must_use]
 pub(crate) fn memory() -> Contender {
     Contender::new("store-memory", Role::Ours, |setup| async move {
-        Ours::new(roomy(), &setup)
+        Ours::new(roomy(), &setup).await
     })
 }
 
@@ -107,7 +100,7 @@ pub(crate) fn memory() -> Contender {
 #[must_use]
 pub(crate) fn redis() -> Contender {
     Contender::new("store-redis", Role::Ours, |setup| async move {
-        Ours::new(redis_store(&setup.url).await, &setup)
+        Ours::new(redis_store(&setup.url).await, &setup).await
     })
 }
 
@@ -127,7 +120,7 @@ pub(crate) fn cached() -> Contender {
         let tier = Cached::builder(redis_store(&setup.url).await, Duration::from_secs(3_600))
             .max_copies(setup.sessions * 2)
             .max_bytes(usize::MAX);
-        Ours::new(tier.start().unwrap(), &setup)
+        Ours::new(tier.start().unwrap(), &setup).await
     })
 }
 
@@ -138,7 +131,7 @@ pub(crate) fn encrypted() -> Contender {
         let key = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
         let key = EncryptionKey::parse(key).unwrap();
         let store = Encrypted::builder(redis_store(&setup.url).await, key);
-        Ours::new(store.build(), &setup)
+        Ours::new(store.build(), &setup).await
     })
 }
 
@@ -158,7 +151,7 @@ pub(crate) fn postgres(unlogged: bool) -> Contender {
         "store-postgres"
     };
     Contender::new(name, Role::Ours, move |setup| async move {
-        Ours::new(postgres_store(&setup.url, unlogged).await, &setup)
+        Ours::new(postgres_store(&setup.url, unlogged).await, &setup).await
     })
 }
 
@@ -180,7 +173,7 @@ pub(crate) fn mysql() -> Contender {
     Contender::new("store-mysql", Role::Ours, move |setup| async move {
         let builder = MySqlStore::builder(&setup.url).table_prefix(format!("ours{}_", number()));
         builder.migrate().await.unwrap();
-        Ours::new(builder.connect().await.unwrap(), &setup)
+        Ours::new(builder.connect().await.unwrap(), &setup).await
     })
 }
 
@@ -199,7 +192,7 @@ pub(crate) fn sqlite(full: bool) -> Contender {
         } else {
             builder
         };
-        Ours::new(builder.open().await.unwrap(), &setup)
+        Ours::new(builder.open().await.unwrap(), &setup).await
     })
 }
 

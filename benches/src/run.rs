@@ -1,5 +1,6 @@
 //! The command line, and the output of a run.
 
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::Parser;
@@ -48,7 +49,13 @@ struct Options {
     /// The seed of the random order of sessions and subjects
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The folder for the tables (Markdown) and results (JSON)
+    /// The number of sessions in each store, for store calls, bytes and growth
+    #[arg(long)]
+    sessions: Option<NonZeroUsize>,
+    /// The number of workers of each site on actix-web
+    #[arg(long, default_value = "2")]
+    workers: NonZeroUsize,
+    /// The folder for the tables (Markdown), the chart (SVG) and the results (JSON)
     #[arg(long)]
     results: Option<PathBuf>,
     /// Only counts the instructions that our layer adds to a request, as a ratio to the router's
@@ -63,9 +70,6 @@ struct Options {
     /// Runs a node of a cluster with these settings, controlled by standard input
     #[arg(long, hide = true)]
     node: Option<String>,
-    /// The number of sessions for --weigh
-    #[arg(long, hide = true, default_value_t = 1_000_000)]
-    sessions: usize,
 }
 
 impl Bench {
@@ -102,7 +106,7 @@ impl Bench {
             .unwrap();
         if let Some(name) = &options.weigh {
             let weight = self.weights.iter().find(|weight| weight.name == name);
-            let weighing = weight.unwrap().weigh(options.sessions);
+            let weighing = weight.unwrap().weigh(options.sessions.unwrap().get());
             println!("{}", runtime.block_on(weighing));
             return;
         }
@@ -123,7 +127,9 @@ impl Bench {
             let cluster = ClusterLength::WHOLE;
             (Length::WHOLE, HttpLength::WHOLE, cluster, 1_000_000)
         };
+        let count = options.sessions.map(NonZeroUsize::get);
         let length = Length {
+            sessions: count.unwrap_or(length.sessions),
             processor_time: options.processor_time,
             ..length
         };
@@ -132,19 +138,25 @@ impl Bench {
             ..Results::default()
         };
         if filter.names(GROWTH) {
-            results.growth = growth::measure(&self.weights, options.seed).await;
+            results.growth = growth::measure(&self.weights, count, options.seed).await;
             results.write(options);
             return results;
         }
         // What was measured is written after each part, because a whole run takes long, and the
         // next part may fail.
-        results.bytes = weight::measure(&self.weights, &filter, sessions);
+        results.bytes = weight::measure(&self.weights, &filter, count.unwrap_or(sessions));
         results.tokens = measure_tokens(&self.tokens, &filter, length, options.seed).await;
         results.write(options);
         results.stores = stores::measure(&self.groups, &filter, length, options.seed).await;
         results.write(options);
-        (results.http, results.at_a_distance) =
-            http::measure(&self.sites, &filter, http_length, options.seed).await;
+        (results.http, results.at_a_distance) = http::measure(
+            &self.sites,
+            &filter,
+            http_length,
+            options.workers.get(),
+            options.seed,
+        )
+        .await;
         results.write(options);
         results.clusters = cluster::measure_clusters(
             &self.clusters,
@@ -187,6 +199,9 @@ impl Results {
             let metrics = serde_json::to_string_pretty(self).unwrap();
             std::fs::write(folder.join("results.json"), metrics).unwrap();
             std::fs::write(folder.join("results.md"), &tables).unwrap();
+            if let Some(chart) = http::chart(&self.http) {
+                std::fs::write(folder.join("chart.svg"), chart).unwrap();
+            }
         }
     }
 

@@ -23,6 +23,11 @@ pub trait Subject: Send + Sync + 'static {
     /// Writes one small entry of a session that the caller has loaded.
     fn write(&self, at: usize, value: usize) -> impl Future<Output = ()> + Send;
 
+    /// Records the use of a session. Other projects' stores do that with an ordinary write.
+    fn touch(&self, at: usize) -> impl Future<Output = ()> + Send {
+        self.write(at, 1)
+    }
+
     /// Creates another session, with a new id and secret.
     fn create(&self) -> impl Future<Output = ()> + Send;
 }
@@ -37,10 +42,12 @@ pub enum Operation {
     Write,
     /// [`Subject::create`].
     Create,
+    /// [`Subject::touch`].
+    Touch,
 }
 
 impl Operation {
-    /// All operations.
+    /// All operations that stores are compared by.
     pub const ALL: [Self; 3] = [Self::Load, Self::Write, Self::Create];
 
     /// The operation's name in tables and filters.
@@ -50,6 +57,7 @@ impl Operation {
             Self::Load => "load",
             Self::Write => "write",
             Self::Create => "create",
+            Self::Touch => "touch",
         }
     }
 }
@@ -238,6 +246,7 @@ async fn work<S: Subject>(
                 Operation::Load => subject.load(at).await,
                 Operation::Write => subject.write(at, numbers.usize(..1_000_000)).await,
                 Operation::Create => subject.create().await,
+                Operation::Touch => subject.touch(at).await,
             }
             latencies.extend(call.map(|call| call.seconds()));
             calls += 1;

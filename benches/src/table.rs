@@ -15,66 +15,51 @@ pub(crate) fn stores(rows: &[Row]) -> String {
     let mut text = String::new();
     for group in distinct(rows.iter().map(|row| row.group)) {
         for operation in Operation::ALL {
-            let rows: Vec<&Row> = rows
-                .iter()
-                .filter(|row| row.group == group && row.operation == operation)
-                .collect();
-            if !rows.is_empty() {
-                operation_table(&mut text, group, operation, &rows);
+            for bytes in SIZES {
+                let rows: Vec<&Row> = rows
+                    .iter()
+                    .filter(|row| row.group == group && row.operation == operation)
+                    .filter(|row| row.bytes == bytes)
+                    .collect();
+                let head = format!(
+                    "{group}, {} of {bytes} B: thousand a second | 1 in flight | 16 | 64 | \
+                     p50 µs | p99 µs",
+                    operation.name()
+                );
+                text += &table(&head, &operation_lines(&rows));
             }
         }
     }
     text
 }
 
-fn operation_table(text: &mut String, group: &str, operation: Operation, rows: &[&Row]) {
+/// A line for each subject, and then one for each ratio of ours to another.
+fn operation_lines(rows: &[&Row]) -> String {
     let subjects = distinct(rows.iter().map(|row| (row.subject, row.role)));
-    let title = format!("{group}, {}", operation.name());
-    let _ = writeln!(
-        text,
-        "| {title} | 1 in flight | p50 µs | p99 µs | 16 | 64 |\n|---|---|---|---|---|---|"
-    );
-    let by_size = |cell: &dyn Fn(usize) -> Option<String>| {
-        let cells: Vec<String> = SIZES.iter().filter_map(|bytes| cell(*bytes)).collect();
-        cells.join(" / ")
+    let find = |subject: &str, in_flight| {
+        rows.iter()
+            .find(|row| row.subject == subject && row.in_flight == in_flight)
     };
+    let cell = |number: Option<f64>| number.map(shown).unwrap_or_default();
+
+    let mut lines = String::new();
     for (subject, _) in &subjects {
-        let find = |bytes, in_flight| {
-            rows.iter()
-                .find(|row| (row.subject, row.bytes, row.in_flight) == (*subject, bytes, in_flight))
-        };
-        let rate =
-            |in_flight| by_size(&|bytes| find(bytes, in_flight).map(|row| shown(row.rate / 1e3)));
-        let p50 = by_size(&|bytes| Some(shown(find(bytes, 1)?.p50? * 1e6)));
-        let p99 = by_size(&|bytes| Some(shown(find(bytes, 1)?.p99? * 1e6)));
-        let [one, some, many] = IN_FLIGHT.map(rate);
-        let _ = writeln!(
-            text,
-            "| {subject} | {one} | {p50} | {p99} | {some} | {many} |"
-        );
+        let rates = IN_FLIGHT.map(|in_flight| Some(find(subject, in_flight)?.rate / 1e3));
+        let rates = rates.map(cell).join(" | ");
+        let p50 = cell(find(subject, 1).and_then(|row| Some(row.p50? * 1e6)));
+        let p99 = cell(find(subject, 1).and_then(|row| Some(row.p99? * 1e6)));
+        let _ = writeln!(lines, "| {subject} | {rates} | {p50} | {p99} |");
     }
+
     for (ours, _) in subjects.iter().filter(|(_, role)| *role == Role::Ours) {
         for (other, _) in subjects.iter().filter(|(_, role)| *role != Role::Ours) {
-            let cells = IN_FLIGHT
-                .map(|in_flight| by_size(&|bytes| times(rows, ours, other, bytes, in_flight)));
-            let [one, some, many] = cells;
-            let _ = writeln!(
-                text,
-                "| **{ours} : {other}** | {one} | | | {some} | {many} |"
-            );
+            let ratios = IN_FLIGHT
+                .map(|in_flight| ratio(find(ours, in_flight)?.rate, find(other, in_flight)?.rate));
+            let ratios = ratios.map(cell).join(" | ");
+            let _ = writeln!(lines, "| **{ours} : {other}** | {ratios} | | |");
         }
     }
-    text.push('\n');
-}
-
-fn times(rows: &[&Row], ours: &str, other: &str, bytes: usize, in_flight: usize) -> Option<String> {
-    let rate = |subject: &str| {
-        let row = rows
-            .iter()
-            .find(|row| (row.subject, row.bytes, row.in_flight) == (subject, bytes, in_flight))?;
-        Some(row.rate)
-    };
-    Some(format!("×{}", shown(ratio(rate(ours)?, rate(other)?)?)))
+    lines
 }
 
 /// The table of clusters: a line for each metric, a column for each subject.

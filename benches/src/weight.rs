@@ -5,9 +5,7 @@ use std::process::Command;
 
 use futures_util::future::BoxFuture;
 use serde::Serialize;
-use session_core::Timeouts;
-use session_core::store::record::SessionSecret;
-use session_core::store::{NewRecord, SessionId, SessionStore, Shard, Subject};
+use session_core::store::SessionStore;
 use store_cluster::ClusterStore;
 
 use crate::cluster::CLUSTER;
@@ -15,6 +13,7 @@ use crate::group::Filter;
 use crate::ours::roomy;
 use crate::payload::Payload;
 use crate::subject::Role;
+use crate::template::{Template, id_for};
 
 /// The name of this measurement in tables and filters.
 pub(crate) const BYTES: &str = "bytes";
@@ -136,18 +135,12 @@ async fn fill(
     payload: Payload,
     signed_in: bool,
 ) -> Box<dyn Any> {
-    let entries = payload.parsed();
-    for number in 0..sessions {
-        let record = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
-            .with_entries(entries.iter().cloned());
+    let template = Template::new(&payload).await;
+    for user in 0..sessions {
         if signed_in {
-            let subject = Subject::new(format!("user-{number:07}")).unwrap();
-            let id = SessionId::generate(store.facts().sharding.shard_of(&subject));
-            let ticket = store.ticket(&subject).await.unwrap();
-            store.sign_in(&ticket, id, &record, None).await.unwrap();
+            template.sign_in(&store, user, id_for(&store, user)).await;
         } else {
-            let id = SessionId::generate(Shard::random());
-            store.create(id, &record).await.unwrap();
+            template.create(&store).await;
         }
     }
     Box::new(store)

@@ -44,6 +44,7 @@ async fn every_site_counts() {
         postgres: postgres.url(),
         mysql: mysql.url(),
         payload: Payload::of(200),
+        workers: 2,
     };
     try_out(&Site::all(), &setup).await;
 }

@@ -7,8 +7,11 @@ use actix_identity::{Identity, IdentityMiddleware};
 use actix_session::storage::{CookieSessionStore, RedisSessionStore, SessionKey, SessionStore};
 use actix_session::{Session, SessionMiddleware};
 use actix_web::cookie::Key;
-use actix_web::{HttpMessage as _, HttpRequest, HttpServer, web};
-use benches::{App, COUNTER, Contender, Payload, Role, Setup, Site, Subject, Tier, User};
+use actix_web::{HttpMessage as _, HttpRequest, web};
+use benches::{
+    App, COUNTER, Contender, Payload, Role, Setup, Site, SiteSetup, Subject, Tier, User,
+    actix_main, serve_actix,
+};
 use parking_lot::Mutex;
 use time::Duration;
 
@@ -70,40 +73,27 @@ pub(crate) fn redis() -> Contender {
     })
 }
 
-/// Serves on two threads, like the other sites.
-async fn site<S: SessionStore + 'static>(
+fn site<S: SessionStore + 'static>(
     store: impl Fn() -> S + Clone + Send + 'static,
-    payload: Payload,
+    setup: SiteSetup,
 ) -> App {
-    let (sender, receiver) = tokio::sync::oneshot::channel();
     let key = Key::generate();
-    std::thread::spawn(move || {
-        actix_web::rt::System::new().block_on(async move {
-            let application = move || {
-                let with_users = web::scope("/user")
-                    .wrap(IdentityMiddleware::default())
-                    .route("/start", web::get().to(sign_in))
-                    .route("/end", web::get().to(sign_out))
-                    .route("/read", web::get().to(user_read))
-                    .route("/count", web::get().to(user_count));
-                actix_web::App::new()
-                    .app_data(web::Data::new(payload.clone()))
-                    .wrap(SessionMiddleware::new(store(), key.clone()))
-                    .route("/start", web::get().to(start))
-                    .route("/read", web::get().to(read))
-                    .route("/count", web::get().to(count))
-                    .service(with_users)
-            };
-            let server = HttpServer::new(application)
-                .workers(2)
-                .disable_signals()
-                .bind(("127.0.0.1", 0))
-                .unwrap();
-            sender.send(server.addrs()[0]).unwrap();
-            server.run().await.unwrap();
-        });
-    });
-    App::Listening(receiver.await.unwrap())
+    let payload = setup.payload;
+    serve_actix!(setup.workers, move || {
+        let with_users = web::scope("/user")
+            .wrap(IdentityMiddleware::default())
+            .route("/start", web::get().to(sign_in))
+            .route("/end", web::get().to(sign_out))
+            .route("/read", web::get().to(user_read))
+            .route("/count", web::get().to(user_count));
+        actix_web::App::new()
+            .app_data(web::Data::new(payload.clone()))
+            .wrap(SessionMiddleware::new(store(), key.clone()))
+            .route("/start", web::get().to(start))
+            .route("/read", web::get().to(read))
+            .route("/count", web::get().to(count))
+            .service(with_users)
+    })
 }
 
 async fn start(session: Session, payload: web::Data<Payload>) -> &'static str {
@@ -153,21 +143,26 @@ async fn user_count(identity: Identity, session: Session) -> String {
 
 /// The sites on Redis and with sessions in the cookie. With the latter, a request does not see the
 /// counts of others with the same cookie.
-pub(crate) fn sites() -> [Site; 2] {
+pub(crate) fn sites() -> [Site; 3] {
     [
+        Site::new("actix-session redis", Role::Peer, Tier::Redis, |setup| {
+            actix_main(async move || {
+                let store = RedisSessionStore::new(setup.redis.as_str()).await.unwrap();
+                site(move || store.clone(), setup)
+            })
+        })
+        .also_at_a_distance(),
         Site::new(
-            "actix-session redis",
+            "actix-session redis, `tokio::main`",
             Role::Peer,
             Tier::Redis,
-            |setup| async move {
-                let store = RedisSessionStore::new(setup.redis.as_str()).await;
-                let store = store.unwrap();
-                site(move || store.clone(), setup.payload).await
+            |setup| async {
+                let store = RedisSessionStore::new(setup.redis.as_str()).await.unwrap();
+                actix_main(async move || site(move || store.clone(), setup)).await
             },
-        )
-        .also_at_a_distance(),
+        ),
         Site::new("actix-session cookie", Role::Peer, Tier::Cookie, |setup| {
-            site(CookieSessionStore::default, setup.payload)
+            actix_main(async move || site(CookieSessionStore::default, setup))
         }),
     ]
 }

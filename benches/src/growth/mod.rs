@@ -1,4 +1,4 @@
-//! The speed and the size of stores with few and with many sessions.
+//! The speed and the size of stores with a given number of signed-in users.
 
 mod table;
 
@@ -9,9 +9,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use session_core::Timeouts;
 use session_core::store::record::SessionSecret;
-use session_core::store::{
-    NewRecord, Remember, SessionId, SessionStore, SignInOutcome, Subject as User,
-};
+use session_core::store::{NewRecord, Remember, SessionId, SessionStore};
 use sqlx::Row as _;
 
 use crate::group::{Service, Serving};
@@ -20,18 +18,19 @@ use crate::payload::Payload;
 use crate::statistics::median;
 use crate::stopwatch::Stopwatch;
 use crate::subject::{Contender, Filled, Operation, Role, Setup, Workload};
+use crate::template::{Template, id_for};
 use crate::weight::{SIZE, Weight, weigh_apart};
 
 pub(crate) use table::table;
 
-/// The name of this measurement in filters. It takes half an hour, so only its name selects it.
+/// The name of this measurement in filters. It takes long, so only its name selects it.
 pub(crate) const GROWTH: &str = "growth";
 
-/// The numbers of sessions.
-const COUNTS: [usize; 3] = [1_000, 100_000, 10_000_000];
+/// The numbers of sessions, unless the command line names one.
+const COUNTS: [usize; 2] = [100_000, 1_000_000];
 const IN_FLIGHT: usize = 64;
 const ROUNDS: u64 = 7;
-const TURN: Duration = Duration::from_millis(500);
+const TURN: Duration = Duration::from_millis(250);
 /// The number of sessions that expire together, and of those that are removed in one call.
 const EXPIRING: usize = 20_000;
 const PAGE: usize = 1_000;
@@ -45,7 +44,9 @@ pub struct GrowthRow {
     loads: f64,
     /// Thousand writes a second.
     writes: f64,
-    /// Thousand users a second who sign in and out.
+    /// Thousand touches a second.
+    touches: f64,
+    /// Thousand users a second who sign in, use their cookie and sign out.
     sign_ins: f64,
     /// Thousand expired sessions that are removed a second; `None` if the server does so by itself.
     expired: Option<f64>,
@@ -54,12 +55,12 @@ pub struct GrowthRow {
 }
 
 /// Measures the stores, one after the other.
-pub(crate) async fn measure(weights: &[Weight], seed: u64) -> Vec<GrowthRow> {
+pub(crate) async fn measure(weights: &[Weight], count: Option<usize>, seed: u64) -> Vec<GrowthRow> {
     let mut rows = Vec::new();
-    for sessions in COUNTS {
+    for sessions in count.map_or(COUNTS.to_vec(), |count| vec![count]) {
         let memory = weights
             .iter()
-            .find(|weight| weight.name == "store-memory, anonymous");
+            .find(|weight| weight.name == "store-memory, signed in");
         let bytes = float(weigh_apart(memory.unwrap(), sessions));
         let grown = Grown::fill("store-memory", ours::roomy(), sessions).await;
         rows.push(grown.measure(64, bytes, seed).await);
@@ -96,7 +97,7 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
         let clone = store.clone();
         let contender = Contender::new(name, Role::Ours, move |setup| {
             let store = clone.clone();
-            async move { Ours::new(store, &setup) }
+            async move { Ours::new(store, &setup).await }
         });
         let setup = Setup {
             sessions,
@@ -112,9 +113,9 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
     }
 
     async fn measure(&self, burst: usize, bytes: f64, seed: u64) -> GrowthRow {
-        let mut rates = [Vec::new(), Vec::new()];
+        let mut rates = [Vec::new(), Vec::new(), Vec::new()];
         for round in 0..ROUNDS {
-            for (operation, rates) in [Operation::Load, Operation::Write]
+            for (operation, rates) in [Operation::Load, Operation::Write, Operation::Touch]
                 .into_iter()
                 .zip(&mut rates)
             {
@@ -129,7 +130,7 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
                 rates.push(self.filled.run(workload).await.rate / 1e3);
             }
         }
-        let [loads, writes] = rates.map(|rates| median(&rates).unwrap_or_default());
+        let [loads, writes, touches] = rates.map(|rates| median(&rates).unwrap_or_default());
         let mut sign_ins = Vec::new();
         for _ in 0..ROUNDS {
             sign_ins.push(self.sign_ins().await);
@@ -139,6 +140,7 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
             sessions: self.sessions,
             loads,
             writes,
+            touches,
             sign_ins: median(&sign_ins).unwrap_or_default(),
             expired: self.expired().await,
             bytes,
@@ -147,18 +149,17 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
 
     /// Signs users in and out again, so that there are as many sessions afterwards.
     async fn sign_ins(&self) -> f64 {
+        let template = Template::new(&Payload::of(SIZE)).await;
+
         let start = Stopwatch::start();
-        let visitors = (0..IN_FLIGHT).map(|visitor| {
+        let visitors = (0..IN_FLIGHT).map(|user| {
             let store = self.store.clone();
+            let template = template.clone();
             tokio::spawn(async move {
-                let user = User::new(format!("user-{visitor}")).unwrap();
                 let mut count = 0;
                 while start.seconds() < TURN.as_secs_f64() {
-                    let id = SessionId::generate(store.facts().sharding.shard_of(&user));
-                    let record = record(Timeouts::default());
-                    let ticket = store.ticket(&user).await.unwrap();
-                    let signed_in = store.sign_in(&ticket, id, &record, None).await.unwrap();
-                    assert!(matches!(signed_in, SignInOutcome::Admitted { .. }));
+                    let id = id_for(&store, user);
+                    template.sign_in(&store, user, id).await;
                     assert!(store.delete(id, Remember::Id).await.unwrap());
                     count += 1;
                 }

@@ -11,7 +11,7 @@ pub(crate) fn table(rows: &[GrowthRow]) -> String {
     for store in ["store-memory", "store-redis", "store-postgres"] {
         for row in rows.iter().filter(|row| row.store == store) {
             let expired = row.expired.map_or_else(|| "–".to_owned(), shown);
-            let speeds = [row.loads, row.writes, row.sign_ins].map(shown);
+            let speeds = [row.loads, row.writes, row.touches, row.sign_ins].map(shown);
             let (speeds, bytes) = (speeds.join(" | "), shown(row.bytes));
             let sessions = row.sessions;
             let _ = writeln!(
@@ -20,7 +20,7 @@ pub(crate) fn table(rows: &[GrowthRow]) -> String {
             );
         }
     }
-    let head = "thousand a second | sessions | loads | writes | sign-ins | expired, removed | \
-                bytes of each";
+    let head = "thousand a second | sessions | loads | writes | touches | sign-ins | \
+                expired, removed | bytes of each";
     crate::table::table(head, &text)
 }

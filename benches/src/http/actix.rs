@@ -1,6 +1,6 @@
 //! The same application on actix-web, with our middleware and without sessions.
 
-use actix_web::{HttpServer, web};
+use actix_web::web;
 use session_actix::{Current, SameOrigin, Session, SessionMiddleware};
 use session_core::store::SessionStore;
 use store_memory::MemoryStore;
@@ -11,68 +11,96 @@ use super::{App, ROUTES, Site, SiteSetup, Tier};
 use crate::payload::Payload;
 use crate::subject::Role;
 
-/// Serves an application on two threads, like the sites on axum. A macro, because the type of an
-/// `App` has no name.
-macro_rules! serve {
-    ($application:expr) => {{
-        let application = $application;
-        let (sender, receiver) = tokio::sync::oneshot::channel();
-        std::thread::spawn(move || {
-            actix_web::rt::System::new().block_on(async move {
-                let server = HttpServer::new(application).workers(2).disable_signals();
-                let server = server.bind(("127.0.0.1", 0)).unwrap();
-                sender.send(server.addrs()[0]).unwrap();
-                server.run().await.unwrap();
-            });
-        });
-        async { App::Listening(receiver.await.unwrap()) }
+/// Starts a server on a thread that is like that of `#[actix_web::main]`, and keeps it running.
+///
+/// # Panics
+///
+/// If `start` does.
+pub async fn actix_main(start: impl AsyncFnOnce() -> App + Send + 'static) -> App {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || {
+        let system = actix_web::rt::System::new();
+        sender.send(system.block_on(start())).unwrap();
+        system.run().unwrap();
+    });
+    receiver.await.unwrap()
+}
+
+/// Serves an application within [`actix_main`]. A macro, because the type of an `App` has no name.
+#[macro_export]
+macro_rules! serve_actix {
+    ($workers:expr, $application:expr) => {{
+        let workers = $workers;
+        let server = actix_web::HttpServer::new($application)
+            .workers(workers)
+            .disable_signals()
+            .bind(("127.0.0.1", 0))
+            .unwrap();
+
+        let address = server.addrs()[0];
+        actix_web::rt::spawn(server.run());
+        $crate::App::Listening(address)
     }};
 }
 
 impl Site {
     /// The sites on actix-web.
-    pub(super) fn on_actix() -> [Self; 3] {
+    pub(super) fn on_actix() -> [Self; 4] {
         [
-            Self::new("no session, actix-web", Role::Floor, Tier::None, |_| {
-                serve!(|| {
-                    let add =
-                        |app: actix_web::App<_>, route| app.route(route, web::get().to(ignore));
-                    ROUTES.into_iter().fold(actix_web::App::new(), add)
-                })
+            Self::new("no session, actix-web", Role::Floor, Tier::None, |setup| {
+                actix_main(async move || bare(&setup))
             }),
-            Self::new("session-actix, memory", Role::Ours, Tier::Memory, |it| {
-                ours(MemoryStore::new(), it)
+            Self::new("session-actix, memory", Role::Ours, Tier::Memory, |setup| {
+                actix_main(async move || ours(MemoryStore::new(), setup))
             }),
+            Self::new("session-actix, Redis", Role::Ours, Tier::Redis, |setup| {
+                actix_main(async move || ours(redis(&setup).await, setup))
+            }),
+            // A store that is opened on a multi-threaded runtime keeps its sockets there.
             Self::new(
-                "session-actix, Redis",
+                "session-actix, Redis, `tokio::main`",
                 Role::Ours,
                 Tier::Redis,
-                |it| async { ours(redis(&it).await, it).await },
+                |setup| async {
+                    let store = redis(&setup).await;
+                    actix_main(async move || ours(store, setup)).await
+                },
             ),
         ]
     }
 }
 
-async fn ours(store: impl SessionStore, setup: SiteSetup) -> App {
+fn bare(setup: &SiteSetup) -> App {
+    serve_actix!(setup.workers, || {
+        let add = |app: actix_web::App<_>, route| app.route(route, web::get().to(ignore));
+        ROUTES.into_iter().fold(actix_web::App::new(), add)
+    })
+}
+
+fn ours(store: impl SessionStore, setup: SiteSetup) -> App {
     let sessions = SessionMiddleware::new(app::sessions(store))
         .with_proxies(1)
         .with_same_origin(SameOrigin::new().with_forwarded(true));
-    let start = async |it: Session, payload: web::Data<Payload>| app::start(&it, &payload).await;
-    let user_read = async |_: Current<User>, it: Session| read(&it).await;
-    let user_count = async |_: Current<User>, it: Session| count(&it).await;
-    let serving = serve!(move || {
+    let start =
+        async |session: Session, payload: web::Data<Payload>| app::start(&session, &payload).await;
+    let user_read = async |_: Current<User>, session: Session| read(&session).await;
+    let user_count = async |_: Current<User>, session: Session| count(&session).await;
+
+    serve_actix!(setup.workers, move || {
         actix_web::App::new()
             .app_data(web::Data::new(setup.payload.clone()))
             .route("/start", web::get().to(start))
-            .route("/read", web::get().to(async |it: Session| read(&it).await))
+            .route(
+                "/read",
+                web::get().to(async |session: Session| read(&session).await),
+            )
             .route(
                 "/count",
-                web::get().to(async |it: Session| count(&it).await),
+                web::get().to(async |session: Session| count(&session).await),
             )
             .route("/user/start", web::get().to(start))
             .route("/user/read", web::get().to(user_read))
             .route("/user/count", web::get().to(user_count))
             .wrap(sessions.clone())
-    });
-    serving.await
+    })
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::{MethodRouter, get};
-use session_core::store::SessionStore;
+use session_core::store::{Record, SessionStore};
 use session_core::{SessionHandle, Sessions};
 use session_token::{Secret, Tokens};
 use session_tower::{Current, SameOrigin, Session, SessionLayer};
@@ -16,7 +16,9 @@ use store_mysql::MySqlStore;
 use store_postgres::PostgresStore;
 use store_redis::RedisStore;
 
+use super::browser::Shape;
 use super::distance::Routing;
+use super::in_process::Visitor;
 use super::raw_redis::RawRedis;
 use super::user::{Accounts, User};
 use super::{App, IGNORE, ROUTES, Site, SiteSetup, Tier, minimal};
@@ -58,8 +60,12 @@ impl Site {
                 |it| async { ours(cached(redis(&it).await), it) },
             )
             .with_routings(&[Routing::OneServer, Routing::Sticky, Routing::RoundRobin]),
-            Self::new(WITH_UPDATE, Role::Ours, Tier::Redis, |setup| async {
-                counting(cached(redis(&setup).await), setup, get(update))
+            Self::new(WITH_UPDATE, Role::Ours, Tier::Redis, |setup| async move {
+                App::Router(router(
+                    cached(redis(&setup).await),
+                    setup.payload,
+                    get(update),
+                ))
             })
             .without_users(),
             Self::new(
@@ -126,6 +132,17 @@ impl Site {
     }
 }
 
+/// The session that a browser has after it has started one and requested `route`.
+pub(crate) async fn stored_by(route: &str, payload: &Payload) -> Record {
+    let store = MemoryStore::new();
+    let router = router(store.clone(), payload.clone(), get(update));
+    Visitor::new(&router, Tier::Memory, route, Shape::Proxy).await;
+
+    let scan = store.abilities().scan.unwrap();
+    let (_, record) = scan.scan(None, 1).await.unwrap().remove(0);
+    record
+}
+
 pub(super) async fn redis(setup: &SiteSetup) -> RedisStore {
     RedisStore::connect(&setup.redis).await.unwrap()
 }
@@ -149,11 +166,13 @@ fn cached<S: SessionStore>(store: S) -> Cached<S> {
 
 fn ours(store: impl SessionStore, setup: SiteSetup) -> App {
     let counter = get(async |session: Session| count(&session).await);
-    counting(store, setup, counter)
+    App::Router(router(store, setup.payload, counter))
 }
 
-fn counting(store: impl SessionStore, setup: SiteSetup, counter: MethodRouter) -> App {
-    let (sessions, payload) = (sessions(store), Arc::new(setup.payload));
+fn router(store: impl SessionStore, payload: Payload, counter: MethodRouter) -> Router {
+    let sessions = sessions(store);
+    let payload = Arc::new(payload);
+
     let visit = visit(sessions.clone(), Arc::clone(&payload));
     let start = get(|session: Session| async move { start(&session, &payload).await });
     let routes = visit
@@ -173,7 +192,7 @@ fn counting(store: impl SessionStore, setup: SiteSetup, counter: MethodRouter) -
     let layer = SessionLayer::new(sessions)
         .with_proxies(1)
         .with_same_origin(SameOrigin::new().with_forwarded(true));
-    App::Router(routes.layer(layer))
+    routes.layer(layer)
 }
 
 /// The routes that only a visit at a distance needs.
@@ -197,7 +216,7 @@ fn visit(sessions: Sessions, payload: Arc<Payload>) -> Router {
     let others = async |session: Session| session.sign_out_others().await.unwrap().to_string();
     let end = async |session: Session| session.sign_out().await.unwrap();
     Router::new()
-        .route("/visit/cart", get(cart))
+        .route("/visit/start", get(cart))
         .route("/visit/update", get(update))
         .route("/visit/phone", get(phone))
         .route("/visit/refresh/{token}", get(refresh))

@@ -23,7 +23,7 @@ const FAR: Duration = Duration::from_millis(20);
 /// The peer that all ratios refer to: it runs on axum, and sees a sign-out on another server.
 const REFERENCE: &str = "tower-sessions";
 
-/// The columns of the table.
+/// The columns of the tables.
 const PAGES: [&str; 9] = [
     "read",
     "`get`, `insert`",
@@ -48,7 +48,7 @@ pub(super) enum Routing {
 /// The seconds of each page, in every round.
 type Times = BTreeMap<&'static str, Vec<f64>>;
 
-/// Returns the table: the round trips of each page, and its speed at both distances as a ratio.
+/// Returns three tables: the round trips of each page, and its speed at each distance as a ratio.
 pub(super) async fn measure(
     sites: &[Site],
     setup: &SiteSetup,
@@ -62,39 +62,45 @@ pub(super) async fn measure(
     cases.sort_by_key(|(site, _)| site.tier);
     let near = compare(&cases, setup, NEAR, 5 * length.visits, seed).await;
     let far = compare(&cases, setup, FAR, length.visits, seed).await;
-    let seconds =
-        |at: usize, page: &str| Some((median(near[at].get(page)?)?, median(far[at].get(page)?)?));
+    let seconds = |times: &Times, page: &str| median(times.get(page)?);
 
+    let mut text = page_table("round trips", &cases, |at, page| {
+        let added = seconds(&far[at], page)? - seconds(&near[at], page)?;
+        Some(format!("{:.0}", added.abs() / (FAR - NEAR).as_secs_f64()))
+    });
+
+    for (delay, times) in [(NEAR, &near), (FAR, &far)] {
+        let title = format!("speed at {delay:?}, to {REFERENCE}");
+        text += &page_table(&title, &cases, |at, page| {
+            let tier = cases[at].0.tier;
+            let peer = cases
+                .iter()
+                .position(|(peer, _)| peer.tier == tier && peer.name.starts_with(REFERENCE))?;
+            Some(shown(
+                seconds(&times[peer], page)? / seconds(&times[at], page)?,
+            ))
+        });
+    }
+    text
+}
+
+/// A table with a line for each case, and a column for each page.
+fn page_table(
+    title: &str,
+    cases: &[(&Site, Routing)],
+    cell: impl Fn(usize, &str) -> Option<String>,
+) -> String {
     let mut lines = String::new();
     for (at, (site, routing)) in cases.iter().enumerate() {
-        let is_reference = |peer: &Site| peer.tier == site.tier && peer.name.starts_with(REFERENCE);
-        let reference = cases.iter().position(|(peer, _)| is_reference(peer));
-        let reference = reference.filter(|peer| *peer != at);
-        let cells = PAGES.map(|page| {
-            let Some((near, far)) = seconds(at, page) else {
-                return String::new();
-            };
-            let trips = (far - near).abs() / (FAR - NEAR).as_secs_f64();
-            match reference.and_then(|peer| seconds(peer, page)) {
-                Some(peer) => format!(
-                    "{trips:.0} ({}/{})",
-                    shown(peer.0 / near),
-                    shown(peer.1 / far)
-                ),
-                None => format!("{trips:.0}"),
-            }
-        });
         let routing = match routing {
             Routing::OneServer => "",
             Routing::Sticky => ", sticky",
             Routing::RoundRobin => ", round robin",
         };
+        let cells = PAGES.map(|page| cell(at, page).unwrap_or_default());
         let _ = writeln!(lines, "| {}{routing} | {} |", site.name, cells.join(" | "));
     }
-    table(
-        &format!("round trips (speed) | {}", PAGES.join(" | ")),
-        &lines,
-    )
+    table(&format!("{title} | {}", PAGES.join(" | ")), &lines)
 }
 
 /// Lets all cases take turns at one distance.
@@ -110,7 +116,7 @@ async fn compare(
         redis: delayed(&setup.redis, delay),
         postgres: delayed(&setup.postgres, delay),
         mysql: delayed(&setup.mysql, delay),
-        payload: setup.payload.clone(),
+        ..setup.clone()
     };
     let mut servers = vec![Vec::new(); cases.len()];
     for ((site, routing), servers) in cases.iter().zip(&mut servers) {
@@ -148,7 +154,7 @@ async fn visit((site, routing): (&Site, Routing), servers: &[SocketAddr], times:
         body
     };
     let (cart, update) = match site.role {
-        Role::Ours => ("/visit/cart", "/visit/update"),
+        Role::Ours => ("/visit/start", "/visit/update"),
         Role::Floor | Role::Peer => ("/start", "/count"),
     };
     get("", cart).await;

@@ -145,6 +145,7 @@ pub(crate) fn run(sites: &[Site], job: &str) {
         postgres: String::new(),
         mysql: String::new(),
         payload: Payload::of(200),
+        workers: 1,
     };
     let has_routers = job.cases.iter().map(|case| {
         // A runtime of its own, so that no task of an earlier case is counted.

@@ -5,6 +5,7 @@
 mod actix;
 mod app;
 mod browser;
+mod chart;
 mod client;
 mod delay;
 mod distance;
@@ -25,8 +26,11 @@ use axum::Router;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
 
+pub use self::actix::actix_main;
 pub use self::app::ignore;
+pub(crate) use self::app::stored_by;
 use self::browser::Shape;
+pub(crate) use self::chart::chart;
 use self::distance::Routing;
 pub use self::network::try_out;
 pub(crate) use self::table::tables;
@@ -100,12 +104,15 @@ pub struct SiteSetup {
     pub mysql: String,
     /// The entries of a new session.
     pub payload: Payload,
+    /// The number of workers of a site on actix-web.
+    pub workers: usize,
 }
 
 impl Tier {
-    /// Returns whether a filter such as `http/network/redis` selects the sites of this tier.
-    fn is_chosen(self, filter: &Filter) -> bool {
-        filter.chooses(&[HTTP, "network", &format!("{self:?}")])
+    /// Returns whether a filter such as `http/network/redis/read` selects a route in this tier.
+    fn is_chosen(self, filter: &Filter, route: &str) -> bool {
+        let name = format!("{HTTP}/network/{self:?}{route}");
+        filter.chooses(&name.split('/').collect::<Vec<_>>())
     }
 }
 
@@ -241,10 +248,10 @@ pub(crate) struct HttpLength {
 impl HttpLength {
     pub(crate) const WHOLE: Self = Self {
         sessions: 1_000,
-        rounds: 100,
+        rounds: 40,
         turn: Duration::from_millis(40),
         rounds_in_process: 400,
-        visits: 7,
+        visits: 5,
     };
     pub(crate) const QUICK: Self = Self {
         sessions: 200,
@@ -255,11 +262,12 @@ impl HttpLength {
     };
 }
 
-/// Runs the measurements that `filter` selects. Those at a distance come as a finished table.
+/// Runs the measurements that `filter` selects. Those at a distance come as finished tables.
 pub(crate) async fn measure(
     sites: &[Site],
     filter: &Filter,
     length: HttpLength,
+    workers: usize,
     seed: u64,
 ) -> (Vec<SiteRow>, String) {
     if !filter.chooses(&[HTTP]) {
@@ -275,19 +283,18 @@ pub(crate) async fn measure(
         postgres: postgres.url(),
         mysql: mysql.url(),
         payload: Payload::of(200),
+        workers,
     };
-    let mut rows = Vec::new();
+
+    let mut rows = network::measure(sites, filter, &setup, length, seed).await;
     if filter.chooses(&[HTTP, "process"]) {
         rows.extend(in_process::measure(sites, &setup, length, seed).await);
-    }
-    let chosen = sites.iter().filter(|site| site.tier.is_chosen(filter));
-    rows.extend(network::measure(chosen, &setup, length, seed).await);
-    if !rows.is_empty() {
         instructions::add_to(&mut rows, &setup);
     }
-    let at_a_distance = match filter.chooses(&[HTTP, "distance"]) {
-        true => distance::measure(sites, &setup, length, seed).await,
-        false => String::new(),
-    };
+
+    let mut at_a_distance = String::new();
+    if filter.chooses(&[HTTP, "distance"]) {
+        at_a_distance = distance::measure(sites, &setup, length, seed).await;
+    }
     (rows, at_a_distance)
 }

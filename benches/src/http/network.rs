@@ -8,25 +8,34 @@ use super::browser::{Browser, Shape};
 use super::client::{Client, Http1, Http2};
 use super::load::Load;
 use super::{App, HTTP, HttpLength, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of};
+use crate::group::Filter;
 use crate::statistics::turns;
 
 /// A row that is yet to be measured, and the address of its site.
 type Case = (SiteRow, SocketAddr);
 
-/// Measures every route of every site.
+/// Measures the routes and sites that `filter` selects.
 pub(super) async fn measure(
-    sites: impl Iterator<Item = &Site>,
+    sites: &[Site],
+    filter: &Filter,
     setup: &SiteSetup,
     length: HttpLength,
     seed: u64,
 ) -> Vec<SiteRow> {
     let mut cases = Vec::new();
     for site in sites {
+        let mut routes = ROUTES.to_vec();
+        routes.retain(|route| site.has(route) && site.tier.is_chosen(filter, route));
+        if routes.is_empty() {
+            continue;
+        }
+
         let address = serve(site, setup).await;
         let has_shape = |shape: &Shape| *shape == Shape::Http1 || site.is_in_process;
         for shape in Shape::ALL.into_iter().filter(has_shape) {
-            let routes = ROUTES.into_iter().filter(|route| site.has(route));
-            cases.extend(routes.map(|route| (SiteRow::new(site, route, shape), address)));
+            for route in &routes {
+                cases.push((SiteRow::new(site, route, shape), address));
+            }
         }
     }
     cases.sort_by_key(|(row, _)| row.group());

@@ -38,7 +38,7 @@ fn in_process_table(rows: &[&SiteRow]) -> String {
             format!("{} | {:.0}", shown(micros), instructions(row))
         };
         let peer = alike().find(|row| row.role == Role::Peer);
-        let peer = peer.map_or("| | |".to_owned(), |peer| {
+        let peer = peer.map_or("| | | |".to_owned(), |peer| {
             let (time, count) = (
                 ratios(&added(ours), &added(peer)),
                 instructions(ours) / instructions(peer),
@@ -53,42 +53,39 @@ fn in_process_table(rows: &[&SiteRow]) -> String {
         );
     }
     let head = "in process, over the bare router | µs | instructions | tower-sessions: µs | \
-                instructions | time, to tower-sessions | instructions, to tower-sessions";
+                instructions | time, to tower-sessions | quartiles | instructions, to tower-sessions";
     table(head, &lines)
 }
 
-/// All sites on one route, and ours beside the two fastest peers on the same store.
+/// All sites on one route, and ours beside each peer on the same store.
 fn network_table(rows: &[&SiteRow]) -> String {
-    let rate = |row: &SiteRow| median(&row.rounds).unwrap();
-    let mut lines = String::new();
+    let mut rates = String::new();
+    let mut comparisons = String::new();
     for row in rows {
-        let is_peer = |peer: &&SiteRow| peer.role == Role::Peer && peer.group() == row.group();
-        let mut peers: Vec<&SiteRow> = rows.iter().copied().filter(is_peer).collect();
-        peers.sort_by(|one, other| rate(other).total_cmp(&rate(one)));
-        let [best, second] = [0, 1].map(|rank| match peers.get(rank) {
-            Some(peer) if is_compared(row) => {
-                format!("{} to {}", ratios(&row.rounds, &peer.rounds), peer.site)
-            }
-            _ => String::new(),
-        });
-        let [p50, p99] = row.latency.unwrap().map(|seconds| shown(seconds * 1e6));
-        let instructions = row.instructions.map(shown).unwrap_or_default();
         let site = match row.shape {
             Shape::Http1 => row.site.to_owned(),
             shape => format!("{}, {}", row.site, shape.name()),
         };
-        let rate = shown(rate(row) / 1e3);
+
+        let rate = shown(median(&row.rounds).unwrap() / 1e3);
+        let [p50, p99] = row.latency.unwrap().map(|seconds| shown(seconds * 1e6));
+        let instructions = row.instructions.map(shown).unwrap_or_default();
         let _ = writeln!(
-            lines,
-            "| {site} | {rate} | {p50} | {p99} | {instructions} | {best} | {second} |"
+            rates,
+            "| {site} | {rate} | {p50} | {p99} | {instructions} |"
         );
+
+        for peer in rows {
+            if is_compared(row) && peer.role == Role::Peer && peer.group() == row.group() {
+                let ratios = ratios(&row.rounds, &peer.rounds);
+                let _ = writeln!(comparisons, "| {site} | {} | {ratios} |", peer.site);
+            }
+        }
     }
-    let route = rows.first().map_or("", |row| row.route);
-    let head = format!(
-        "http, `{route}` | thousand a second | p50 µs | p99 µs | instructions in process | \
-         to the best peer | to the second best"
-    );
-    table(&head, &lines)
+
+    let title = format!("http, `{}`", rows.first().map_or("", |row| row.route));
+    let head = format!("{title} | thousand a second | p50 µs | p99 µs | instructions in process");
+    table(&head, &rates) + &table(&format!("{title} | peer | ratio | quartiles"), &comparisons)
 }
 
 fn pairwise(own: &[f64], other: &[f64], combine: fn(f64, f64) -> f64) -> Vec<f64> {
@@ -96,11 +93,11 @@ fn pairwise(own: &[f64], other: &[f64], combine: fn(f64, f64) -> f64) -> Vec<f64
     pairs.map(|(own, other)| combine(*own, *other)).collect()
 }
 
-/// Formats the ratios of the rounds: `1.05 (0.98–1.12)`.
+/// Formats the ratios of the rounds as two cells, the median and the quartiles.
 fn ratios(own: &[f64], other: &[f64]) -> String {
     let ratios = pairwise(own, other, |own, other| own / other);
     let [low, middle, high] = [25, 50, 75].map(|at| shown(percentile(&ratios, at).unwrap()));
-    format!("{middle} ({low}–{high})")
+    format!("{middle} | {low}–{high}")
 }
 
 #[cfg(test)]
@@ -110,6 +107,6 @@ mod tests {
     #[test]
     fn a_ratio_is_taken_within_each_round() {
         let (own, other) = ([2.0, 30.0, 100.0, 8.0], [1.0, 10.0, 100.0, 2.0]);
-        assert_eq!(ratios(&own, &other), "2.00 (1.00–3.00)");
+        assert_eq!(ratios(&own, &other), "2.00 | 1.00–3.00");
     }
 }

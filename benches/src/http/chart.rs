@@ -1,0 +1,143 @@
+//! The chart that `benches/README.md` opens with: our layers beside their peers, as SVG.
+
+use std::fmt::Write as _;
+
+use super::SiteRow;
+use super::browser::Shape;
+use crate::statistics::{median, shown};
+
+/// The label of each pair of bars, our site, and the peer with the same framework and store.
+const PAIRS: [[&str; 3]; 5] = [
+    [
+        "axum, memory",
+        "session-tower, memory",
+        "tower-sessions memory",
+    ],
+    [
+        "axum, Redis",
+        "session-tower, Redis",
+        "tower-sessions redis",
+    ],
+    [
+        "axum, PostgreSQL",
+        "session-tower, PostgreSQL",
+        "tower-sessions postgres",
+    ],
+    [
+        "axum, MariaDB",
+        "session-tower, MariaDB",
+        "tower-sessions mysql",
+    ],
+    [
+        "actix-web, Redis",
+        "session-actix, Redis",
+        "actix-session redis",
+    ],
+];
+
+/// The route of each panel, its title, and its left edge.
+const PANELS: [(&str, &str, f64); 2] = [
+    ("/read", "Read the session", 160.0),
+    ("/count", "Read it and write it", 470.0),
+];
+
+const OURS: &str = "#0969da";
+const PEER: &str = "#afb8c1";
+
+const LONGEST_BAR: f64 = 250.0;
+const BAR_HEIGHT: f64 = 15.0;
+const PAIR_HEIGHT: f64 = 46.0;
+
+/// Draws the chart. Returns `None` unless all of its sites were measured.
+pub(crate) fn chart(rows: &[SiteRow]) -> Option<String> {
+    let mut svg = Svg::default();
+    svg.heading(
+        16.0,
+        14.0,
+        "Thousand requests a second on loopback (longer is faster)",
+    );
+    svg.bar(16.0, 42.0, BAR_HEIGHT, OURS, "this project");
+    svg.bar(
+        160.0,
+        42.0,
+        BAR_HEIGHT,
+        PEER,
+        "tower-sessions on axum, actix-session on actix-web",
+    );
+    for (_, title, left) in PANELS {
+        svg.heading(left, 78.0, title);
+    }
+
+    let mut bars = Vec::new();
+    let mut top = 104.0;
+    for [label, ours, peer] in PAIRS {
+        svg.text(16.0, top + BAR_HEIGHT / 2.0, label);
+        for (route, _, left) in PANELS {
+            bars.push((left, top, OURS, rate(rows, ours, route)?));
+            bars.push((left, top + BAR_HEIGHT + 1.0, PEER, rate(rows, peer, route)?));
+        }
+        top += PAIR_HEIGHT;
+    }
+
+    // Both panels have the same scale.
+    let fastest = bars.iter().map(|(.., rate)| *rate).fold(0.0, f64::max);
+    for (left, top, color, rate) in bars {
+        svg.bar(
+            left,
+            top,
+            LONGEST_BAR * rate / fastest,
+            color,
+            &shown(rate / 1e3),
+        );
+    }
+    Some(svg.finish(780.0, top))
+}
+
+fn rate(rows: &[SiteRow], site: &str, route: &str) -> Option<f64> {
+    let row = rows
+        .iter()
+        .filter(|row| !row.is_in_process() && row.shape == Shape::Http1)
+        .find(|row| row.site == site && row.route == route)?;
+    median(&row.rounds)
+}
+
+/// The elements of a picture. Each is placed by its top left corner.
+#[derive(Default)]
+struct Svg(String);
+
+impl Svg {
+    fn text(&mut self, x: f64, y: f64, text: &str) {
+        let _ = writeln!(
+            self.0,
+            r#"<text x="{x:.0}" y="{y:.0}" dy="12">{text}</text>"#
+        );
+    }
+
+    fn heading(&mut self, x: f64, y: f64, text: &str) {
+        self.text(
+            x,
+            y,
+            &format!(r#"<tspan font-weight="bold">{text}</tspan>"#),
+        );
+    }
+
+    fn bar(&mut self, x: f64, y: f64, width: f64, color: &str, label: &str) {
+        let _ = writeln!(
+            self.0,
+            r#"<rect x="{x}" y="{y}" width="{width:.1}" height="{BAR_HEIGHT}" fill="{color}"/>"#
+        );
+        self.text(x + width + 6.0, y, label);
+    }
+
+    /// The white background keeps the text readable on a dark page.
+    fn finish(self, width: f64, height: f64) -> String {
+        format!(
+            r#"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}"
+ viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="13">
+<rect width="100%" height="100%" fill="white"/>
+{}</svg>
+"#,
+            self.0
+        )
+    }
+}
