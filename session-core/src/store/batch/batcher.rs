@@ -337,7 +337,11 @@ impl<S: BatchSender> Task<S> {
             shared: Arc::clone(shared),
             is_counted: true,
         };
-        let runtime = shared.spawner.runtime();
+
+        let runtime = shared
+            .sender
+            .runtime()
+            .unwrap_or_else(|| shared.spawner.runtime());
         runtime.spawn(Arc::clone(shared).send_batches(task));
     }
 

@@ -4,6 +4,8 @@ mod batcher;
 mod pending;
 mod queue;
 
+use tokio::runtime::Handle;
+
 use crate::id::SessionId;
 use crate::store::error::{Applied, StoreError};
 use crate::store::wait::Deadline;
@@ -39,6 +41,13 @@ pub trait BatchSender: Send + Sync + 'static {
     fn worth_sending(&self, under_way: usize) -> usize {
         let _ = under_way;
         1
+    }
+
+    /// The runtime that drives the sender's only socket, if it has one. Batches are sent from
+    /// there, which saves each a detour through another thread. By default, a
+    /// [`Spawner`](crate::store::runtime::Spawner) chooses.
+    fn runtime(&self) -> Option<Handle> {
+        None
     }
 
     /// Waits for a connection. No operation is assigned to a batch before there is one. The future

@@ -5,6 +5,7 @@ mod deadlines;
 mod failures;
 mod grouping;
 mod random;
+mod runtime;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -6,6 +6,7 @@ use redis::{Cmd, Pipeline, RedisResult, Value};
 use session_core::store::batch::{BatchFailure, BatchSender};
 use session_core::store::wait::Deadline;
 use session_core::store::{Applied, SessionId, StoreError};
+use tokio::runtime::Handle;
 
 use crate::redis::connection::socket::Socket;
 use crate::redis::error::{NAME, in_doubt, unavailable};
@@ -57,6 +58,12 @@ impl BatchSender for PipelineSender {
     /// waiting for a batch in flight to return.
     fn worth_sending(&self, in_flight: usize) -> usize {
         4 * in_flight
+    }
+
+    /// A socket that is no longer driven may have lost its runtime. Its batches must still run
+    /// somewhere, so that they fail before their deadlines.
+    fn runtime(&self) -> Option<Handle> {
+        self.socket.is_driven().then(|| self.socket.runtime.clone())
     }
 
     async fn connection(&self, _: Deadline) -> Result<(), StoreError> {

@@ -90,7 +90,12 @@ impl Socket {
     /// Returns whether further commands may use the connection.
     pub(crate) fn is_open(&self, now: Deadline) -> bool {
         let is_lost = self.traffic.is_lost.load(Ordering::Relaxed);
-        self.task.is_usable() && !is_lost && now < self.traffic.usable.lock().until
+        self.is_driven() && !is_lost && now < self.traffic.usable.lock().until
+    }
+
+    /// Returns whether the caller can rely on the task that drives the stream.
+    pub(crate) fn is_driven(&self) -> bool {
+        self.task.is_usable()
     }
 
     pub(crate) fn close(&self) {
