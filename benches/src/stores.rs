@@ -33,7 +33,7 @@ impl Length {
     /// For published results. The speed of a shared machine changes within a second, so turns are
     /// short and many.
     pub const WHOLE: Self = Self {
-        sessions: 100_000,
+        sessions: 20_000,
         rounds: 15,
         turn: Duration::from_millis(50),
         processor_time: false,
