@@ -29,7 +29,7 @@ fn main() -> ExitCode {
             .disable_signals()
             // Without it, a handler goes on when its client has gone away.
             .h1_allow_half_closed(false)
-            .listen_auto_h2c(listener)?
+            .listen(listener)?
             .run();
         server.await
     })
