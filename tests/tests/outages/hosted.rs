@@ -76,7 +76,10 @@ async fn a_redis_that_cannot_work_is_refused_with_the_name_of_the_service() {
 async fn a_page_ends_behind_a_proxy_in_front_of_several_servers() {
     let server = RedisServer::start(&[]);
     // One proxy sends a script to the server of its first key, and one refuses it.
-    let first_key = ("for _, key in ipairs(KEYS) do", "do local key = KEYS[1]");
+    let first_key = (
+        "for _, key in ipairs(KEYS) do\n    local header",
+        "do local key = KEYS[1] local header",
+    );
     let refusal = ("-- KEYS: the sessions. ARGV:", "assert(#KEYS == 1) --");
     for (old, new) in [first_key, refusal] {
         let port = rewrite(server.port(), old, new).await;
