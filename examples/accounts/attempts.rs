@@ -35,6 +35,14 @@ impl Limit {
         per_client: 100,
     };
 
+    /// Each change ends the reset links, so a thief could otherwise keep the owner out.
+    pub const PASSWORD_CHANGES: Self = Self {
+        kind: "password-change",
+        per_pair: 2,
+        per_email: 2,
+        per_client: 100,
+    };
+
     /// The limit of a form that sends mail.
     pub const fn mails(form: &'static str) -> Self {
         Self {
@@ -96,11 +104,12 @@ impl Limit {
         Ok(false)
     }
 
-    /// Forgets the attempts at an address, once its owner has proved who they are.
-    pub async fn clear(&self, db: &Db, email: &str) -> sqlx::Result<()> {
-        sqlx::query("DELETE FROM attempts WHERE kind = ? AND email = ?")
+    /// Forgets this client's attempts at an address, once it has given the right password.
+    pub async fn clear(&self, db: &Db, session: &SessionHandle, email: &str) -> sqlx::Result<()> {
+        sqlx::query("DELETE FROM attempts WHERE kind = ? AND email = ? AND client = ?")
             .bind(self.kind)
             .bind(email)
+            .bind(client_of(session))
             .execute(&db.0)
             .await?;
         Ok(())

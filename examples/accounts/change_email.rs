@@ -58,7 +58,7 @@ async fn request(
         Guess::Wrong => return refuse(&session, "Wrong password.", form(&email)).await,
         Guess::TooMany => return too_many(&session, form(&email)).await,
     }
-    if !MAILS.allows(&app.db, &session, &email).await? {
+    if !MAILS.allows(&app.db, &session, &user.email).await? {
         return too_many(&session, form(&email)).await;
     }
 

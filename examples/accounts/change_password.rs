@@ -6,6 +6,7 @@ use maud::{Markup, html};
 use session_tower::{BoxError, Current, InPerson, require_sign_in};
 
 use super::app::{Routes, Shared};
+use super::attempts::Limit;
 use super::db::User;
 use super::pages::{self, Reply, refuse, show, succeed, too_many};
 use super::passwords::{self, Guess, NewPassword, check_current};
@@ -40,6 +41,11 @@ async fn change(
         Guess::Right => {}
         Guess::Wrong => return refuse(&session, "Wrong password.", form()).await,
         Guess::TooMany => return too_many(&session, form()).await,
+    }
+
+    let limit = Limit::PASSWORD_CHANGES;
+    if !limit.allows(&app.db, &session, &user.email).await? {
+        return too_many(&session, form()).await;
     }
 
     let hash = passwords::hash(new.password).await?;

@@ -76,6 +76,10 @@ impl Db {
     /// Returns the changed user, or `None` if the password or the address has changed since `user`
     /// was loaded. So a slow request cannot undo a reset.
     pub async fn set_password(&self, user: &User, hash: &str) -> sqlx::Result<Option<User>> {
+        // Guesses at the old password no longer count, and nor do the links that now end.
+        let sql = "DELETE FROM attempts WHERE email = ? AND kind IN ('password', 'reset', 'magic')";
+        sqlx::query(sql).bind(&user.email).execute(&self.0).await?;
+
         let query = sqlx::query_as(
             "UPDATE users SET password_hash = ?, stamp = randomblob(16), new_email = NULL
              WHERE id = ? AND stamp = ? AND email = ? RETURNING *",

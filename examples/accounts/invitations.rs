@@ -85,7 +85,7 @@ async fn accept(
     let mut transaction = app.db.0.begin().await?;
     let host: Option<i64> = sqlx::query_scalar(
         "DELETE FROM invitations WHERE id = ? AND email = ? AND expires_at > unixepoch()
-         RETURNING host",
+         AND host IN (SELECT id FROM users WHERE NOT banned) RETURNING host",
     )
     .bind(id)
     .bind(&user.email)
@@ -168,7 +168,7 @@ const MEMBERS: &str = "SELECT id, email FROM members JOIN users ON id = member W
 const SENT: &str = "SELECT id, email FROM invitations WHERE host = ?";
 const RECEIVED: &str = "
     SELECT invitations.id, users.email FROM invitations JOIN users ON users.id = host
-    WHERE invitations.email = (SELECT email FROM users WHERE id = ?)";
+    WHERE invitations.email = (SELECT email FROM users WHERE id = ?) AND NOT banned";
 
 /// Each row has an id, and the other person's address.
 async fn list(db: &Db, sql: &'static str, user: &User) -> sqlx::Result<Vec<(i64, String)>> {

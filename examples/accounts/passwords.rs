@@ -71,7 +71,7 @@ pub async fn check_current(
         return Ok(Guess::Wrong);
     }
 
-    limit.clear(db, &user.email).await?;
+    limit.clear(db, session, &user.email).await?;
     Ok(Guess::Right)
 }
 

@@ -76,7 +76,6 @@ async fn reset(
     let advice = "Not you? Secure your mailbox, and reset the password again.";
     app.mail(&user.email, "Your password was reset", advice);
 
-    Limit::WRONG_PASSWORDS.clear(&app.db, &user.email).await?;
     session.sessions().sign_out(user.id).await?;
     succeed(&session, "Sign in with your new password.", "/sign-in").await
 }

@@ -59,7 +59,7 @@ async fn sign_in(
         return refuse(&session, "Wrong email or password.", form(email)).await;
     };
 
-    limit.clear(&app.db, email).await?;
+    limit.clear(&app.db, &session, email).await?;
     upgrade_hash(&app.db, &user, login.password).await?;
 
     let sign_in = session.sign_in_as(&user).factor("pwd");

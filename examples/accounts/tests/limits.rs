@@ -145,3 +145,47 @@ async fn wrong_passwords_and_refusals_are_logged() {
     assert_eq!(count("192.0.2.7"), 11);
     assert!(!log.contains("my-guess"));
 }
+
+#[tokio::test]
+async fn a_thief_of_the_password_cannot_keep_the_owner_from_a_reset() {
+    let (mut site, thief) = Accounts::start().await;
+    for _ in 0..3 {
+        site.ask_for_link("/forgot", ALICE).await;
+    }
+    for _ in 0..2 {
+        choose(&thief, "/password", PASSWORD).await;
+        site.mail(ALICE).await;
+    }
+
+    let owner = site.app.client();
+    let asked = owner.post("/forgot", &[("email", ALICE)]).await;
+    assert_eq!(asked.status(), 303);
+    let link = site.link(ALICE).await;
+
+    assert_eq!(choose(&thief, "/password", PASSWORD).await.status(), 429);
+    choose(&owner, &link, NEW_PASSWORD).await;
+    assert!(site.accepts(ALICE, NEW_PASSWORD).await);
+}
+
+#[tokio::test]
+async fn the_owners_sign_in_lifts_no_other_clients_limit() {
+    let (site, _) = Accounts::start().await;
+    for _ in 0..10 {
+        attempt(&site, "192.0.2.1", ALICE, "x").await;
+    }
+
+    assert_eq!(attempt(&site, "192.0.2.2", ALICE, PASSWORD).await, 303);
+    assert_eq!(attempt(&site, "192.0.2.1", ALICE, "x").await, 429);
+}
+
+#[tokio::test]
+async fn asking_for_an_address_keeps_nobody_else_from_it() {
+    let (mut site, alice) = Accounts::start().await;
+    let bob = site.sign_up(BOB).await;
+    let form = [("email", CAROL), ("current", PASSWORD)];
+    for _ in 0..3 {
+        bob.post("/email", &form).await;
+    }
+
+    assert_eq!(alice.post("/email", &form).await.status(), 303);
+}

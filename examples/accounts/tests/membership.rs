@@ -121,3 +121,15 @@ async fn a_deletion_needs_the_password_and_leaves_no_session_link_or_cookie() {
     assert!(!site.accepts(ALICE, PASSWORD).await);
     assert_eq!(site.execute("DELETE FROM invitations").await, 0);
 }
+
+#[tokio::test]
+async fn a_ban_ends_the_hosts_invitations() {
+    let (mut site, alice) = Accounts::start().await;
+    let bob = site.sign_up(BOB).await;
+    site.invite(&alice, BOB).await;
+
+    site.execute("UPDATE users SET banned = 1 WHERE id = 1")
+        .await;
+    assert!(!bob.visit("/team").await.text().contains("Join"));
+    assert_says(bob.post("/team/1/accept", &()).await, "withdrawn");
+}
