@@ -79,13 +79,19 @@ where
             has_users,
         };
         let runtime = Arc::clone(&runtime);
+
+        let missing = test_servers::missing(name);
+        if let Some(reason) = &missing {
+            eprintln!("{name} is ignored: {reason}");
+        }
+
         cases::all().into_iter().map(move |case| {
             let (given, runtime) = (given.clone(), Arc::clone(&runtime));
             let is_unsupported = unsupported.contains(&case.name);
             Trial::test(format!("{name}::{}", case.name), move || {
                 run(&runtime, &case, given)
             })
-            .with_ignored_flag(is_unsupported)
+            .with_ignored_flag(is_unsupported || missing.is_some())
         })
     });
     libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()
