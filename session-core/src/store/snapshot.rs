@@ -134,9 +134,11 @@ impl View for Snapshot {
     }
 
     fn raise_fence(&mut self, subject: &Subject) -> Result<(), StoreError> {
-        // A fence is at least the current time, so that it never repeats one that was purged.
+        // The fence must change even from `u64::MAX`, which stands for an unreadable one.
         let present = self.fence.as_ref().and_then(Fence::to_u64);
-        let next = present.map_or(0, |fence| fence.saturating_add(1));
+        let next = present.map_or(0, |fence| fence.wrapping_add(1));
+
+        // A fence is at least the current time, so that it never repeats one that was purged.
         let next = Fence::from_u64(next.max(self.now.as_millis()));
         self.raised = Some((subject.clone(), next));
         Ok(())

@@ -2,10 +2,12 @@
 
 use std::error::Error as _;
 
-use session_core::store::{Change, ErrorKind, SessionStore as _, StoreError};
+use session_core::store::{
+    Change, ErrorKind, SessionId, SessionStore as _, SignInOutcome, StoreError,
+};
 use store_mysql::MySqlStore;
 use test_servers::MySqlServer;
-use test_support::sessions::live;
+use test_support::sessions::{fresh_subject, live, new_record, user};
 use test_support::time::in_time;
 
 use crate::support::{HOUR, add, builder, open, run, try_open, visitor};
@@ -44,6 +46,29 @@ async fn what_the_tables_lack_is_restored_at_a_start() {
 
     run(&server, "DROP TABLE session_records").await;
     visitor(&open(&server).await, HOUR).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revoke_refuses_earlier_tickets_although_the_fence_was_damaged() {
+    let server = MySqlServer::start(&[]);
+    let store = open(&server).await;
+    let subject = fresh_subject();
+
+    store.revoke(&subject, None).await.unwrap();
+    let intact = store.ticket(&subject).await.unwrap();
+    let stored = format!("x'03{:016x}'", intact.fence().to_u64().unwrap());
+    let damage = format!("UPDATE session_records SET data = 'damaged' WHERE data = {stored}");
+    run(&server, &damage).await;
+    let damaged = store.ticket(&subject).await.unwrap();
+    assert_ne!(damaged.fence(), intact.fence());
+
+    store.revoke(&subject, None).await.unwrap();
+    let id = SessionId::generate(store.facts().sharding.shard_of(&subject));
+    let outcome = store.sign_in(&damaged, id, &new_record(), None).await;
+    assert!(matches!(outcome, Ok(SignInOutcome::Revoked)), "{outcome:?}");
+
+    // A later ticket is admitted.
+    user(&store, &subject).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
