@@ -140,7 +140,7 @@ impl TokensBuilder {
     }
 
     /// Also accepts access tokens signed with this key, and publishes it: the previous key, or the
-    /// next one.
+    /// next one. A symmetric key is accepted, but never published.
     #[cfg(feature = "public-keys")]
     #[must_use]
     pub fn publish(mut self, key: VerifyingKey) -> Self {
@@ -213,12 +213,13 @@ fn verifying_keys(
 ) -> Result<Vec<VerifyingKey>, InvalidTokens> {
     let mut keys: Vec<_> = secrets.iter().map(VerifyingKey::from).collect();
 
-    for key in std::iter::once(signing.clone()).chain(published) {
-        // A key without an id is a shared secret.
-        if key.id().is_none() {
-            continue;
-        }
-        if keys.iter().any(|known| known.id() == key.id()) {
+    // A signing key without an id is the first of the secrets.
+    if signing.id().is_some() {
+        keys.push(signing.clone());
+    }
+
+    for key in published {
+        if key.id().is_some() && keys.iter().any(|known| known.id() == key.id()) {
             return Err(InvalidTokens::Duplicate);
         }
         keys.push(key);

@@ -7,7 +7,7 @@ use session_token::{
 };
 
 use crate::interop::{pems, run};
-use crate::support::{ISSUER, SECRET, World};
+use crate::support::{ISSUER, OTHER, SECRET, World, secret};
 
 /// RFC 7515, A.1 to A.3, and RFC 8037, A.4: algorithm, key, token.
 const EXAMPLES: [(Algorithm, &str, &str); 4] = [
@@ -249,6 +249,23 @@ async fn services_check_tokens_by_the_published_keys() {
     }
 }
 
+#[tokio::test]
+async fn a_symmetric_key_without_an_id_is_accepted_but_not_published() {
+    let world = World::new();
+    let token = world.sign_in().await.access_token;
+    let builder = || Tokens::builder(world.tokens.sessions().clone(), ISSUER, secret(OTHER));
+    let refused = builder().build().unwrap().verify(&token).err();
+    assert_eq!(refused, Some(InvalidToken::Signature));
+
+    // The bytes of `SECRET`.
+    let key = r#"{"kty":"oct","k":"tcjx1-YClKM4XeHJek8LJswTeY7UUg9qseg9dZQKL2w"}"#;
+    let key = VerifyingKey::from_jwk(key, Algorithm::Hs256).unwrap();
+    let tokens = builder().publish(key).build().unwrap();
+
+    assert_eq!(tokens.verify(&token).unwrap().subject(), "alice");
+    assert_eq!(tokens.key_set(), r#"{"keys":[]}"#);
+}
+
 /// Keys as OpenSSL 1 and 3 write them, and as files, environment variables and settings carry them.
 #[test]
 #[ignore = "it needs OpenSSL 3: cargo xtask test"]
@@ -331,7 +348,7 @@ fn the_example_of_rfc_7515_expires_at_its_second() {
     let sessions = session_core::Sessions::builder(store_memory::MemoryStore::new());
     let clock = session_core::ManualClock::at(Timestamp::from_millis(1_300_819_379_999));
     let sessions = sessions.clock(clock.clone()).build();
-    let secret = crate::support::secret(SECRET);
+    let secret = secret(SECRET);
     let tokens = Tokens::builder(sessions, "joe", secret).build().unwrap();
     assert!(tokens.verify(&token).is_ok());
     clock.advance(std::time::Duration::from_millis(1));
