@@ -80,9 +80,10 @@ fn kind(error: &sqlx::Error) -> ErrorKind {
     match number(error) {
         // The disk (1021) or the table (1114) is full.
         Some(1021 | 1114) => ErrorKind::Full,
-        // A missing privilege (1044, 1142, 1143, 1227); no such database (1049), table (1146) or
-        // column (1054); a refused login (1045, 1698).
-        Some(1044 | 1045 | 1049 | 1054 | 1142 | 1143 | 1146 | 1227 | 1698) => ErrorKind::Config,
+        // A missing privilege (1142, 1143, 1227); no such database (1049), table (1146) or
+        // column (1054).
+        Some(1049 | 1054 | 1142 | 1143 | 1146 | 1227) => ErrorKind::Config,
+        Some(_) if is_login_refused(error) => ErrorKind::Config,
         Some(_) => ErrorKind::Unavailable,
         None => match error {
             sqlx::Error::Configuration(_) => ErrorKind::Config,

@@ -103,3 +103,12 @@ async fn a_server_that_cannot_be_used_is_refused_with_the_reason() {
     run(&server, user).await;
     assert_refused(try_open(builder(&server, "app:a")).await, "ed25519");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_account_is_refused_with_the_reason() {
+    let server = MySqlServer::start(&[]);
+    let account = "CREATE USER app ACCOUNT LOCK; GRANT ALL ON app.* TO app";
+    run(&server, account).await;
+
+    assert_refused(try_open(builder(&server, "app")).await, "locked");
+}
