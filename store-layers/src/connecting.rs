@@ -47,8 +47,9 @@ const HOME_TIMEOUT: Duration = Duration::from_secs(1);
 /// [`Sessions::health`](session_core::Sessions::health). If a mistake should end the program
 /// instead, open the store first.
 ///
-/// A [`Cached`](crate::Cached) needs the feed of an open store, so start it in `open`, not in front
-/// of this.
+/// Build other layers in `open`, not in front of this. A [`Cached`](crate::Cached) needs the feed
+/// of an open store. The others read its sharding and bounds once, when they are built, and would
+/// keep the defaults that this reports until the store is open.
 #[doc(alias("lazy", "reconnect"))]
 pub struct Connecting<S>(Arc<Shared<S>>, Arc<Daemon>);
 
