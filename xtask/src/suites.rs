@@ -131,7 +131,7 @@ pub(crate) fn timing(context: &Context) -> Report {
 
 /// The tests of what was recorded of earlier releases.
 pub(crate) fn recorded(context: &Context) -> Report {
-    of_releases(context, |name| name != TOGETHER)
+    of_releases(context, |name| name != TOGETHER, &[])
 }
 
 /// Servers of earlier releases beside today's.
@@ -141,7 +141,12 @@ pub(crate) fn together(context: &Context) -> Report {
         .current_dir(&context.workspace.root);
     match process::output(&mut git, GIT_LIMIT) {
         Ok(is_shallow) if is_shallow.trim() != "true" => {
-            of_releases(context, |name| name == TOGETHER)
+            // A test's database is named after its process. The test of links uses every store, so
+            // it cannot share a process with the others.
+            let is_together = |name: &str| name == TOGETHER;
+            let sessions = of_releases(context, is_together, &["--skip", "links::"]);
+            let links = of_releases(context, is_together, &["links::"]);
+            sessions.and(links)
         }
         Ok(_) => Report::ignored(
             "this clone does not have the whole history: run `git fetch --unshallow --tags`",
@@ -150,13 +155,14 @@ pub(crate) fn together(context: &Context) -> Report {
     }
 }
 
-fn of_releases(context: &Context, is_chosen: impl Fn(&str) -> bool) -> Report {
+fn of_releases(context: &Context, is_chosen: impl Fn(&str) -> bool, filter: &[&str]) -> Report {
     let is_chosen = |program: &Program| {
         program.kind == Kind::Integration
             && [RELEASES, OLD_PROGRAMS].contains(&program.package.as_str())
             && is_chosen(&program.name)
     };
-    run(context, is_chosen, &MANY_AT_ONCE, &Vec::new())
+    let arguments = [filter, &MANY_AT_ONCE].concat();
+    run(context, is_chosen, &arguments, &Vec::new())
 }
 
 /// The suite on servers in containers, and the tests of containers themselves and of the files that
