@@ -205,7 +205,7 @@ impl TokensBuilder {
     }
 }
 
-/// Returns all keys that check tokens: the secrets, and the public keys.
+/// Returns all keys that check tokens: the secrets, the signing key, and the published ones.
 fn verifying_keys(
     secrets: &[Secret],
     signing: &VerifyingKey,

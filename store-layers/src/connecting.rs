@@ -47,9 +47,10 @@ const HOME_TIMEOUT: Duration = Duration::from_secs(1);
 /// [`Sessions::health`](session_core::Sessions::health). If a mistake should end the program
 /// instead, open the store first.
 ///
-/// Build other layers in `open`, not in front of this. A [`Cached`](crate::Cached) needs the feed
-/// of an open store. The others read its sharding and bounds once, when they are built, and would
-/// keep the defaults that this reports until the store is open.
+/// A [`Cached`](crate::Cached) needs the feed of an open store, so start it in `open`, not in front
+/// of this. Prefer that for other layers too: they read the store's [`StoreFacts`] only once, and
+/// until the store is open, this reports the defaults. So a layer in front of this would miss a
+/// sharding or bounds that you have set.
 #[doc(alias("lazy", "reconnect"))]
 pub struct Connecting<S>(Arc<Shared<S>>, Arc<Daemon>);
 

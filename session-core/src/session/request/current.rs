@@ -25,8 +25,12 @@ impl Sessions {
     /// Loads the current request's session. Call this before ending sessions, and `leave_if_among`
     /// afterwards.
     pub(crate) async fn own_session(&self) -> OwnSession {
+        // A `Sessions` that came from a request knows that request. Any other uses the request
+        // whose handler is running.
         let requests = [self.request.clone(), CURRENT.try_with(Weak::clone).ok()];
         let request = requests.iter().flatten().find_map(Weak::upgrade);
+
+        // Ignore a request of another `Sessions`. Clones count as the same.
         let Some(inner) = request.filter(|request| request.application == *self) else {
             return OwnSession(None);
         };
@@ -39,7 +43,8 @@ impl Sessions {
 }
 
 impl OwnSession {
-    /// Signs the request out if its session, or the parent of that, is one of these.
+    /// Signs the request out if `ended` has its session, or the parent session that stands for it
+    /// in the list of devices.
     pub(crate) fn leave_if_among(self, ended: &[SessionId]) {
         let Some((session, live)) = self.0 else {
             return;
@@ -47,7 +52,7 @@ impl OwnSession {
 
         if ended.contains(&live.id) || ended.contains(&live.device_id()) {
             session.state(|state| {
-                // A request that has moved on to another session keeps that one.
+                // Leave the request alone if its commit has begun, or it has another session.
                 if !state.committed && state.live().is_none_or(|now| now.id == live.id) {
                     state.mark_signed_out();
                 }
