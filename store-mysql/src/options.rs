@@ -207,8 +207,8 @@ impl MySqlStoreBuilder {
     /// # Errors
     ///
     /// `Config` if the tables are missing, lack something, are of another version, or belong to
-    /// servers with another sharding, if the server refuses the login or is read-only, or if one of
-    /// its [settings](crate#settings-of-the-server) does not fit; `Unavailable`.
+    /// servers with another sharding, if the password is wrong, if the server is read-only, or if
+    /// one of its [settings](crate#settings-of-the-server) does not fit; `Unavailable`.
     pub async fn connect(self) -> Result<MySqlStore, StoreError> {
         // The first lookup of a password may be slow, so it runs outside the timeout of a call.
         if let Some(logins) = &self.server.logins {
