@@ -1,0 +1,2 @@
+pub mod optimistic;
+pub mod postgres;
