@@ -80,8 +80,8 @@ pub enum SessionError {
     /// The form was made for another user, who was signed in before the current one.
     #[error("somebody else has signed in since the page was made")]
     AnotherUser,
-    /// The ticket is too old, or the user has been signed out everywhere since, is banned, or has
-    /// another password by now.
+    /// The ticket is too old, or the user has been signed out since the sign-in began, is banned,
+    /// or has another password by now.
     #[error("the sign-in was revoked")]
     Revoked,
     /// The subject has reached its limit of concurrent sessions.

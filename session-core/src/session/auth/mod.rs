@@ -22,6 +22,7 @@ pub(super) mod csrf;
 pub(super) mod hook;
 pub(super) mod keep;
 pub(super) mod notices;
+pub(super) mod own_sign_in;
 pub(super) mod previous;
 pub(super) mod resubmit;
 pub(super) mod sign_in_options;

@@ -2,7 +2,8 @@
 //!
 //! A sign-in takes a *ticket* from the store, which becomes void if the user is signed out
 //! everywhere. It then checks the user (`check_signing_in`), has the store create the session
-//! (`admit`), and deals with the request's previous session (see `previous`).
+//! (`admit`), and deals with the request's previous session (see `previous` and
+//! `own_sign_in`).
 //!
 //! A *digest* covers a user's id and their *stamp*, a value that changes with their password. The
 //! *hook* is the application's `Users`.
@@ -70,8 +71,14 @@ impl IntoFuture for SignIn<Verified> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
+            let Verified { session, user } = &self.proof;
+            let own = user
+                .as_ref()
+                .ok()
+                .and_then(|user| session.session_as(&user.id));
+
             let (session, sign_in) = self.with_ticket().await?;
-            session.sign_in_after_load(sign_in).await
+            session.sign_in_after_load(sign_in, own).await
         })
     }
 }
@@ -94,19 +101,20 @@ impl SessionHandle {
     /// It creates a new session, with the entries to [keep](SignIn::keep), and sends its cookie
     /// with the response. The user is loaded once more, so a new user must be committed first.
     ///
-    /// The sign-in does not depend on the previous session: if two attempts to load that fail, it
-    /// is left alone. Otherwise it stays live, with its old rights, until the new cookie is first
-    /// presented, so that a lost response loses nothing. A previous session of another subject is
-    /// destroyed immediately. Entries are only copied from a session that still exists, or that
-    /// another sign-in of this client has replaced: after a sign-out they are gone.
-    /// A user who signs in again keeps their labels and "remember me".
+    /// If two attempts to load the previous session fail, it is left alone. Otherwise it stays
+    /// live, with its old rights, until the new cookie is first presented, so that a lost response
+    /// loses nothing. A previous session of another subject is destroyed immediately. Entries are
+    /// only copied from a session that still exists, or that another sign-in of this client has
+    /// replaced: after a sign-out they are gone. A user who signs in again keeps their labels and
+    /// "remember me".
     ///
     /// # Errors
     ///
     /// - [`SessionError::CrossOrigin`] if nothing shows that the request comes from the
     ///   application's own pages, or if it is a prefetch.
     /// - [`SessionError::Revoked`] if the user is gone, has another stamp than `user`, or was
-    ///   signed out meanwhile, everywhere or by the provider.
+    ///   signed out meanwhile: everywhere, by the provider, or from the session that this request
+    ///   had already loaded.
     /// - [`SessionError::Usage`] if `U` is not the type of the application's users.
     /// - [`SessionError::LimitReached`]; [`SessionError::Committed`].
     /// - The store's failure, after which nobody is signed in.
@@ -144,15 +152,21 @@ impl SessionHandle {
     ///
     /// As [`SessionHandle::sign_in_as`]; also [`SessionError::Revoked`] if the ticket is too old.
     pub async fn sign_in(&self, sign_in: SignIn) -> Result<(), SessionError> {
+        let own = self.session_as(sign_in.proof.subject().as_str());
         self.check_request(&sign_in.options).await?;
 
         // A previous session that cannot be loaded must not prevent a sign-in.
         let _ = retry::once_more(|| self.load()).await;
-        self.sign_in_after_load(sign_in).await
+        self.sign_in_after_load(sign_in, own).await
     }
 
     /// The part that `sign_in` and `sign_in_as` share, once they have tried to load the session.
-    async fn sign_in_after_load(&self, mut sign_in: SignIn) -> Result<(), SessionError> {
+    /// `own` is the session on which the handler may have relied.
+    async fn sign_in_after_load(
+        &self,
+        mut sign_in: SignIn,
+        mut own: Option<Live>,
+    ) -> Result<(), SessionError> {
         let subject = sign_in.proof.subject().clone();
         sign_in.options.digest = self.check_signing_in(&sign_in).await?;
 
@@ -163,10 +177,12 @@ impl SessionHandle {
             .is_ok_and(|(owner, _)| owner == subject);
         if is_same_user {
             self.authenticate().await?;
+            // If that has ended it, the handler had not asked who is signed in.
+            own = own.filter(|_| self.session_as(subject.as_str()).is_some());
         }
 
         self.run_uncancellable(|session| async move {
-            let signed_in = session.sign_in_now(session.inheriting(sign_in)).await;
+            let signed_in = session.sign_in_now(session.inheriting(sign_in), own).await;
             signed_in.map_err(|error| session.refusal(error, &subject))
         })
         .await
@@ -238,7 +254,7 @@ impl SessionHandle {
     }
 
     /// Creates the new session and makes it the request's. Runs inside `run_uncancellable`.
-    async fn sign_in_now(&self, sign_in: SignIn) -> Result<(), SessionError> {
+    async fn sign_in_now(&self, sign_in: SignIn, own: Option<Live>) -> Result<(), SessionError> {
         self.require_uncommitted()?;
         let sessions = self.sessions();
         let logouts = self.register_with_provider(&sign_in).await?;
@@ -255,7 +271,11 @@ impl SessionHandle {
 
         // The previous session, or the provider's, may have ended in the meantime.
         let live = Live::of_cookie(token.id, &token.secret, record);
-        let kept = self.with_current_entries(&sign_in, &before, &live).await;
+        let (kept, unrevoked) = join(
+            self.with_current_entries(&sign_in, &before, &live),
+            self.require_unrevoked(own.as_ref(), sign_in.proof.subject(), live.id),
+        )
+        .await;
         let valid = match &sign_in.options.provider {
             Some(names) => {
                 sessions
@@ -264,7 +284,7 @@ impl SessionHandle {
             }
             None => Ok(Vec::new()),
         };
-        let record = match valid.and(kept) {
+        let record = match unrevoked.and(valid).and(kept) {
             Ok(record) => record,
             Err(error) => {
                 // Nobody has the secret of the new session, so it would only be in the way.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Checked, End, Kind, Model, Moment, Proof, SessionNo, Truth, ensure};
 use crate::moves::{Claims, Device, Factor, Login, Names, User};
-use crate::setup::{Feature, Lifetime, Storage};
+use crate::setup::{Feature, Lifetime, MINUTE, Storage};
 
 const TICKET_LIFE: Duration = Duration::from_secs(10 * 60);
 
@@ -21,6 +21,8 @@ pub(crate) struct Attempt {
     pub(crate) has_code: bool,
     /// Set if an earlier request with its ticket may have lost a reply of the store (E29).
     pub(crate) was_retried: bool,
+    /// Set if its request was let in as the same user, by a credential that may have ended since.
+    pub(crate) may_have_lost_session: bool,
 }
 
 impl Attempt {
@@ -123,7 +125,19 @@ impl Model<'_> {
             .max(self.is_outdated(attempt))
             .max(spans_a_step)
             .max(is_late)
-            .max(Truth::from(attempt.was_retried).perhaps())
+            .max(Truth::from(attempt.was_retried || attempt.may_have_lost_session).perhaps())
+    }
+
+    /// Whether nothing but a sign-out of `user` everywhere, within the last minute, can have caused
+    /// an `end`.
+    pub(crate) fn is_by_recent_sign_out(&self, end: End, user: User) -> bool {
+        self.revocations.iter().any(|revocation| {
+            matches!(revocation.whom, Revoked::User { user: of, except: None } if of == user)
+                && revocation.happened == Truth::Yes
+                && revocation.at.earliest <= end.sure_until
+                && end.gone_from <= revocation.at.latest
+                && End::after(revocation.at, MINUTE, "").is_ahead(self.now) == Truth::Yes
+        })
     }
 
     /// Whether a session came of the code for a sign-in that was `pending`, and has begun no other.

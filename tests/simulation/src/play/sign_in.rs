@@ -201,6 +201,7 @@ impl Player<'_> {
             password: None,
             has_code: false,
             was_retried: false,
+            may_have_lost_session: false,
         }
     }
 
@@ -222,7 +223,25 @@ impl Player<'_> {
         }
     }
 
-    pub(super) fn finish_in_browser<T>(&mut self, attempt: Attempt, reply: &Reply<T>) -> Checked {
+    pub(super) fn finish_in_browser<T>(
+        &mut self,
+        mut attempt: Attempt,
+        reply: &Reply<T>,
+    ) -> Checked {
+        let user = attempt.login.user();
+        if reply
+            .opened
+            .is_some_and(|s| self.model.sessions[s].user == Some(user))
+        {
+            attempt.may_have_lost_session = reply.revoked.is_ahead(self.model.now) != Truth::Yes;
+
+            // E35 and E42 leave only this case certain.
+            let is_certain = self.model.is_by_recent_sign_out(reply.revoked, user)
+                && !self.world.network.has_failed();
+            let has_outrun = is_certain && reply.outcome == Outcome::Done;
+            self.check_grant("a sign-in as the same user", reply, has_outrun)?;
+        }
+
         let is_sure = self.model.is_revoked(attempt) == Truth::No;
         let is_done = is_sure && reply.outcome == Outcome::Done;
         ensure!(
