@@ -59,10 +59,8 @@ impl Admin {
             match staff.end_one(id, record.as_ref()).await {
                 Ok(these) if these.is_empty() => missing.push(id.to_string()),
                 Ok(these) => ended.extend(these),
-                Err(error) => {
-                    result = Err(error);
-                    break;
-                }
+                // The others may be in a part of the store that works.
+                Err(error) => result = result.and(Err(error)),
             }
         }
 

@@ -1,13 +1,14 @@
 //! `end --all`: signing everybody out, page by page.
 
+use std::collections::BTreeSet;
 use std::mem;
 use std::time::Duration;
 
-use futures_util::TryStreamExt as _;
-use session_core::store::bulk::Walk;
+use futures_util::StreamExt as _;
+use session_core::store::bulk::{Page, Walk};
 use session_core::store::encryption::KEYS;
 use session_core::store::{Scan, Subject};
-use session_core::{Record, SessionError};
+use session_core::{Record, SessionError, StoreError};
 use tokio::sync::mpsc::Sender;
 use tokio::time::timeout;
 
@@ -21,14 +22,47 @@ const PAGE: usize = 256;
 /// The timeout for estimating the total for progress reports. Users stay signed in meanwhile.
 const ESTIMATE_TIMEOUT: Duration = Duration::from_secs(1);
 
-const PASSES: [Walk; 3] = [
-    // Users and one-time links come first, because an intruder would be among them.
-    Walk::WithSubject,
-    // Pending sign-ins have no subject, so this is needed even if visitors are spared.
-    Walk::Unordered,
-    // A link or a pending sign-in may have become a session before its turn came.
-    Walk::WithSubject,
-];
+/// One walk through the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pass {
+    /// Users and one-time links come first, because an intruder would be among them.
+    Users,
+    /// Pending sign-ins have no subject, so this is needed even if visitors are spared.
+    Others,
+    /// A link, a pending sign-in or a session may have begun another session before its turn came.
+    /// Its user may keep doing that, and is revoked.
+    Last,
+}
+
+impl Pass {
+    const fn walk(self) -> Walk {
+        match self {
+            Self::Users | Self::Last => Walk::WithSubject,
+            Self::Others => Walk::Unordered,
+        }
+    }
+}
+
+/// The result of a run so far. It goes on after a failure, which may concern only a part of the
+/// store.
+#[derive(Debug, Default)]
+struct Tally {
+    ended: u64,
+    first_failure: Option<Failure>,
+}
+
+impl Tally {
+    fn add(&mut self, ended: Result<usize, StoreError>) {
+        match ended {
+            Ok(ended) => self.ended += number(ended),
+            Err(error) => self.fail(error.into()),
+        }
+    }
+
+    fn fail(&mut self, failure: Failure) {
+        self.first_failure.get_or_insert(failure);
+    }
+}
 
 /// The treatment of anonymous visitors' sessions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +84,11 @@ impl Admin {
             let why = "the store cannot list its sessions";
             return Err(Failure::Refused(why.to_owned()));
         };
-        self.refuse_adoption(None, to).await?;
+
+        let mut tally = Tally::default();
+        if let Err(failure) = self.refuse_adoption(None, to).await {
+            tally.fail(failure);
+        }
         self.report_start(to).await;
 
         let total = if progress && visitors == Visitors::End {
@@ -67,15 +105,20 @@ impl Admin {
             }
         };
 
-        let ended = self.end_in_passes(scan, visitors, on_progress).await;
-        let ended = ended.inspect_err(|error| {
+        for pass in [Pass::Users, Pass::Others, Pass::Last] {
+            self.run_pass(pass, scan, visitors, &mut tally, &on_progress)
+                .await;
+        }
+
+        if let Some(error) = tally.first_failure {
             tracing::error!(
                 target: "sessions",
                 by = self.author(),
                 %error,
                 "staff could not end everybody's sessions: run the command again"
             );
-        })?;
+            return Err(error);
+        }
         // The empty list stands for all sessions.
         self.report(&[], to).await;
 
@@ -86,39 +129,55 @@ impl Admin {
             let warning = format!("the list of encryption keys could not be removed: {why}");
             reply(to, Reply::Warning(warning)).await?;
         }
-        Ok(ended)
+        Ok(tally.ended)
     }
 
-    async fn end_in_passes(
+    async fn run_pass(
         &self,
+        pass: Pass,
         scan: &dyn Scan,
         visitors: Visitors,
+        tally: &mut Tally,
         on_progress: impl Fn(u64),
-    ) -> Result<u64, Failure> {
-        let mut ended = 0;
-        for walk in PASSES {
-            let mut pages = scan.walk(walk);
-            let mut due = Vec::new();
-            while let Some(mut page) = pages.try_next().await? {
-                page.retain(|(_, record)| must_end(record, visitors));
-                due.extend(page);
-                if due.len() >= PAGE {
-                    ended += number(self.sessions.end_page(mem::take(&mut due)).await?);
+    ) {
+        let mut pages = scan.walk(pass.walk());
+        let mut due = Vec::new();
+        while let Some(page) = pages.next().await {
+            match page {
+                Ok(page) => due.extend(
+                    page.into_iter()
+                        .filter(|(_, record)| must_end(record, visitors)),
+                ),
+                Err(error) => {
+                    tally.fail(error.into());
+                    break;
                 }
-
-                // Report even if nothing has ended, or the command would time out waiting for a
-                // reply.
-                on_progress(ended);
-                // A store in memory never waits, and the application has requests to serve.
-                tokio::task::yield_now().await;
+            }
+            if due.len() >= PAGE {
+                self.end_due(pass, mem::take(&mut due), tally).await;
             }
 
-            if !due.is_empty() {
-                ended += number(self.sessions.end_page(due).await?);
-                on_progress(ended);
-            }
+            // Report even if nothing has ended, or the command would time out waiting for a reply.
+            on_progress(tally.ended);
+            // A store in memory never waits, and the application has requests to serve.
+            tokio::task::yield_now().await;
         }
-        Ok(ended)
+
+        if !due.is_empty() {
+            self.end_due(pass, due, tally).await;
+            on_progress(tally.ended);
+        }
+    }
+
+    async fn end_due(&self, pass: Pass, due: Page, tally: &mut Tally) {
+        let users = match pass {
+            Pass::Last => users_of(&due),
+            Pass::Users | Pass::Others => Vec::new(),
+        };
+
+        // By id first, because that also ends children and predecessors, which have no subject.
+        tally.add(self.sessions.end_page(due).await);
+        tally.add(self.sessions.end_subjects(&users).await);
     }
 
     /// Lets an application begin with a new key. Servers that are running register theirs again.
@@ -138,6 +197,15 @@ fn must_end(record: &Record, visitors: Visitors) -> bool {
         return record.is_one_time_link();
     }
     visitors == Visitors::End || !record.grants_nothing()
+}
+
+fn users_of(page: &Page) -> Vec<Subject> {
+    let users: BTreeSet<_> = page
+        .iter()
+        .filter(|(_, record)| !record.is_reserved())
+        .filter_map(|(_, record)| Subject::new(record.subject()?).ok())
+        .collect();
+    users.into_iter().collect()
 }
 
 fn progress_text(ended: u64, total: Option<u64>) -> String {

@@ -89,6 +89,77 @@ async fn a_sign_in_that_is_finished_during_the_run_does_not_survive_it() {
     assert_eq!(sessions.count().await.unwrap(), 0);
 }
 
+/// An intruder who signs in again just before each session ends, and never presents the new cookie.
+#[derive(Debug)]
+struct Intruder(Sessions);
+
+#[async_trait]
+impl Interceptor<MemoryStore> for Intruder {
+    async fn delete(
+        &self,
+        store: &MemoryStore,
+        id: SessionId,
+        remember: Remember,
+    ) -> Result<bool, StoreError> {
+        sign_in(&self.0, "mallory").await;
+        store.delete(id, remember).await
+    }
+}
+
+/// SECURITY 36
+#[tokio::test]
+async fn signing_in_again_and_again_does_not_outrun_it() {
+    let store = MemoryStore::new();
+    let sessions = Sessions::new(store.clone());
+    sign_in(&sessions, "mallory").await;
+
+    let intruder = Intruder(sessions.clone());
+    let replies = end_all(&Sessions::new(Intercept::new(store, intruder))).await;
+
+    assert_eq!(replies.last().unwrap(), r#""done""#);
+    assert_eq!(sessions.count().await.unwrap(), 0);
+}
+
+/// Fails to end one session.
+#[derive(Debug)]
+struct FailsAt(SessionId);
+
+#[async_trait]
+impl Interceptor<MemoryStore> for FailsAt {
+    async fn delete(
+        &self,
+        store: &MemoryStore,
+        id: SessionId,
+        remember: Remember,
+    ) -> Result<bool, StoreError> {
+        if id == self.0 {
+            return Err(StoreError::new("memory", ErrorKind::Unavailable));
+        }
+        store.delete(id, remember).await
+    }
+}
+
+#[tokio::test]
+async fn a_session_that_cannot_be_ended_spares_no_other() {
+    let store = MemoryStore::new();
+    let sessions = Sessions::new(store.clone());
+    let mut ids = Vec::new();
+    for user in 0..600 {
+        let session = sign_in(&sessions, &user.to_string()).await;
+        ids.push(session.id().await.unwrap().unwrap());
+    }
+    ids.sort();
+    let failing = Sessions::new(Intercept::new(store, FailsAt(ids[0])));
+
+    let request = json!({"end": {"whose": {"these": ids[..2]}, "by": {"name": "root"}}});
+    let replies = session_admin::carry_out(failing.clone(), true, &request.to_string()).await;
+    assert_ne!(replies.unwrap().last().unwrap(), r#""done""#);
+    assert_eq!(sessions.count().await.unwrap(), 599);
+
+    assert_ne!(end_all(&failing).await.last().unwrap(), r#""done""#);
+    assert!(sessions.count().await.unwrap() <= 1);
+}
+
 /// Fails to end any visitor's session.
 #[derive(Debug)]
 struct FailsAtVisitors;

@@ -202,6 +202,27 @@ impl Sessions {
             None => EndCause::SignOutEverywhere,
         };
 
+        let ended = self
+            .revoke_in_store(subject, except, cause, &listed)
+            .await?;
+        for (_, record) in &listed {
+            self.end_children_of(record).await;
+        }
+
+        // A failure to refuse the adoption is returned only now: a store that is too full for that
+        // note can still end sessions.
+        noted.map(|()| ended).map_err(StoreError::unknown)
+    }
+
+    /// Has the store revoke a subject, and reports the ends. If its reply is lost, `listed` are
+    /// the sessions that it has probably ended.
+    pub(super) async fn revoke_in_store(
+        &self,
+        subject: &Subject,
+        except: Option<SessionId>,
+        cause: EndCause,
+        listed: &[(SessionId, Record)],
+    ) -> Result<Vec<SessionId>, StoreError> {
         let store = self.store();
         let mut attempts = Attempts::new(store.facts());
         let ended = match store.revoke(subject, except).await {
@@ -217,13 +238,7 @@ impl Sessions {
         };
 
         self.report_ends(cause, &ended, subject);
-        for (_, record) in &listed {
-            self.end_children_of(record).await;
-        }
-
-        // A failure to refuse the adoption is returned only now: a store that is too full for that
-        // note can still end sessions.
-        noted.map(|()| ended).map_err(StoreError::unknown)
+        Ok(ended)
     }
 
     /// Ends a session that has run out of shortened timeouts.

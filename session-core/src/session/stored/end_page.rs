@@ -11,12 +11,13 @@ use super::link::children_of;
 use super::reserved::PARENT;
 use super::retry::Attempts;
 use crate::id::SessionId;
+use crate::name::Subject;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::sessions::Sessions;
 use crate::store::bulk::Page;
 use crate::store::{Record, StoreError};
 
-/// The number of children and predecessors that are read at a time.
+/// The number of linked sessions that are read, or of subjects that are revoked, at a time.
 const CONCURRENCY: usize = 32;
 
 impl Record {
@@ -70,6 +71,31 @@ impl Sessions {
             }
         }
         Ok(count)
+    }
+
+    /// Revokes these subjects, so that none of their sign-ins in progress succeeds. Reports the
+    /// sessions that this ends as ended by staff, and returns their number. For `session-admin`.
+    ///
+    /// # Errors
+    ///
+    /// The store's failure: calling again is safe.
+    #[doc(hidden)]
+    pub async fn end_subjects(&self, subjects: &[Subject]) -> Result<usize, StoreError> {
+        let mut count = 0;
+        for subjects in subjects.chunks(CONCURRENCY) {
+            let revokes = subjects.iter().map(|subject| self.end_subject(subject));
+            for ended in join_all(revokes).await {
+                count += ended?;
+            }
+        }
+        Ok(count)
+    }
+
+    async fn end_subject(&self, subject: &Subject) -> Result<usize, StoreError> {
+        let ended = self
+            .revoke_in_store(subject, None, EndCause::Staff, &[])
+            .await?;
+        Ok(ended.len())
     }
 
     /// Adds the children and predecessors that can be read. The caller's walk finds the others.
