@@ -113,11 +113,9 @@ impl<'t> Exchange<'t> {
     /// Returns the problem for a CSRF check that failed with `error`.
     fn csrf_problem(&self, error: &SessionError) -> Problem {
         let is_cross_origin = matches!(error, SessionError::CrossOrigin { .. });
-        if is_cross_origin && self.transport.cookie.is_for_all_sites() {
-            tracing::warn!(
-                "`SameSite=None` turns on the CSRF check: if the application has its own, \
-                 set `SameOrigin::with_unsafe_methods(false)`"
-            );
+        // If the application has not turned the check on, its cookie has.
+        if is_cross_origin && !self.transport.same_origin.checks_all_routes(false) {
+            warning::of_implied_csrf_check();
         }
 
         // An access token from before a key rotation looks like another issuer's, and does not
@@ -211,9 +209,12 @@ impl<'t> Exchange<'t> {
         commit
     }
 
-    /// Returns `true` if the request names a port, and has a cookie in the format of ours.
+    /// Returns `true` if a developer's browser asks for a port, with a cookie in the format of
+    /// ours. In production, unknown cookies are those of sessions that have expired.
     fn may_share_cookie(&self, session: &SessionHandle) -> bool {
-        if !self.is_by_cookie() || !self.request.head.names_port() || !self.presents_token() {
+        let head = &self.request.head;
+        let is_local = head.names_port() && !head.is_proxied() && self.transport.is_direct(head);
+        if !is_local || !self.is_by_cookie() || !self.presents_token() {
             return false;
         }
 
@@ -337,7 +338,8 @@ impl<'t> Exchange<'t> {
         if !self.is_by_cookie() || self.presents_token() {
             return None;
         }
-        self.transport.cookie.drop_reason(&self.request.head)
+        let site = self.transport.site();
+        self.transport.cookie.drop_reason(&self.request.head, site)
     }
 
     /// Returns the reason why the browser never sends its cookie here, so that writes are lost.
@@ -347,10 +349,11 @@ impl<'t> Exchange<'t> {
         } else if self.transport.is_outside_cookie(&self.request.head) {
             Some(DiscardReason::Path)
         } else {
-            // Without `Sec-Fetch-Site`, a request is judged cross-site by its `Origin` and host,
-            // which goes wrong if a proxy has replaced `Host`.
-            let is_guess = self.withholds_cookie() && !self.request.head.has(Name::SecFetchSite);
-            is_guess.then_some(DiscardReason::Host)
+            // Without a site and `Sec-Fetch-Site`, a request is judged cross-site by its `Origin`
+            // and host, which goes wrong if a proxy has replaced `Host`.
+            let is_guess =
+                self.transport.site().is_none() && !self.request.head.has(Name::SecFetchSite);
+            (is_guess && self.withholds_cookie()).then_some(DiscardReason::Host)
         }
     }
 }

@@ -34,7 +34,8 @@ const DEVELOPMENT: &str = "http://127.0.0.1:3000";
 /// | `http://` on this machine | The cookie is `id`, without `Secure`, so that Safari keeps it. Requests for another host get 500. |
 /// | with a path | Redirects begin with the path, whether a proxy strips it or the router nests it. |
 ///
-/// An `https://` site may be served on other hosts as well, such as those of tenants.
+/// An `https://` site may be served on other hosts as well, such as those of tenants. With a path,
+/// every route behind the layer counts as below it: leave the path out if some are not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias("base_url", "APP_URL", "SITE_URL"))]
 pub struct Site {
@@ -155,6 +156,11 @@ impl Site {
         &self.origin
     }
 
+    /// Returns the host without its port.
+    pub(crate) fn host(&self) -> &str {
+        split_url(&self.origin).map_or("", |(_, authority, _)| without_port(authority))
+    }
+
     pub(crate) fn home(&self) -> &str {
         &self.home
     }
@@ -180,7 +186,12 @@ impl Site {
 
         // Behind a proxy that passes nothing on, the browser still names the page that it is on.
         let page_host = head.own_page().and_then(split_url).map(|(_, host, _)| host);
-        let hosts = [head.host(), head.first(Name::XForwardedHost), page_host];
+        let hosts = [
+            head.host(),
+            head.first(Name::XForwardedHost),
+            head.forwarded("host"),
+            page_host,
+        ];
 
         // The top-level domain `test` is never on the internet (RFC 6761). `TestApp` uses it.
         let is_public = |host| !is_loopback(host) && !without_port(host).ends_with(".test");

@@ -129,6 +129,18 @@ pub(crate) fn of_shared_cookie(cookie: &SessionCookie) {
     }
 }
 
+/// Logs, once per process, why a check that the application has not asked for refuses a request.
+pub(crate) fn of_implied_csrf_check() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        tracing::warn!(
+            "`SameSite=None` has turned on the CSRF check, which refused a request. If that was \
+             one of yours, name its origin with `SameOrigin::with_origins`; only if the \
+             application has a check of its own, set `with_unsafe_methods(false)`"
+        );
+    });
+}
+
 pub(crate) fn of_overruled_csrf() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {

@@ -9,7 +9,7 @@
 use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, Mutex};
 
-use http::{HeaderMap, Request, Response, StatusCode, request};
+use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, request};
 use session_core::{SessionHandle, Sessions, SignIn, TokenFormat};
 use session_http::{CookieOptions, RequestHead, SameOrigin, Site, Transport};
 use store_memory::MemoryStore;
@@ -58,10 +58,9 @@ async fn play(
     request: request::Builder,
     handler: impl AsyncFnOnce(&SessionHandle),
 ) -> String {
-    let request = request
-        .header("user-agent", "Mozilla/5.0")
-        .body(())
-        .unwrap();
+    let mut request = request.body(()).unwrap();
+    let agent = request.headers_mut().entry("user-agent");
+    agent.or_insert(HeaderValue::from_static("Mozilla/5.0"));
     let (exchange, session) = transport.read(sessions, RequestHead::from(&request));
     handler(&session).await;
     let commit = exchange.commit(&session, StatusCode::OK).await;
@@ -142,16 +141,40 @@ async fn a_setting_that_undoes_another_is_named() {
 async fn a_domain_of_another_host_drops_the_cookie_with_a_warning() {
     let sessions = Sessions::new(MemoryStore::new());
     let options = CookieOptions::new().with_name("id");
-    let transport = transport(options.with_domain("example.com"));
-    let log = logged(async {
-        let page = Request::get("https://127.0.0.1:3000/");
-        play(&sessions, &transport, page, write).await;
-    });
-    assert!(log.await.contains("with_domain"));
+    let cookie = options.with_domain("example.com").build().unwrap();
+
+    // A site knows that this host is a proxy's name for it.
+    for (transport, is_told) in [
+        (for_site("https://www.example.com"), false),
+        (Transport::new(), true),
+    ] {
+        let transport = transport.with_cookie(cookie.clone());
+        let log = logged(async {
+            let page = Request::get("https://127.0.0.1:3000/");
+            play(&sessions, &transport, page, write).await;
+        });
+        assert_eq!(log.await.contains("with_domain"), is_told);
+    }
 }
 
 #[tokio::test]
 async fn two_applications_on_one_host_are_told_to_name_their_cookies() {
+    // Behind a proxy, unknown cookies are those of sessions that have expired.
+    let proxied = || Request::get("/").header("host", "127.0.0.1:3000");
+    for (transport, header) in [
+        (for_site("https://example.com"), ("accept", "*/*")),
+        (Transport::new(), ("via", "1.1 proxy")),
+    ] {
+        let mut cookie = String::new();
+        for _ in 0..3 {
+            let sessions = Sessions::new(MemoryStore::new());
+            let page = proxied().header(header.0, header.1);
+            let page = page.header("cookie", &cookie);
+            let log = logged(async { cookie = play(&sessions, &transport, page, write).await });
+            assert!(!log.await.contains("with_name"));
+        }
+    }
+
     let transport = Transport::new();
     let applications = [3000, 3001].map(|port| (port, Sessions::new(MemoryStore::new())));
     let mut cookie = String::new();
@@ -410,5 +433,55 @@ async fn a_weak_cookie_key_and_that_of_another_server_are_named() {
         let visit = play(server, &transport, page().header("cookie", cookie), write);
         let log = logged(async { drop(visit.await) }).await;
         assert_eq!(log.contains("cookie key"), is_told, "{log}");
+    }
+}
+
+/// No other test here may raise these warnings, which appear only once.
+#[tokio::test]
+async fn honest_traffic_raises_no_warning_about_the_cookie() {
+    const SAFARI: &str = "Mozilla/5.0 (Macintosh) AppleWebKit/605.1 Version/18.5 Safari/605.1";
+    const CRAWLER: &str = "Mozilla/5.0 (compatible; Googlebot/2.1)";
+
+    let site = || for_site("https://example.com");
+    let exempt = site().with_same_origin(SameOrigin::new().with_exemption(|_| true));
+    let page = |host, agent| {
+        Request::get("/")
+            .header("host", host)
+            .header("user-agent", agent)
+    };
+    let payment = Request::post("https://example.com/").header("origin", "https://pay.example");
+
+    let sessions = Sessions::new(MemoryStore::new());
+    for (transport, request) in [
+        (Transport::new(), page("example.com", CRAWLER)),
+        (site(), page("example.com", "Mozilla/5.0")),
+        (site(), page("127.0.0.1:3000", SAFARI)),
+        (exempt, payment),
+    ] {
+        let shown = format!("{request:?}");
+        let log = logged(async { drop(play(&sessions, &transport, request, write).await) }).await;
+        assert!(!log.contains("cookie"), "{shown}: {log}");
+    }
+}
+
+#[tokio::test]
+async fn a_csrf_check_that_only_the_cookie_has_turned_on_is_explained_once() {
+    let options = CookieOptions::new().with_same_site(session_http::SameSite::None);
+    let cookie = options.build().unwrap();
+    let form = Request::post("https://example.com/").header("sec-fetch-site", "cross-site");
+    let form = form.body(()).unwrap();
+
+    let sessions = Sessions::new(MemoryStore::new());
+    for (transport, is_told) in [
+        (for_site("https://example.com"), false),
+        (Transport::new(), true),
+        (Transport::new(), false),
+    ] {
+        let transport = transport.with_cookie(cookie.clone());
+        let log = logged(async {
+            let (exchange, session) = transport.read(&sessions, (&form).into());
+            exchange.guard(&session).await.unwrap_err();
+        });
+        assert_eq!(log.await.contains("with_unsafe_methods"), is_told);
     }
 }

@@ -17,7 +17,8 @@ use http::header::SET_COOKIE;
 use http::{HeaderMap, HeaderValue};
 use session_core::{Timeouts, Timestamp};
 
-use crate::request::head::{DropReason, Head};
+use crate::request::head::{DropReason, Head, RequestHead};
+use crate::site::Site;
 
 pub use error::InvalidCookie;
 pub use former::PreviousCookie;
@@ -128,10 +129,32 @@ impl SessionCookie {
             .flat_map(|name| values(head, name))
     }
 
-    /// Returns the reason why the client will drop the cookie, if it is a browser that will.
-    pub(crate) fn drop_reason(&self, head: &Head) -> Option<DropReason> {
+    /// Returns `true` if the request seems to come from a browser that drops this cookie because it
+    /// is `Secure`: over plain HTTP from another machine or, with Safari, from this one. It is a
+    /// guess, for a hint to a developer: a proxy that gives no sign of HTTPS misleads it.
+    ///
+    /// ```
+    /// use session_http::SessionCookie;
+    ///
+    /// let phone = http::Request::get("http://192.168.1.7:3000/")
+    ///     .header("user-agent", "Mozilla/5.0")
+    ///     .body(())?;
+    /// assert!(SessionCookie::default().needs_https((&phone).into()));
+    /// # Ok::<(), http::Error>(())
+    /// ```
+    #[must_use]
+    pub fn needs_https(&self, head: RequestHead<'_>) -> bool {
+        let head = Head::from(head);
+        let was_kept = values(&head, self.name()).next().is_some();
+        self.options.secure && !was_kept && head.drops_secure_cookies().is_some()
+    }
+
+    /// Returns the reason why the client will drop the cookie, if it is a browser that will. What
+    /// the `site` knows is not guessed from the request.
+    pub(crate) fn drop_reason(&self, head: &Head, site: Option<&Site>) -> Option<DropReason> {
+        let public = site.filter(|site| !site.is_development());
         if let Some(domain) = &self.options.domain
-            && let Some(host) = head.browser_host()
+            && let Some(host) = public.map(Site::host).or_else(|| head.browser_host())
             && !rules::is_kept_on(domain, &host.to_ascii_lowercase())
         {
             return Some(DropReason::Domain);
@@ -142,7 +165,9 @@ impl SessionCookie {
             return Some(DropReason::ThirdParty);
         }
 
-        head.drops_secure_cookies().filter(|_| self.options.secure)
+        let may_be_plain = !site.is_some_and(Site::is_https);
+        head.drops_secure_cookies()
+            .filter(|_| self.options.secure && may_be_plain)
     }
 
     pub(crate) const fn is_secure(&self) -> bool {

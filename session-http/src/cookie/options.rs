@@ -141,6 +141,10 @@ impl CookieOptions {
     ///
     /// A request for another path gets no session: its writes are discarded, and no cookie is set
     /// that would replace the one that the browser keeps for this path.
+    ///
+    /// That does not hold on a [`Site`](crate::Site) whose address has a path, which takes such a
+    /// request for one whose path a proxy has stripped. If your router has routes outside the path,
+    /// keep them outside the layer, or leave the path out of the site's address.
     #[must_use]
     pub fn with_path(mut self, path: impl Into<String>) -> Self {
         self.path = path.into();

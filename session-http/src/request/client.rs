@@ -47,7 +47,7 @@ impl Transport {
     }
 
     /// Returns `true` if the request may come from a browser on this machine.
-    fn is_direct(&self, head: &Head) -> bool {
+    pub(crate) fn is_direct(&self, head: &Head) -> bool {
         match self.site() {
             Some(site) => site.is_development(),
             None => head.host().is_some_and(is_loopback) && !self.is_served_over_https(head),

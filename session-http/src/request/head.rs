@@ -65,7 +65,7 @@ names! {
     Authorization = "authorization",
     ContentType = "content-type",
     Cookie = "cookie",
-    Forwarded = "forwarded" | "via",
+    Forwarded = "forwarded",
     Host = "host",
     Origin = "origin",
     // Browsers, old ones and new ones, and scripts announce a prefetch in these.
@@ -80,6 +80,7 @@ names! {
     SecureSessionSkipped = "secure-session-skipped",
     Upgrade = "upgrade",
     UserAgent = "user-agent",
+    Via = "via",
 
     // Proxies and scripts add these.
     XForwardedFor = "x-forwarded-for",
@@ -100,7 +101,12 @@ names! {
 }
 
 /// The headers that a proxy adds.
-const PROXIED: [Name; 3] = [Name::Forwarded, Name::XForwardedFor, Name::XForwardedProto];
+const PROXIED: [Name; 4] = [
+    Name::Forwarded,
+    Name::Via,
+    Name::XForwardedFor,
+    Name::XForwardedProto,
+];
 
 pub(crate) fn without_port(host: &str) -> &str {
     match host.rsplit_once(':') {
@@ -238,10 +244,27 @@ impl Head {
         self.text(Name::Origin).or_else(|| self.text(Name::Referer))
     }
 
-    /// Returns `true` if `X-Forwarded-Proto` says HTTPS. Any client can send that header.
+    /// Returns `true` if a proxy's header says HTTPS. Any client can send that header.
     pub(crate) fn is_forwarded_https(&self) -> bool {
-        self.first(Name::XForwardedProto)
-            .is_some_and(|scheme| scheme.eq_ignore_ascii_case("https"))
+        let mut schemes = self
+            .first(Name::XForwardedProto)
+            .into_iter()
+            .chain(self.forwarded("proto"));
+        schemes.any(|scheme| scheme.eq_ignore_ascii_case("https"))
+    }
+
+    /// Returns a parameter that the outermost proxy has put into `Forwarded` (RFC 7239).
+    pub(crate) fn forwarded(&self, parameter: &str) -> Option<&str> {
+        self.first(Name::Forwarded)?
+            .split(';')
+            .filter_map(|pair| pair.trim().split_once('='))
+            .find(|(name, _)| name.eq_ignore_ascii_case(parameter))
+            .map(|(_, value)| value.trim_matches('"'))
+    }
+
+    /// Returns `true` if the request has a header that proxies add.
+    pub(crate) fn is_proxied(&self) -> bool {
+        PROXIED.iter().any(|name| self.has(*name))
     }
 
     /// Returns `true` if the response is prefetched, and may be thrown away.
@@ -282,9 +305,10 @@ impl Head {
         std::str::from_utf8(self.only(header)?).ok()
     }
 
+    /// Returns `true` for a browser. Crawlers and monitors call themselves compatible with one.
     pub(crate) fn is_browser(&self) -> bool {
         self.text(Name::UserAgent)
-            .is_some_and(|agent| agent.starts_with("Mozilla/"))
+            .is_some_and(|agent| agent.starts_with("Mozilla/") && !agent.contains("compatible;"))
     }
 
     /// Returns `true` if the client asked for a port by its number.
@@ -295,7 +319,7 @@ impl Head {
     /// Returns the host in a browser's address bar, without its port, unless a proxy may have
     /// replaced it.
     pub(crate) fn browser_host(&self) -> Option<&str> {
-        if !self.is_browser() || PROXIED.iter().any(|name| self.has(*name)) {
+        if !self.is_browser() || self.is_proxied() {
             return None;
         }
         self.host().map(without_port)
@@ -312,8 +336,7 @@ impl Head {
         let is_local = is_loopback(host);
 
         // Browsers send fetch metadata only to trustworthy hosts: over HTTPS, or to this machine.
-        let is_https = (self.has(Name::SecFetchSite) && !is_local)
-            || self.first(Name::XForwardedProto) == Some("https");
+        let is_https = (self.has(Name::SecFetchSite) && !is_local) || self.is_forwarded_https();
         if is_https {
             return None;
         }
@@ -322,7 +345,7 @@ impl Head {
         let is_plain = match self.text(Name::Origin) {
             Some(origin) if origin != "null" => origin.starts_with("http://"),
             // A proxy may have used HTTPS with the browser.
-            _ => !PROXIED.iter().any(|name| self.has(*name)),
+            _ => !self.is_proxied(),
         };
 
         // Chrome and Chromium also have `Safari/` in their user agent.
@@ -431,7 +454,7 @@ mod tests {
             let request = request.header("user-agent", CHROME);
             let request = request.header("sec-fetch-site", "none");
             let request = request.header(header.0, header.1).body(()).unwrap();
-            cookie.drop_reason(&RequestHead::from(&request).into())
+            cookie.drop_reason(&RequestHead::from(&request).into(), None)
         };
 
         let plain = ("accept", "*/*");

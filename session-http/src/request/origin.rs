@@ -5,10 +5,11 @@
 //! *own* origins also include that of its `Site` and, with limits over plain HTTP, the requested
 //! host.
 
+use std::net::Ipv6Addr;
 use std::sync::Arc;
 
 use crate::request::base_path;
-use crate::request::head::{Head, Name, RequestHead};
+use crate::request::head::{Head, Name, RequestHead, without_port};
 use crate::request::verdict::{CrossOrigin, OriginVerdict};
 use crate::settings::Function;
 use crate::site::Site;
@@ -303,9 +304,9 @@ impl SameOrigin {
 
     /// Returns `true` if the requested host is one that no browser requests without
     /// `Sec-Fetch-Site`: a proxy passes on its own name for this server, such as `127.0.0.1:3000`
-    /// or `app`, as nginx does by default.
+    /// or `app`, as nginx does by default. A site knows its origin, and needs no such guess.
     fn was_host_replaced(&self, head: &Head) -> bool {
-        is_internal_host(self.host(head).unwrap_or_default())
+        self.site.is_none() && is_internal_host(self.host(head).unwrap_or_default())
     }
 
     fn is_listed(&self, head: &Head) -> bool {
@@ -403,8 +404,13 @@ impl SameOrigin {
 
 /// Returns `true` for a host that names no public site, such as `127.0.0.1:3000` or `app`.
 pub(crate) fn is_internal_host(host: &str) -> bool {
-    let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
-    !name.contains('.') || name.starts_with("127.")
+    let name = without_port(host);
+    match name.trim_matches(['[', ']']).parse::<Ipv6Addr>() {
+        Ok(address) => {
+            address.is_loopback() || address.is_unique_local() || address.is_unicast_link_local()
+        }
+        Err(_) => !name.contains('.') || name.starts_with("127."),
+    }
 }
 
 /// Returns `true` for a request that may change something: by its method, or over a WebSocket.

@@ -19,9 +19,10 @@ impl<'t> Exchange<'t> {
     /// Completes the response: sets or removes the client's token according to the commit, and sets
     /// the caching headers. [`finish`](Self::finish) calls this.
     ///
-    /// A response that sets or removes a token is `no-store`. One that may depend on the session or
-    /// on an access token is `private`, unless the application said `public` or `s-maxage`. Both
-    /// lose the headers that outrank `Cache-Control` in some cache, such as `CDN-Cache-Control`.
+    /// A response that sets or removes a token is `no-store`. One that may depend on the session,
+    /// an access token or a one-time link is `private`, unless the application said `public` or
+    /// `s-maxage`. Both lose the headers that outrank `Cache-Control` in some cache, such as
+    /// `CDN-Cache-Control`.
     pub fn write(&self, sessions: &Sessions, commit: &Commit, headers: &mut HeaderMap) {
         self.write_with(|| sessions, commit, headers);
     }
@@ -41,7 +42,7 @@ impl<'t> Exchange<'t> {
         if needs_token && self.write_token(sessions(), commit, headers) {
             // A cache must never replay one client's token or cookie to another.
             caching::forbid(headers);
-        } else if is_personal {
+        } else if is_personal || commit.has_link {
             caching::keep_private(headers, self.default_cache_control(commit));
         }
 
@@ -67,7 +68,7 @@ impl<'t> Exchange<'t> {
             && (self.presents_token()
                 || self.transport.legacy_values(&self.request.head).count() > 0);
 
-        if commit.is_signed_in || may_be_signed_in {
+        if commit.is_signed_in || commit.has_link || may_be_signed_in {
             caching::NO_STORE
         } else {
             caching::PRIVATE

@@ -287,6 +287,7 @@ impl SessionHandle {
         let sessions = self.sessions();
         sessions.require_users::<U>()?;
         sessions.require_key()?;
+        self.state(|state| state.saw_link = true);
 
         let (id, link) = self.load_link(purpose.name, token).await?;
         let refusal = match sessions.load_user(&link.user).await? {

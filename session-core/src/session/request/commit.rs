@@ -56,6 +56,9 @@ pub struct Commit {
     /// `true` if somebody is signed in, or was at any time during the request. The response may
     /// then show that user's data.
     pub is_signed_in: bool,
+    /// `true` if the handler has checked or spent a one-time link. The response may then show the
+    /// data of that link's user.
+    pub has_link: bool,
     /// `true` if the client gets a signed token for its session, with which it can come back
     /// without a cookie.
     pub has_token: bool,
@@ -85,6 +88,7 @@ impl Commit {
             has_changed: false,
             revision: None,
             is_signed_in: false,
+            has_link: false,
             has_token: false,
             lasts: None,
             removes_former_cookie: false,
@@ -267,6 +271,7 @@ impl SessionHandle {
             has_changed: state.has_changed,
             revision: live.map(|live| live.record.revision()),
             is_signed_in: state.saw_subject,
+            has_link: state.saw_link,
             has_token: state.has_token,
             is_unproven: state.device_proof == DeviceProof::Missing,
             binding_challenge: self.binding_challenge(state),

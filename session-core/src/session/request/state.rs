@@ -101,6 +101,8 @@ pub(crate) struct State {
     gets_no_cookie: bool,
     /// `true` if somebody is signed in, or was at any time during the request.
     pub(crate) saw_subject: bool,
+    /// `true` if the handler has presented a one-time link.
+    pub(crate) saw_link: bool,
     /// `true` if the client gets a signed token for the session.
     pub(crate) has_token: bool,
     /// `true` if a request with a token has signed out the other devices, but has not revoked this

@@ -1,9 +1,12 @@
 //! The caching headers of a response that depends on a session.
 
+use std::time::Duration;
+
 use http::{Response, request};
 use hyper::body::Incoming;
-use session_core::SessionError;
+use session_core::{LinkPurpose, SessionError, SessionHandle};
 use session_http::HeaderCarrier;
+use test_example::User;
 
 use crate::client::{get, set_cookies, text, with};
 use crate::site::later;
@@ -15,6 +18,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_body_that_is_first_to_read_the_session_is_for_no_shared_cache,
         a_body_that_takes_the_session_from_the_request_is_for_no_shared_cache,
         a_response_to_a_token_is_for_no_shared_cache,
+        a_page_that_only_checks_a_link_is_for_no_cache,
         a_streamed_file_keeps_its_caching_headers,
         the_applications_cache_control_becomes_private_unless_it_names_shared_caches,
         no_header_for_cdns_outranks_private,
@@ -215,4 +219,21 @@ async fn a_header_that_forbids_a_cdn_to_store_stays(given: Given) {
     for (name, value) in headers {
         assert_eq!(lines(&response, name), [value]);
     }
+}
+
+/// SECURITY 106
+async fn a_page_that_only_checks_a_link_is_for_no_cache(given: Given) {
+    const HOUR: Duration = Duration::from_secs(60 * 60);
+    const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.email);
+
+    let world = given.with_users().world().await;
+    let alice = User::new("alice");
+    let token = world.sessions.issue_link(RESET, &alice).await.unwrap();
+
+    let page = async move |session: SessionHandle| {
+        Ok::<_, SessionError>(session.check_link(RESET, &token).await?.email)
+    };
+    let response = world.play(get("/"), page).await;
+    assert_eq!(lines(&response, "cache-control"), ["no-store"]);
+    assert_eq!(text(response).await, alice.email);
 }

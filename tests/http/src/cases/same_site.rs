@@ -37,6 +37,14 @@ async fn another_site_replaces_no_cookie_whatever_headers_the_browser_sends(give
             without_metadata("https://shop.example").header("host", "app:3000"),
             1,
         ),
+        (
+            without_metadata("https://shop.example").header("host", "[::1]"),
+            1,
+        ),
+        (
+            without_metadata("https://evil.example").header("host", "[2001:db8::1]:8080"),
+            0,
+        ),
         (without_metadata("http://example.com"), 1),
         (post("/cart").header("origin", "null"), 1),
         (to(Request::post("/"), "/cart"), 1),

@@ -1,7 +1,7 @@
 //! A layer that is set up with the site's public address.
 
 use http::{Request, request};
-use session_http::{Binding, SameOrigin, Site, Transport};
+use session_http::{Binding, CookieOptions, SameOrigin, Site, Transport};
 use test_servers::DeviceKey;
 
 use crate::client::{cookie, detail, get, json, post, set_cookies, text, to};
@@ -12,10 +12,12 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         csrf_protection_is_on_and_stays_on_when_origins_are_added,
         the_own_origin_is_known_whatever_a_proxy_does_to_the_host,
+        another_site_replaces_no_cookie_behind_a_proxy_that_replaces_the_host,
         no_header_removes_secure,
         a_development_site_has_a_cookie_that_safari_keeps,
         a_development_site_refuses_what_only_production_gets,
         the_path_may_be_stripped_or_nested,
+        a_route_outside_the_cookies_path_replaces_no_cookie_on_a_site_without_a_path,
         a_key_is_bound_under_a_stripped_or_nested_path,
         a_front_end_is_sent_to_the_public_address,
     ]
@@ -74,6 +76,21 @@ async fn the_own_origin_is_known_whatever_a_proxy_does_to_the_host(given: Given)
     }
 }
 
+/// SECURITY 47
+async fn another_site_replaces_no_cookie_behind_a_proxy_that_replaces_the_host(given: Given) {
+    let csrf = SameOrigin::new().with_exemption(|_| true);
+    let transport = transport("https://example.com").with_same_origin(csrf);
+    let world = given.with(|_, _| transport).await;
+
+    for host in ["127.0.0.1:3000", "app"] {
+        for (origin, sets) in [("https://pay.example", 0), ("https://example.com", 1)] {
+            let form = post_to(host).header("origin", origin);
+            let response = world.play(form, insert_1).await;
+            assert_eq!(set_cookies(&response).len(), sets, "{origin} to {host}");
+        }
+    }
+}
+
 /// SECURITY 128
 async fn no_header_removes_secure(given: Given) {
     let world = at(&given, "https://example.com").await;
@@ -116,6 +133,12 @@ async fn a_development_site_refuses_what_only_production_gets(given: Given) {
         post_to("two"),
         proxied().header("x-forwarded-proto", "https"),
         proxied().header("x-forwarded-host", "example.com"),
+        proxied().header("forwarded", "proto=https;host=example.com"),
+        proxied().header("forwarded", "for=192.0.2.1;Proto=HTTPS, for=10.0.0.1"),
+        proxied().header(
+            "forwarded",
+            r#"for="[2001:db8::1]";host="example.com:8080""#,
+        ),
         proxied().header("origin", "https://example.com"),
         proxied().header("referer", "https://example.com/sign-in"),
     ] {
@@ -124,6 +147,9 @@ async fn a_development_site_refuses_what_only_production_gets(given: Given) {
         assert_eq!(cookie(&response), None);
         assert!(detail(response).await.contains("SITE_URL"));
     }
+
+    let local = proxied().header("forwarded", r#"proto=http;host="localhost:5173""#);
+    assert_eq!(world.play(local, insert_1).await.status(), 200);
 }
 
 async fn the_path_may_be_stripped_or_nested(given: Given) {
@@ -142,6 +168,22 @@ async fn the_path_may_be_stripped_or_nested(given: Given) {
 
         let query = text(world.request(get("/query")).await).await;
         assert_eq!(query, format!("({path:?}, false, None)"));
+    }
+}
+
+/// With the path in its address, a site takes such a route for one whose path a proxy has stripped.
+async fn a_route_outside_the_cookies_path_replaces_no_cookie_on_a_site_without_a_path(
+    given: Given,
+) {
+    let options = CookieOptions::new().with_name("__Secure-id");
+    let below_shop = options.with_path("/shop").build().unwrap();
+
+    for (address, sets) in [("https://example.com", 0), ("https://example.com/shop", 1)] {
+        let transport = transport(address).with_cookie(below_shop.clone());
+        let world = given.with(|_, _| transport).await;
+
+        let response = world.play(get("/"), insert_1).await;
+        assert_eq!(set_cookies(&response).len(), sets, "{address}");
     }
 }
 
