@@ -4,7 +4,7 @@ use std::error::Error;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::middleware::from_fn;
+use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::get;
 use session_tower::{SameOrigin, SessionLayer};
 use tokio::net::TcpListener;
@@ -64,8 +64,9 @@ fn router(app: App) -> Router {
     }
     let session = without_csrf_check.clone().with_same_origin(same_origin);
 
+    let dropped_cookie = from_fn_with_state(app.clone(), pages::dropped_cookie::watch);
     let mut with_session = Router::new()
-        .merge(pages::routes())
+        .merge(pages::routes().route_layer(dropped_cookie))
         .route("/live", get(panel_events::live))
         .nest("/api", api::routes());
     if app.config().lab {

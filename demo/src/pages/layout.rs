@@ -5,7 +5,7 @@ use maud::{DOCTYPE, Markup, html};
 
 use super::notice::Notice;
 use super::visitor::Visitor;
-use super::{panel, support};
+use super::{dropped_cookie, panel, support};
 use crate::app::App;
 
 /// Renders a page, with the notice about the last action above its content.
@@ -21,7 +21,10 @@ pub(crate) fn render(
         (support::banner(visitor))
         div.columns {
             main #content tabindex="-1" {
-                @if let Some(notice) = notice {
+                // Without its cookie, the last action has had no lasting effect.
+                @if let Some(warning) = dropped_cookie::warning() {
+                    p.alert role="alert" { (warning) }
+                } @else if let Some(notice) = notice {
                     p.notice role="status" { (notice.text()) }
                 }
                 @for message in visitor.messages() {

@@ -4,6 +4,7 @@ mod authenticated;
 mod check_out;
 mod confirm;
 mod devices;
+pub(crate) mod dropped_cookie;
 mod home;
 mod layout;
 mod notice;

@@ -61,6 +61,33 @@ async fn the_default_store_is_a_file_that_two_processes_share() {
 }
 
 #[tokio::test]
+async fn safari_is_told_which_flag_lets_it_keep_the_cookie() {
+    const SAFARI: &str = "Mozilla/5.0 (Macintosh) AppleWebKit/605.1 Version/18.5 Safari/605.1";
+    const CHROME: &str = "Mozilla/5.0 (X11) AppleWebKit/537.36 Chrome/140.0 Safari/537.36";
+    const FLAG: &str = "--insecure-cookies";
+
+    let secure = Server::start(&[]);
+    let insecure = Server::start(&[FLAG]);
+    for (server, agent, scheme, is_told) in [
+        (&secure, CHROME, None, false),
+        (&secure, SAFARI, Some("https"), false),
+        (&insecure, SAFARI, None, false),
+        (&secure, SAFARI, None, true),
+    ] {
+        let mut request = server.client().get("/?notice=signed-in");
+        if let Some(scheme) = scheme {
+            request = request.header("x-forwarded-proto", scheme);
+        }
+        let response = request.header("user-agent", agent).send().await.unwrap();
+
+        let page = response.text().await.unwrap();
+        assert_eq!(page.contains(FLAG), is_told, "{agent}: {page}");
+        assert_eq!(page.contains("You are signed in"), !is_told);
+    }
+    secure.until_logged(FLAG).await;
+}
+
+#[tokio::test]
 async fn a_cache_in_front_of_the_store_is_counted_and_shown() {
     let server = Server::start(&["--insecure-cookies", "--cache", "1m"]);
     let client = server.client();
