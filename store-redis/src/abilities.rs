@@ -6,19 +6,18 @@ use std::ops::RangeInclusive;
 use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use futures_util::future::try_join_all;
-use session_core::store::bulk::{self, Pages, Walk};
+use session_core::store::bulk::{self, Page, Pages, Walk};
 use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::{Record, RecordFilter, Scan, SessionId, StoreError, Watch};
 
 use crate::bulk::Cursor;
-use crate::count::WithoutScript;
 use crate::redis::error::config;
 use crate::scan::Listed;
 use crate::store::RedisStore;
 
 /// A scan first lists all keys, some hundred at a time, so that other calls do not have to wait.
-/// Sessions that begin after the first page may be missing. Only one scan at a time is fast: if
-/// several alternate, each page lists all keys again.
+/// Sessions that begin after the first page may be missing. Each walk keeps its own list, but
+/// callers of `scan` share one: if several of them alternate, each page lists all keys again.
 ///
 /// The first page takes as long as the list of keys. The store's timeout applies to each step of
 /// it.
@@ -30,33 +29,15 @@ impl Scan for RedisStore {
         limit: usize,
     ) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let store = &*self.0;
-        let list = |after| Listed::after(after, store);
-        let mut sessions = Vec::new();
-        let mut after = after;
 
         // The ids that the last page left over are only of use if this page continues it.
         let kept = store.pending_scan.lock().take();
         let mut rest = match (kept, after) {
             (Some(rest), Some(after)) if rest.after == after => rest,
-            _ => list(after).await?,
+            _ => Listed::after(after, store).await?,
         };
 
-        while sessions.len() < limit {
-            let next: Vec<_> = rest.ids.by_ref().take(limit - sessions.len()).collect();
-            match next.last() {
-                Some(last) => after = Some(*last),
-                None if rest.is_truncated => {
-                    rest = list(after).await?;
-                    continue;
-                }
-                None => break,
-            }
-
-            let deadline = store.client.deadline();
-            let loads = next.iter().map(|id| store.load_listed(*id, deadline));
-            sessions.extend(try_join_all(loads).await?.into_iter().flatten());
-        }
-
+        let sessions = rest.read(limit, store).await?;
         if let Some((last, _)) = sessions.last() {
             // The ids after the last one checked also come after the last one returned.
             rest.after = *last;
@@ -67,7 +48,7 @@ impl Scan for RedisStore {
 
     fn walk(&self, walk: Walk) -> Pages<'_> {
         if walk == Walk::InOrder {
-            return bulk::by_scan(self, walk);
+            return bulk::pages(None, |rest| self.0.page_in_order(rest));
         }
         bulk::pages(Cursor::default(), move |cursor| self.0.page(walk, cursor))
     }
@@ -102,8 +83,14 @@ impl Scan for RedisStore {
         let counted = masters.iter().map(|master| self.0.count_on(master));
         match try_join_all(counted).await?.into_iter().sum() {
             Some(count) => Ok(count),
-            // A master has refused the script.
-            None => WithoutScript(self).count().await,
+            // A master has refused the script, so all sessions are read.
+            None => {
+                let add = |count: u64, page: Page| async move {
+                    let sessions = page.iter().filter(|(_, record)| !record.is_reserved());
+                    Ok(count + sessions.count() as u64)
+                };
+                self.walk(Walk::InOrder).try_fold(0, add).await
+            }
         }
     }
 }

@@ -13,7 +13,7 @@ use session_core::store::{LoadOutcome, SessionId, StoreError};
 use crate::redis::error::unavailable;
 use crate::redis::protocol::command::{Command, DELETE};
 use crate::redis::protocol::keys::id_of;
-use crate::scan::KeyScanner;
+use crate::scan::{KeyScanner, Listed};
 use crate::shared::Shared;
 
 /// The number of keys that are read at a time.
@@ -29,6 +29,22 @@ pub(crate) struct Cursor<'a> {
 }
 
 impl Shared {
+    /// Reads the next page of a walk in order, and returns the ids that are left unless it is the
+    /// last. There are none before the first page.
+    pub(crate) async fn page_in_order(
+        &self,
+        rest: Option<Listed>,
+    ) -> Result<(Page, Option<Option<Listed>>), StoreError> {
+        let mut rest = match rest {
+            Some(rest) => rest,
+            None => Listed::after(None, self).await?,
+        };
+
+        let page = rest.read(PAGE, self).await?;
+        let next = (page.len() == PAGE).then_some(Some(rest));
+        Ok((page, next))
+    }
+
     /// Reads the next page of an unordered walk. Sessions with a subject are found by their
     /// indices, so no visitor's is read.
     pub(crate) async fn page<'a>(

@@ -1,7 +1,6 @@
 //! Counting sessions where they are stored.
 
-use async_trait::async_trait;
-use session_core::store::{Record, Scan, SessionId, StoreError};
+use session_core::store::StoreError;
 
 use crate::redis::connection::Connection;
 use crate::redis::error::{timed_out, unavailable};
@@ -11,7 +10,6 @@ use crate::redis::protocol::server_info::ServerInfo;
 use crate::redis::routing::node::Node;
 use crate::scan::SCAN_COUNT;
 use crate::shared::Shared;
-use crate::store::RedisStore;
 
 /// The number of `SCAN` steps whose keys are the sample for an estimate.
 const SAMPLED_STEPS: usize = 10;
@@ -110,20 +108,5 @@ impl Shared {
             }
         }
         Ok(Some(tally))
-    }
-}
-
-/// A store with the default [`Scan::count`], which reads all sessions.
-#[derive(Debug)]
-pub(crate) struct WithoutScript<'a>(pub(crate) &'a RedisStore);
-
-#[async_trait]
-impl Scan for WithoutScript<'_> {
-    async fn scan(
-        &self,
-        after: Option<SessionId>,
-        limit: usize,
-    ) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        self.0.scan(after, limit).await
     }
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use redis::FromRedisValue as _;
+use session_core::store::bulk::Page;
 use session_core::store::{SessionId, StoreError};
 
 use crate::redis::connection::Connection;
@@ -20,9 +22,9 @@ use crate::shared::Shared;
 pub(crate) struct Listed {
     /// The last id before them.
     pub(crate) after: SessionId,
-    pub(crate) ids: std::vec::IntoIter<SessionId>,
+    ids: std::vec::IntoIter<SessionId>,
     /// `true` if there are more ids than could be kept.
-    pub(crate) is_truncated: bool,
+    is_truncated: bool,
 }
 
 /// The largest number of ids that are kept, which take 16 MiB.
@@ -53,6 +55,27 @@ impl Listed {
             ids: ids.into_iter(),
             is_truncated,
         })
+    }
+
+    /// Reads the next `limit` live sessions. Returns fewer only if there are no more.
+    pub(crate) async fn read(&mut self, limit: usize, store: &Shared) -> Result<Page, StoreError> {
+        let mut sessions = Vec::new();
+        while sessions.len() < limit {
+            let next: Vec<_> = self.ids.by_ref().take(limit - sessions.len()).collect();
+            match next.last() {
+                Some(last) => self.after = *last,
+                None if self.is_truncated => {
+                    *self = Self::after(Some(self.after), store).await?;
+                    continue;
+                }
+                None => break,
+            }
+
+            let deadline = store.client.deadline();
+            let loads = next.iter().map(|id| store.load_listed(*id, deadline));
+            sessions.extend(try_join_all(loads).await?.into_iter().flatten());
+        }
+        Ok(sessions)
     }
 }
 

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use futures_util::TryStreamExt as _;
+use futures_util::future::join_all;
 use session_conformance::{Proxy, Traffic};
+use session_core::store::bulk::Walk;
 use session_core::store::{Scan as _, SessionId, SessionStore as _, SignInLimit};
 use test_servers::RedisServer;
 use test_support::sessions::{fresh_subject, new_record, user, visitor, write};
@@ -40,6 +43,32 @@ async fn an_estimate_and_a_screenful_of_users_need_few_of_the_keys() {
     assert!((1..30).contains(&scans()));
     assert!(store.count().await.unwrap() >= 40_000);
     assert!(scans() > 150);
+}
+
+#[tokio::test]
+async fn walks_in_order_that_take_turns_each_list_the_keys_once() {
+    let (server, store) = start().await;
+    let mut ids = join_all((0..450).map(|_| visitor(&store))).await;
+    ids.sort();
+    let scans = || count(&server, "commandstats", "cmdstat_scan:calls=");
+
+    // Their first pages list the keys. One walk is a page ahead of the other.
+    let mut walks = [store.walk(Walk::InOrder), store.walk(Walk::InOrder)];
+    let mut found = [Vec::new(), Vec::new()];
+    let mut read_page = async |turn: usize| {
+        let page = walks[turn].try_next().await.unwrap();
+        found[turn].extend(page.into_iter().flatten().map(|(id, _)| id));
+    };
+    for turn in [0, 0, 1] {
+        read_page(turn).await;
+    }
+    let before = scans();
+    for turn in [0, 1].repeat(5) {
+        read_page(turn).await;
+    }
+
+    assert_eq!(scans(), before);
+    assert_eq!(found, [ids.clone(), ids]);
 }
 
 /// A sign-in under a limit is decided again if the user's sessions change meanwhile. Entries must
