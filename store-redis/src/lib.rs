@@ -97,6 +97,7 @@ mod bulk;
 mod commit;
 mod compat;
 mod count;
+mod eviction;
 mod feed;
 #[cfg(any(test, fuzzing))]
 #[doc(hidden)]

@@ -73,8 +73,25 @@ impl LargeLoads {
 }
 
 impl Shared {
-    /// Reads a session.
+    /// Reads a session. One whose index was evicted has ended.
     pub(crate) async fn load(
+        &self,
+        id: SessionId,
+        deadline: Deadline,
+    ) -> Result<LoadOutcome, StoreError> {
+        let outcome = self.load_stored(id, deadline).await?;
+        if let LoadOutcome::Live(record) = &outcome
+            && self.is_orphan(id, record, deadline).await?
+        {
+            // Another call may have ended it since it was read, and left a fuller tombstone.
+            Box::pin(self.end_orphan(id, deadline)).await?;
+            return self.load_stored(id, deadline).await;
+        }
+        Ok(outcome)
+    }
+
+    /// Reads what is stored under a session's key.
+    async fn load_stored(
         &self,
         id: SessionId,
         deadline: Deadline,

@@ -241,9 +241,20 @@ impl RedisStoreBuilder {
         self
     }
 
-    /// Allows a server with this `maxmemory-policy`. All policies except `noeviction` silently drop
-    /// keys when the memory is full: users are signed out, and sign-ins may succeed after they were
-    /// revoked. Call this once for each policy to allow.
+    /// Allows a server with this `maxmemory-policy`. Call this once for each policy to allow.
+    ///
+    /// All policies except `noeviction` silently drop keys when the memory is full, which signs
+    /// users out. If the index of a user's sessions is evicted, they all end, because no sign-out
+    /// could find them. So each load and each change of a user's session also reads that index,
+    /// which takes another round trip.
+    ///
+    /// Eviction can still defeat a sign-out:
+    ///
+    /// - A sign-in that was in progress succeeds if the user's fence is evicted.
+    /// - An identity provider's logout misses sessions if its own records are evicted. Likewise, a
+    ///   legacy session can be adopted again.
+    /// - A cache serves a session until its copy expires, or any server loads or changes it.
+    /// - Servers of earlier releases accept a session until a newer one loads or changes it.
     pub fn allow_eviction(mut self, policy: &str) -> Self {
         self.evictions.push(policy.into());
         self

@@ -1,6 +1,6 @@
 //! The parts that clones of a store share.
 //!
-//! The other methods of `Shared` are in `bulk`, `commit`, `count` and `load`.
+//! The other methods of `Shared` are in `bulk`, `commit`, `count`, `eviction` and `load`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use session_core::store::commit::ServerClock;
 use session_core::store::wait::{Deadline, Turns};
-use session_core::store::{SessionId, Shard, StoreError, StoreFacts, Subject};
+use session_core::store::{Remember, SessionId, Shard, StoreError, StoreFacts, Subject};
 
 use crate::feed::FeedListener;
 use crate::load::LargeLoads;
 use crate::redis::error::{config, unexpected};
-use crate::redis::protocol::command::{AGREE, Command, Script};
+use crate::redis::protocol::command::{AGREE, Command, DELETE, Script};
 use crate::redis::protocol::keys::{Keys, META, slot_of, slot_of_shard};
 use crate::redis::protocol::reply::ScriptReply;
 use crate::redis::routing::client::Client;
@@ -69,6 +69,24 @@ impl Shared {
     ) -> Result<ScriptReply, StoreError> {
         let writes = command.writes();
         ScriptReply::read(self.client.run(command, deadline).await?, writes)
+    }
+
+    /// Ends a session, and returns whether it was live.
+    pub(crate) async fn delete(
+        &self,
+        id: SessionId,
+        remember: Remember,
+        deadline: Deadline,
+    ) -> Result<bool, StoreError> {
+        let command = self
+            .script(&DELETE, id.shard(), &[self.keys.session(id)])
+            .arg(match remember {
+                Remember::Id => "",
+                Remember::Secrets => "replaced",
+            });
+
+        let reply = self.run_script(command, deadline).await?;
+        Ok(!reply.ids()?.is_empty())
     }
 
     /// The shard of a subject.

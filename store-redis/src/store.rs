@@ -16,7 +16,7 @@ use session_core::store::{
 };
 
 use crate::commit::millis;
-use crate::redis::protocol::command::{DELETE, REVOKE};
+use crate::redis::protocol::command::REVOKE;
 use crate::redis::routing::client::Servers;
 use crate::shared::Shared;
 
@@ -67,20 +67,15 @@ impl SessionStore for RedisStore {
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
         let store = &*self.0;
-        commit::apply(store, id, change, seen, store.client.deadline()).await
+        let deadline = store.client.deadline();
+        if store.may_evict() {
+            Box::pin(store.check_index(id, seen, deadline)).await?;
+        }
+        commit::apply(store, id, change, seen, deadline).await
     }
 
     async fn delete(&self, id: SessionId, remember: Remember) -> Result<bool, StoreError> {
-        let store = &*self.0;
-        let command = store
-            .script(&DELETE, id.shard(), &[store.keys.session(id)])
-            .arg(match remember {
-                Remember::Id => "",
-                Remember::Secrets => "replaced",
-            });
-
-        let reply = store.run_script(command, store.client.deadline()).await?;
-        Ok(!reply.ids()?.is_empty())
+        self.0.delete(id, remember, self.0.client.deadline()).await
     }
 
     async fn delete_many(

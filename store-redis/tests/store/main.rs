@@ -11,6 +11,7 @@
 mod batching;
 mod clocks;
 mod deployments;
+mod eviction;
 mod expiry;
 mod failover;
 mod feed;

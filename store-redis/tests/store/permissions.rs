@@ -27,7 +27,8 @@ fn with_acl(server: &RedisServer, rules: &str) -> RedisStoreBuilder {
 #[tokio::test]
 async fn a_user_with_the_documented_permissions_can_do_everything() {
     let server = RedisServer::start(&[]);
-    let store = with_acl(&server, ACL).connect().await.unwrap();
+    let builder = with_acl(&server, ACL).allow_eviction("volatile-lru");
+    let store = builder.connect().await.unwrap();
     let (subject, visitor) = (fresh_subject(), visitor(&store).await);
     let user = user(&store, &subject).await;
     assert!(write(&store, visitor, "cart", "[1]").await.unwrap());

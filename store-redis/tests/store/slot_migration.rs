@@ -10,10 +10,10 @@ use session_core::store::{
 };
 use store_redis::RedisStore;
 use test_servers::{RedisCluster, RedisServer};
-use test_support::sessions::{fresh_subject, letters, live, new_record, user, write};
+use test_support::sessions::{applied, fresh_subject, letters, live, new_record, set, user, write};
 use test_support::time::{after_outage, in_time, times_out};
 
-use crate::support::{connect, steady_cluster};
+use crate::support::{builder_at, connect, index, steady_cluster};
 
 /// The server that serves a slot, and the one that will.
 struct Move<'a> {
@@ -223,4 +223,49 @@ async fn a_slow_migration_fails_no_sign_out() {
     };
     let (ended, ()) = join(store.revoke(&subject, None), finishing).await;
     assert_eq!(ended.unwrap(), [second]);
+}
+
+#[tokio::test]
+async fn an_index_on_the_other_node_is_not_taken_for_evicted() {
+    let mut cluster = steady_cluster();
+    let builder = builder_at(&cluster.url()).allow_eviction("volatile-lru");
+    let store = builder.connect().await.unwrap();
+
+    for first_to_move in [":u:", ":s:"] {
+        let (subject, _, slot) = subject_of_the_first(&store, &mut cluster);
+        let id = user(&store, &subject).await;
+        let moving = Move::new(&mut cluster, slot);
+        let is_signed_in = async || {
+            let seen = live(&store, id).await;
+            assert!(seen.is_some(), "{first_to_move}");
+            applied(store.apply(id, &set("a", "1"), seen.as_ref()).await);
+        };
+
+        moving.begin();
+        is_signed_in().await;
+        moving.take(first_to_move);
+        is_signed_in().await;
+        moving.take("");
+        is_signed_in().await;
+        moving.finish();
+        assert_eq!(store.revoke(&subject, None).await.unwrap(), [id]);
+    }
+}
+
+#[tokio::test]
+async fn a_moving_slot_brings_back_no_session_whose_index_was_evicted() {
+    let mut cluster = steady_cluster();
+    let builder = builder_at(&cluster.url()).allow_eviction("volatile-lru");
+    let store = builder.connect().await.unwrap();
+    let (subject, _, slot) = subject_of_the_first(&store, &mut cluster);
+    let staying = user(&store, &subject).await;
+    let moved = user(&store, &subject).await;
+    let moving = Move::new(&mut cluster, slot);
+    assert_eq!(moving.from.ask(&["DEL", &index(moved, &subject)]), "1");
+    store.revoke(&subject, None).await.unwrap();
+
+    moving.begin();
+    moving.take(&moved.to_string());
+    assert!(live(&store, staying).await.is_none());
+    assert!(live(&store, moved).await.is_none());
 }

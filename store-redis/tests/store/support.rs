@@ -1,6 +1,6 @@
 //! Sessions and servers for the tests of this crate.
 
-use session_core::store::{SessionId, StoreError};
+use session_core::store::{SessionId, StoreError, Subject};
 use store_redis::{RedisStore, RedisStoreBuilder};
 use test_servers::{RedisCluster, RedisServer};
 use test_support::time::TIME_LIMIT;
@@ -28,6 +28,11 @@ pub(crate) async fn start() -> (RedisServer, RedisStore) {
 /// The key of a session.
 pub(crate) fn key(id: SessionId) -> String {
     format!("session:{{{:04x}}}:s:{id}", id.shard().number())
+}
+
+/// The key of the index that lists a session of `subject`.
+pub(crate) fn index(id: SessionId, subject: &Subject) -> String {
+    format!("session:{{{:04x}}}:u:{subject}", id.shard().number())
 }
 
 /// A number among the server's statistics.

@@ -17,13 +17,18 @@ pub(crate) struct InUse {
     /// The eviction policies that are allowed.
     pub(crate) evictions: Vec<Box<str>>,
     has_begun: AtomicBool,
+    /// Set if eviction is allowed, or a server was found to evict. It is never cleared, because
+    /// what was evicted stays lost.
+    may_evict: AtomicBool,
     /// The servers whose policy is not allowed, so that each is logged only once.
     evicting: Mutex<HashSet<Address>>,
 }
 
 impl InUse {
     pub(crate) fn new(evictions: Vec<Box<str>>) -> Self {
+        let may_evict = evictions.iter().any(|policy| &**policy != "noeviction");
         Self {
+            may_evict: AtomicBool::new(may_evict),
             evictions,
             ..Self::default()
         }
@@ -35,6 +40,10 @@ impl InUse {
 
     pub(crate) fn has_begun(&self) -> bool {
         self.has_begun.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn may_evict(&self) -> bool {
+        self.may_evict.load(Ordering::Relaxed)
     }
 
     /// The error for the caller: a changed password, or a revoked permission, is an outage.
@@ -50,6 +59,9 @@ impl InUse {
     /// begins and ends.
     pub(crate) fn check_eviction(&self, server: &Address, info: &ServerInfo<'_>) -> Option<String> {
         let warning = info.eviction(&self.evictions);
+        self.may_evict
+            .fetch_or(warning.is_some(), Ordering::Relaxed);
+
         let has_changed = {
             let mut evicting = self.evicting.lock();
             match &warning {

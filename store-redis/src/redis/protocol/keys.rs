@@ -10,6 +10,8 @@
 //! `{beef}` is a shard in hexadecimal. A cluster places keys by the part in braces, the *tag*, so
 //! all keys of a subject are in the same slot. The channel of the feed is `{prefix}feed`.
 
+use std::fmt::Display;
+
 use session_core::store::{SessionId, Shard, Subject};
 
 /// Builds the keys of a store, which all have the same prefix.
@@ -51,7 +53,7 @@ impl Keys {
         [&self.prefix, "{", tag, "}:s:", id].concat()
     }
 
-    pub(crate) fn index(&self, shard: Shard, subject: &Subject) -> String {
+    pub(crate) fn index(&self, shard: Shard, subject: impl Display) -> String {
         format!("{}{{{}}}:u:{subject}", self.prefix, tag(shard))
     }
 
