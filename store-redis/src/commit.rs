@@ -1,6 +1,6 @@
 //! Compare-and-swap. Sessions are inserted and changed only by a command that does nothing if they
-//! are no longer as they were read. Ending one needs no decision, so `store.rs` has scripts for
-//! that.
+//! are no longer as they were read. Ending one needs no decision, so `delete` and `revoke` have
+//! scripts for that.
 //!
 //! [`session_core::store::commit`] decides what is written, and tries again if nothing was.
 //!
@@ -15,9 +15,11 @@ use session_core::store::commit::{Committed, Decision, Server, ServerClock};
 use session_core::store::snapshot::{Scope, Snapshot};
 use session_core::store::wait::{Deadline, Turns};
 use session_core::store::{
-    ErrorKind, Fence, Record, SessionId, Shard, StoreError, StoreFacts, Ticket, Timestamp,
+    ErrorKind, Fence, LoadOutcome, Record, SessionId, Shard, StoreError, StoreFacts, Ticket,
+    Timestamp,
 };
 
+use crate::redis::connection::memory::Reservation;
 use crate::redis::error::{NAME, unexpected};
 use crate::redis::protocol::command::{COMMIT, Command, READ, SIGN_IN, TOUCH};
 use crate::redis::protocol::keys::slot_of_shard;
@@ -92,9 +94,19 @@ impl Server for Shared {
         deadline: Deadline,
     ) -> Result<Committed, StoreError> {
         let slot = slot_of_shard(decision.id.shard());
-        if decision.before.is_none() {
-            self.check_room(&decision.after, slot, deadline).await?;
-        }
+        let _reservation = match self.reserve_room(&decision, slot, deadline).await {
+            // `Absent` and `Conflict` come before `Full`, and the caller's copy may be out of date.
+            Err(error) if error.kind() == ErrorKind::Full && decision.before.is_some() => {
+                let stored = Box::pin(self.load(decision.id, deadline)).await?;
+                return match stored {
+                    LoadOutcome::Live(record) if decision.before.as_ref() == Some(&record) => {
+                        Err(error)
+                    }
+                    _ => Ok(Committed::Missed(None)),
+                };
+            }
+            reservation => reservation?,
+        };
 
         if let Some(set) = self.plain_set(&decision, slot) {
             match self.client.run(set, deadline).await {
@@ -139,19 +151,28 @@ impl Server for Shared {
 }
 
 impl Shared {
-    /// Fails with `Full` if more memory is in use than a new record of this kind allows.
-    async fn check_room(
+    /// Reserves room for a record that is new or has grown, if its kind may use only a share of the
+    /// memory. Fails with `Full` if more than that is in use.
+    async fn reserve_room(
         &self,
-        record: &Record,
+        decision: &Decision,
         slot: u16,
         deadline: Deadline,
-    ) -> Result<(), StoreError> {
-        let percent = record.share_of(100);
-        if percent < 100 && self.client.percent_used(slot, deadline).await? > percent {
-            let reason = format!("more than {percent} % of the server's memory is in use");
-            return Err(StoreError::new(NAME, ErrorKind::Full).because(reason));
+    ) -> Result<Option<Reservation>, StoreError> {
+        if !grows(decision) {
+            return Ok(None);
         }
-        Ok(())
+        let percent = decision.after.share_of(100);
+        if percent == 100 {
+            return Ok(None);
+        }
+
+        let memory = self.client.memory(slot, deadline).await?;
+        let reservation = memory.reserve(decision.after.as_bytes().len(), percent);
+        reservation.map(Some).ok_or_else(|| {
+            let reason = format!("more than {percent} % of the server's memory is in use");
+            StoreError::new(NAME, ErrorKind::Full).because(reason)
+        })
     }
 
     /// Reads what a step has to know, and the first bytes of the sessions that it lists.
@@ -395,6 +416,14 @@ fn always_fits(decision: &Decision) -> bool {
     let entries = decision.after.entries_block();
     let before = decision.before.as_ref();
     !decision.needs_room || before.is_some_and(|before| before.entries_block() == entries)
+}
+
+/// Returns whether the write adds a record, or adds to the entries of one in a way that a full
+/// server may refuse.
+fn grows(decision: &Decision) -> bool {
+    let bytes = decision.after.entries_block().len();
+    let before = decision.before.as_ref();
+    before.is_none_or(|before| decision.needs_room && bytes > before.entries_block().len())
 }
 
 fn keeps_expiry(decision: &Decision) -> bool {

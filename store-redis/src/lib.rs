@@ -49,7 +49,7 @@
 //! | a replica takes over (Sentinel, Cluster) | writes that the replica had not received; [`replicas_ack`](RedisStoreBuilder::replicas_ack) makes that rare |
 //! | `SENTINEL FAILOVER` | writes until the sentinels name the new master, which the store asks five times a second; none if you pause writes first |
 //! | a master is partitioned together with some clients | writes of these clients until it notices; set `min-replicas-to-write` |
-//! | the memory is full | none: new sessions are refused with `Full`, anonymous ones from four fifths of the memory, one-time links from nine tenths; ends, revocations, refreshes of tokens and touches still work |
+//! | the memory is full | none: sessions that are new or grow are refused with `Full`, anonymous ones from four fifths of the memory, one-time links from nine tenths; ends, revocations, refreshes of tokens and touches still work |
 //!
 //! A server that evicts keys when its memory is full is refused, unless its policy is
 //! [allowed](RedisStoreBuilder::allow_eviction). One that is set to evict while it is in use stays

@@ -11,6 +11,7 @@
 
 use std::time::Duration;
 
+use session_conformance::{Outcome, Suite};
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::store::record::SessionSecret;
 use session_core::store::{ErrorKind, NewRecord, SessionId, SessionStore, Shard};
@@ -316,6 +317,25 @@ async fn visitors_leave_room_for_links_and_links_for_sign_ins() {
     let [node] = cluster::nodes(&Authority::new(), |builder| builder.max_sessions(20)).await;
     let counts = [admitted(&memory, 20).await, admitted(&node, 20).await];
     assert_eq!(counts, [[16, 2, 2]; 2]);
+}
+
+/// SECURITY 131
+#[test]
+fn visitors_who_grow_leave_room_in_stores_that_limit_their_bytes() {
+    const BYTES: usize = 1 << 20;
+    let memory = || async { MemoryStore::builder().max_bytes(BYTES).build() };
+    let node = || async {
+        let [node] = cluster::nodes(&Authority::new(), |builder| builder.max_bytes(BYTES)).await;
+        node
+    };
+
+    let case = "bounded_keeps_room_for_links_and_sign_ins_when_visitors_grow";
+    for suite in [
+        Suite::new(memory).bounded(move |_| memory()),
+        Suite::new(node).bounded(move |_| node()),
+    ] {
+        assert_eq!(suite.run_case(case), Outcome::Passed);
+    }
 }
 
 /// SECURITY 131

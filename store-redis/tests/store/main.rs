@@ -20,6 +20,7 @@ mod lists;
 mod other_versions;
 mod outages;
 mod permissions;
+mod room;
 mod scale;
 mod server;
 mod slot_migration;

@@ -12,8 +12,8 @@ use session_conformance::Suite;
 use session_core::ManualClock;
 use session_core::store::feed::{Feed, FeedItem, FeedPublisher};
 use session_core::store::{
-    CreateOutcome, Ended, ErrorKind, Freshness, LoadOutcome, NewRecord, Record, Remember,
-    SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError, Ticket,
+    ApplyOutcome, Change, CreateOutcome, Ended, ErrorKind, Freshness, LoadOutcome, NewRecord,
+    Record, Remember, SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError, Ticket,
 };
 use test_histories::ReferenceStore;
 use test_intercept::{Intercept, Interceptor};
@@ -171,6 +171,11 @@ pub(crate) fn planted() -> Vec<Planted> {
             "TakesWhoIsSigningInForAVisitor",
             || bounded_suite(|max| TakesWhoIsSigningInForAVisitor { max }),
             &["clause_14_a_store_refuses_visitors_first_and_nobody_who_is_signing_in"],
+        ),
+        caught(
+            "LetsVisitorsGrowUntilFull",
+            || bounded_suite(|_| LetsVisitorsGrowUntilFull),
+            &["bounded_keeps_room_for_links_and_sign_ins_when_visitors_grow"],
         ),
         caught(
             "DropsTheOldestWhenFull",
@@ -378,6 +383,47 @@ impl Interceptor<ReferenceStore> for TakesWhoIsSigningInForAVisitor {
             return full();
         }
         sound.create(id, new).await
+    }
+}
+
+/// Holds 1 MiB, and lets a visitor's session grow for as long as any of that is free.
+#[derive(Debug)]
+struct LetsVisitorsGrowUntilFull;
+
+impl LetsVisitorsGrowUntilFull {
+    fn is_full(sound: &ReferenceStore) -> bool {
+        let bytes = |record: &Record| record.as_bytes().len();
+        sound.step(|state, _| state.sessions.values().map(bytes).sum::<usize>()) >= 1 << 20
+    }
+}
+
+#[async_trait]
+impl Interceptor<ReferenceStore> for LetsVisitorsGrowUntilFull {
+    async fn apply(
+        &self,
+        sound: &ReferenceStore,
+        id: SessionId,
+        change: &Change,
+        seen: Option<&Record>,
+    ) -> Result<ApplyOutcome, StoreError> {
+        if Self::is_full(sound) {
+            return full();
+        }
+        sound.apply(id, change, seen).await
+    }
+
+    async fn sign_in(
+        &self,
+        sound: &ReferenceStore,
+        ticket: &Ticket,
+        id: SessionId,
+        new: &NewRecord,
+        limit: Option<SignInLimit>,
+    ) -> Result<SignInOutcome, StoreError> {
+        if Self::is_full(sound) {
+            return full();
+        }
+        sound.sign_in(ticket, id, new, limit).await
     }
 }
 

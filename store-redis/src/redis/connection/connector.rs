@@ -117,6 +117,7 @@ impl Connector {
         }
 
         *connection.ifeq.get_mut() = info.has_ifeq().then(Ifeq::from_now);
+        connection.memory.begin_with(&info);
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 mod connector;
 pub(crate) mod in_use;
+pub(crate) mod memory;
 mod pipeline;
 mod socket;
 #[cfg(feature = "tls-no-provider")]
@@ -22,6 +23,7 @@ use session_core::{Clock as _, SystemClock, Timestamp};
 
 use crate::redis::address::Address;
 use crate::redis::connection::in_use::InUse;
+use crate::redis::connection::memory::Memory;
 use crate::redis::connection::pipeline::PipelineSender;
 use crate::redis::connection::socket::{MAX_IDLE, Socket};
 use crate::redis::protocol::command::{Command, SendOptions};
@@ -42,8 +44,7 @@ pub(crate) struct Connection {
     /// The server's clock. After a fail-over another server may answer, even at the same address.
     pub(crate) clock: ServerClock,
     is_retired: AtomicBool,
-    /// The used percentage of the memory, and the time until which that reply is used.
-    memory: Mutex<(usize, Deadline)>,
+    pub(crate) memory: Arc<Memory>,
     /// The time at which the next ping of both sockets is due.
     ping_at: Mutex<Deadline>,
     /// The last use by the wall clock, which goes on while a process is frozen, as on AWS Lambda.
@@ -81,7 +82,7 @@ impl Connection {
             ifeq: Mutex::default(),
             clock: ServerClock::new(ClockSource::Server),
             is_retired: AtomicBool::new(false),
-            memory: Mutex::new((0, Deadline::after(Duration::ZERO))),
+            memory: Arc::new(Memory::new()),
             ping_at: Mutex::new(Deadline::after(MAX_IDLE / 2)),
             used_at: Mutex::new(SystemClock.now()),
         }
@@ -185,32 +186,16 @@ impl Connection {
         }
     }
 
-    /// Returns the used percentage of the server's memory. The reply may be a second old.
-    pub(crate) async fn percent_used(&self) -> RedisResult<usize> {
-        if let Some(known_percent_used) = self.known_percent_used() {
-            return Ok(known_percent_used);
+    /// Returns the estimate of the server's memory, after updating it if it is too old.
+    pub(crate) async fn fresh_memory(&self) -> RedisResult<Arc<Memory>> {
+        if !self.memory.is_fresh() {
+            let query = self.memory.begin_query();
+            let info = self.info(Some("memory")).await?;
+            let info = ServerInfo::new(&info);
+            self.in_use.check_eviction(&self.address, &info);
+            self.memory.update(query, &info);
         }
-
-        // While this call asks, others go on with the last reply. That may be hours old, so they do
-        // so only up to 80 %, where no new session is refused (`Record::share_of`).
-        let valid_until = Deadline::after(MAX_AGE);
-        if let (..=80, until) = &mut *self.memory.lock() {
-            *until = valid_until;
-        }
-
-        let info = self.info(Some("memory")).await?;
-        let info = ServerInfo::new(&info);
-        self.in_use.check_eviction(&self.address, &info);
-
-        let percent_used = info.percent_used();
-        *self.memory.lock() = (percent_used, valid_until);
-        Ok(percent_used)
-    }
-
-    /// The same, without asking the server; `None` if the last reply is older than a second.
-    pub(crate) fn known_percent_used(&self) -> Option<usize> {
-        let (percent_used, valid_until) = *self.memory.lock();
-        (!valid_until.has_passed()).then_some(percent_used)
+        Ok(Arc::clone(&self.memory))
     }
 
     pub(crate) async fn info(&self, section: Option<&str>) -> RedisResult<String> {

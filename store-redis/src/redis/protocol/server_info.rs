@@ -73,24 +73,22 @@ impl<'a> ServerInfo<'a> {
         !was_replica && self.number("connected_slaves") == Some(0)
     }
 
-    /// The used share of `maxmemory`, if that is a limit: a server that evicts frees memory on its
-    /// own.
-    pub(crate) fn fullness(&self) -> Option<f64> {
-        let number = |name: &str| {
-            self.number(name)
-                .and_then(|bytes| usize::try_from(bytes).ok())
-        };
-        let max = number("maxmemory").filter(|max| *max > 0 && !self.evicts())?;
-        Some(StoreStatus::share(number("used_memory")?, max))
+    /// The `maxmemory` in bytes, if that is a limit: a server that evicts frees memory on its own.
+    pub(crate) fn memory_limit(&self) -> Option<u64> {
+        self.number("maxmemory")
+            .filter(|max| *max > 0 && !self.evicts())
     }
 
-    /// The used percentage of `maxmemory`, rounded up. It is 0 on a server that evicts, which frees
-    /// memory on its own.
+    /// The used share of that limit.
+    pub(crate) fn fullness(&self) -> Option<f64> {
+        let used = usize::try_from(self.number("used_memory")?).ok()?;
+        let max = usize::try_from(self.memory_limit()?).ok()?;
+        Some(StoreStatus::share(used, max))
+    }
+
+    /// The used percentage of that limit, rounded up. It is 0 if there is none.
     pub(crate) fn percent_used(&self) -> usize {
-        let Some(max) = self
-            .number("maxmemory")
-            .filter(|max| *max > 0 && !self.evicts())
-        else {
+        let Some(max) = self.memory_limit() else {
             return 0;
         };
 

@@ -11,6 +11,7 @@ use session_core::store::{Applied, ErrorKind, StoreError};
 use tokio::time::sleep;
 
 use crate::redis::address::Address;
+use crate::redis::connection::memory::Memory;
 use crate::redis::connection::{Connection, Connector};
 use crate::redis::error::{
     Failure, Redirect, config, of_connecting, of_reply, timed_out, unavailable,
@@ -189,25 +190,24 @@ impl Client {
         }
     }
 
-    /// Returns the percentage of its memory that the server of a slot uses.
-    pub(crate) async fn percent_used(
+    /// Returns the estimate of the memory that the server of a slot uses.
+    pub(crate) async fn memory(
         &self,
         slot: u16,
         deadline: Deadline,
-    ) -> Result<usize, StoreError> {
-        if let Some(percent_used) = self
-            .known_node_for(slot)
-            .and_then(|node| node.open()?.known_percent_used())
+    ) -> Result<Arc<Memory>, StoreError> {
+        if let Some(connection) = self.known_node_for(slot).and_then(|node| node.open())
+            && connection.memory.is_fresh()
         {
-            return Ok(percent_used);
+            return Ok(Arc::clone(&connection.memory));
         }
 
         let query = async {
             let connection = self.connection_for(slot).await?;
-            let mut reply = connection.percent_used().await;
+            let mut reply = connection.fresh_memory().await;
             // The server may have closed the connection while it was idle.
             if reply.is_err() && !connection.is_open() {
-                reply = self.connection_for(slot).await?.percent_used().await;
+                reply = self.connection_for(slot).await?.fresh_memory().await;
             }
             reply.map_err(of_connecting)
         };

@@ -1,7 +1,9 @@
 //! A store that holds a stated number of sessions: it refuses new ones, and never drops a live one.
 
 use session_core::Timeouts;
-use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SharedStore};
+use session_core::store::{
+    Change, ErrorKind, Freshness, Remember, SessionId, SharedStore, Subject,
+};
 
 use super::limit::end_oldest;
 use crate::case::Case;
@@ -9,7 +11,7 @@ use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{
     ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded, ExpectRefusal,
 };
-use crate::sample::{json, mins, name, new_record, touch, try_sign_in, user_of};
+use crate::sample::{json, json_of, mins, name, new_record, touch, try_sign_in, user_of};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -17,6 +19,9 @@ pub(super) fn cases() -> Vec<Case> {
         bounded_refuses_visitors_at_80_percent_and_users_at_100: Bounded,
         /// Puts 40 visitors in a store for 50, then creates sessions with and without a ticket.
         clause_14_a_store_refuses_visitors_first_and_nobody_who_is_signing_in: Bounded,
+        /// Lets 40 visitors grow to 85 KiB each, if the store has the room. Then stores five
+        /// one-time links, and signs in five users.
+        bounded_keeps_room_for_links_and_sign_ins_when_visitors_grow: Bounded,
         /// Fills a store, tries to add more, then loads and touches the first sessions.
         bounded_drops_no_live_session: Bounded,
         /// Fills a store and deletes every session, three times.
@@ -92,6 +97,35 @@ async fn clause_14_a_store_refuses_visitors_first_and_nobody_who_is_signing_in(g
     }
 
     create("session:ticket").await.refused(ErrorKind::Full);
+}
+
+/// Only a store that also limits its bytes, to less than 3 MiB, gets full here.
+async fn bounded_keeps_room_for_links_and_sign_ins_when_visitors_grow(given: Context) {
+    let opened = given.bounded(MAX).await;
+    let store = &opened.handles()[0];
+    let mut ids = Vec::new();
+    for _ in 0..MAX * 4 / 5 {
+        ids.push(visitor(store).await);
+    }
+
+    // Ever smaller entries take whatever room the store lets visitors have.
+    for bytes in [1 << 16, 1 << 14, 1 << 12, 1 << 10, 1 << 8, 1 << 6] {
+        let change = Change::new().set(name(format!("{bytes} bytes")), json_of(bytes));
+        for id in &ids {
+            match store.apply(*id, &change, None).await {
+                Err(error) if error.kind() == ErrorKind::Full => {}
+                outcome => drop(outcome.applied()),
+            }
+        }
+    }
+
+    for _ in 0..MAX / 10 {
+        let link = Subject::new(format!("session:link:{}", fresh_id())).unwrap();
+        user_of(store, &link).await;
+    }
+    for _ in 0..MAX / 10 {
+        user(store).await;
+    }
 }
 
 async fn bounded_drops_no_live_session(given: Context) {
