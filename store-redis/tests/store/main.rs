@@ -11,6 +11,7 @@
 mod batching;
 mod clocks;
 mod deployments;
+mod eviction;
 mod expiry;
 mod failover;
 mod feed;
@@ -19,6 +20,7 @@ mod lists;
 mod other_versions;
 mod outages;
 mod permissions;
+mod room;
 mod scale;
 mod server;
 mod slot_migration;
