@@ -66,7 +66,7 @@ const ALL: &[Situation] = scenarios![
     a_slow_server: "each answer of the server takes 20 ms",
     a_frozen_server: "the server hangs",
     hung_changes: "changes hang, because a standby is away or another program keeps the file locked",
-    commits_that_hang_for_long: "commits hang for a long time, and take no more connections",
+    commits_that_hang_for_long: "commits hang for a long time, which must not use up the server's connections",
     a_client_that_vanishes: "another application server vanished in the middle of a change",
     a_full_server: "the disk or the memory is full",
     a_missing_right: "the store's user may no longer write",
