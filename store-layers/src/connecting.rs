@@ -8,11 +8,14 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use session_core::store::runtime::{Daemon, Home};
 use session_core::store::{
-    Abilities, ApplyOutcome, Change, CreateOutcome, ErrorKind, Freshness, LoadOutcome, NewRecord,
-    Record, Remember, SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError, StoreFacts,
-    Subject, Ticket,
+    Abilities, ApplyOutcome, Change, ClockSource, CreateOutcome, ErrorKind, Freshness, LoadOutcome,
+    NewRecord, PurgeExpired, Record, Remember, Scan, SessionId, SessionStore, SignInLimit,
+    SignInOutcome, StoreError, StoreFacts, Subject, Ticket,
 };
+use session_core::{Clock, SystemClock, Timestamp};
 use tokio::time::{sleep, timeout};
+
+use crate::combined;
 
 /// The backoff after the first failure. It doubles with each further one.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
@@ -47,10 +50,10 @@ const HOME_TIMEOUT: Duration = Duration::from_secs(1);
 /// [`Sessions::health`](session_core::Sessions::health). If a mistake should end the program
 /// instead, open the store first.
 ///
-/// A [`Cached`](crate::Cached) needs the feed of an open store, so start it in `open`, not in front
-/// of this. Prefer that for other layers too: they read the store's [`StoreFacts`] only once, and
-/// until the store is open, this reports the defaults. So a layer in front of this would miss a
-/// sharding or bounds that you have set.
+/// Other layers can stand in front of this, or be built in `open`. Until the store is open, its
+/// [`StoreFacts`] are [provisional](StoreFacts::is_provisional). Only an `Encrypted` with
+/// `hide_users` belongs in `open`: in front of this, it does not use the store's sharding key, so
+/// session ids reveal their users.
 #[doc(alias("lazy", "reconnect"))]
 pub struct Connecting<S>(Arc<Shared<S>>, Arc<Daemon>);
 
@@ -58,8 +61,21 @@ struct Shared<S> {
     store: OnceLock<S>,
     /// The properties that hold until the store is open.
     facts: StoreFacts,
+    /// The clock in those properties.
+    clock: Arc<LateClock>,
     /// The error that calls return until then.
     problem: Mutex<StoreError>,
+}
+
+/// The operating system's clock until the store is open, and then the store's. `Sessions` and
+/// caches keep the clock that they were built with.
+#[derive(Debug, Default)]
+struct LateClock(OnceLock<Arc<dyn Clock>>);
+
+impl Clock for LateClock {
+    fn now(&self) -> Timestamp {
+        self.0.get().map_or_else(|| SystemClock.now(), Clock::now)
+    }
 }
 
 impl<S: SessionStore> Connecting<S> {
@@ -70,10 +86,17 @@ impl<S: SessionStore> Connecting<S> {
         F: Fn() -> O + Send + Sync + 'static,
         O: Future<Output = Result<S, StoreError>> + Send + 'static,
     {
+        let clock = Arc::new(LateClock::default());
+        let mut facts = StoreFacts::new(name);
+        facts.clock = ClockSource::Process(Arc::clone(&clock) as _);
+        facts.is_provisional = true;
+        facts.began_unkeyed = true;
+
         let error = StoreError::new(name, ErrorKind::Unavailable);
         let shared = Arc::new(Shared {
             store: OnceLock::new(),
-            facts: StoreFacts::new(name),
+            facts,
+            clock,
             problem: Mutex::new(error.because("it is being opened")),
         });
 
@@ -121,6 +144,7 @@ where
         };
         match opened {
             Ok(Some(Ok(store))) => {
+                let _ = shared.clock.0.set(store.facts().clock.local());
                 let _ = shared.store.set(store);
                 return;
             }
@@ -164,7 +188,15 @@ impl<S: SessionStore> SessionStore for Connecting<S> {
     }
 
     fn abilities(&self) -> Abilities<'_> {
-        self.opened().map(S::abilities).unwrap_or_default()
+        if let Some(store) = self.opened() {
+            return store.abilities();
+        }
+
+        // Work on all sessions must fail, not skip this store or refuse those beside it.
+        let mut abilities = Abilities::default();
+        abilities.purge = Some(self);
+        abilities.scan = Some(self);
+        abilities
     }
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
@@ -228,6 +260,30 @@ impl<S: SessionStore> SessionStore for Connecting<S> {
 
     fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
         self.opened()?.apply_now(id, change)
+    }
+}
+
+#[async_trait]
+impl<S: SessionStore> PurgeExpired for Connecting<S> {
+    async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
+        let store = self.store()?;
+        combined::purge_expired(&[store], batch).await
+    }
+}
+
+#[async_trait]
+impl<S: SessionStore> Scan for Connecting<S> {
+    async fn scan(
+        &self,
+        after: Option<SessionId>,
+        limit: usize,
+    ) -> Result<Vec<(SessionId, Record)>, StoreError> {
+        let store = self.store()?;
+        let scan = store.abilities().scan.ok_or_else(|| {
+            StoreError::new(store.facts().name, ErrorKind::Config)
+                .because("the store cannot list its sessions")
+        })?;
+        scan.scan(after, limit).await
     }
 }
 

@@ -13,6 +13,7 @@
 mod cached;
 mod combined;
 mod connecting;
+mod derived;
 pub mod draining;
 #[cfg(feature = "encryption")]
 mod encrypted;

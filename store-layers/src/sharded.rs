@@ -3,17 +3,20 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
+use futures_util::future::{BoxFuture, join_all};
 use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::Feed;
 use session_core::store::{
-    Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord,
+    Abilities, Applied, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord,
     PurgeExpired, Record, RecordFilter, Remember, Scan, SessionId, SessionStore, Shard,
     SignInLimit, SignInOutcome, StoreError, StoreFacts, Subject, Ticket, Watch,
 };
 
-use crate::combined;
+use crate::combined::{self, CombinedFacts};
+use crate::derived::Derived;
 
 /// Several stores as one, each with an equal part of the users. Clones share everything.
 ///
@@ -62,7 +65,7 @@ use crate::combined;
 ///
 /// The weakest consistency, the smallest bounds and the shortest lifetime of tickets apply to all.
 /// Expired sessions are purged if any store needs it; the feed and scans work if all stores have
-/// them.
+/// them. Work on all sessions does what it can in every store before it reports a failure.
 ///
 /// The feed is disconnected as soon as one store's feed is. So put a [`Cached`](crate::Cached) in
 /// front of each store, not in front of all of them together: then an outage of one store costs no
@@ -71,7 +74,7 @@ pub struct Sharded<S>(Arc<Shared<S>>);
 
 struct Shared<S> {
     stores: Box<[S]>,
-    facts: StoreFacts,
+    facts: Derived<CombinedFacts>,
 }
 
 impl<S: SessionStore> Sharded<S> {
@@ -79,11 +82,21 @@ impl<S: SessionStore> Sharded<S> {
     ///
     /// # Errors
     ///
-    /// `Config` if there is no store, or if they use different shardings.
+    /// `Config` if there is no store, or if they use different shardings. If that shows only when a
+    /// [`Connecting`](crate::Connecting) has opened, it is a problem in the health check.
     pub fn new(stores: impl IntoIterator<Item = S>) -> Result<Self, StoreError> {
         let stores: Box<[S]> = stores.into_iter().collect();
-        let facts = combined::facts("sharded", stores.iter().map(S::facts))?;
+        let each: Vec<_> = stores.iter().map(S::facts).collect();
+        let facts = Derived::new(&each, CombinedFacts::new("sharded", &each)?);
         Ok(Self(Arc::new(Shared { stores, facts })))
+    }
+
+    pub(crate) fn combined_facts(&self) -> &CombinedFacts {
+        let Shared { stores, facts } = &*self.0;
+        facts.current(
+            || stores.iter().map(S::facts),
+            |each| facts.first().updated(each),
+        )
     }
 
     /// The index of the store that keeps a shard. Each store has a range of shards, in the order of
@@ -111,7 +124,40 @@ impl<S: SessionStore> Sharded<S> {
     }
 
     fn store_of_subject(&self, subject: &Subject) -> &S {
-        self.store_of(self.0.facts.sharding.shard_of(subject))
+        self.store_of(self.facts().sharding.shard_of(subject))
+    }
+
+    /// Calls each store that may have sessions of a subject, which is usually just one.
+    async fn call_stores_of<'a, T>(
+        &'a self,
+        subject: &Subject,
+        call: impl Fn(&'a S) -> BoxFuture<'a, Result<T, StoreError>>,
+    ) -> Vec<Result<T, StoreError>> {
+        let combined = self.combined_facts();
+        if !combined.knows_sharding {
+            let calls: Vec<_> = self.0.stores.iter().map(call).collect();
+            return join_all(calls).await;
+        }
+
+        let sharding = &combined.facts.sharding;
+        let own = sharding.shard_of(subject);
+        let store = self.store_of(own);
+        let mut outcomes = vec![call(store).await];
+
+        // If the stores are encrypted one by one, a server that started before them places hidden
+        // users without the sharding key, and one that started after them with it.
+        if let Some(has_unkeyed_aliases) = &store.facts().has_unkeyed_aliases {
+            let other = sharding
+                .with_unkeyed_users(!sharding.has_unkeyed_users())
+                .shard_of(subject);
+            if self.index_of(other) != self.index_of(own) {
+                let outcome = call(self.store_of(other)).await;
+                if outcome.is_ok() || has_unkeyed_aliases.load(Ordering::Relaxed) {
+                    outcomes.push(outcome);
+                }
+            }
+        }
+        outcomes
     }
 
     pub(crate) fn all(&self) -> Vec<&dyn SessionStore> {
@@ -123,7 +169,7 @@ impl<S: SessionStore> Sharded<S> {
 #[deny(clippy::missing_trait_methods)]
 impl<S: SessionStore> SessionStore for Sharded<S> {
     fn facts(&self) -> &StoreFacts {
-        &self.0.facts
+        &self.combined_facts().facts
     }
 
     fn abilities(&self) -> Abilities<'_> {
@@ -156,14 +202,20 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
         ids: &[SessionId],
         ended: &mut Vec<SessionId>,
     ) -> Result<(), StoreError> {
+        let mut result = Ok(());
         for (index, store) in self.0.stores.iter().enumerate() {
             let mut own = ids.to_vec();
             own.retain(|id| self.index_of(id.shard()) == index);
-            if !own.is_empty() {
-                store.delete_many(&own, ended).await?;
+
+            // One store's refusal must not hide that the outcome in another is unknown.
+            if !own.is_empty()
+                && let Err(error) = store.delete_many(&own, ended).await
+                && (result.is_ok() || error.applied() == Applied::Unknown)
+            {
+                result = Err(error);
             }
         }
-        Ok(())
+        result
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
@@ -183,7 +235,11 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
     }
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        self.store_of_subject(subject).sessions_of(subject).await
+        let outcomes = self
+            .call_stores_of(subject, |store| store.sessions_of(subject))
+            .await;
+        let lists = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
+        Ok(lists.into_iter().flatten().collect())
     }
 
     async fn revoke(
@@ -191,7 +247,8 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
         subject: &Subject,
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
-        self.store_of_subject(subject).revoke(subject, except).await
+        let revokes = self.call_stores_of(subject, |store| store.revoke(subject, except));
+        combined::revoked(revokes.await)
     }
 
     fn load_now(&self, id: SessionId) -> Option<Record> {

@@ -1,11 +1,11 @@
 //! The status of several stores that are used as one.
 
 use async_trait::async_trait;
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use session_core::store::{Figure, SessionStore, Status, StoreError, StoreStatus};
 
-use crate::cached::Cached;
-use crate::combined::Stores;
+use crate::cached::{Cached, NEEDS_FEED};
+use crate::combined::{CombinedFacts, Stores};
 use crate::draining::Draining;
 use crate::sharded::Sharded;
 
@@ -18,8 +18,10 @@ pub(crate) async fn one(store: &dyn SessionStore) -> Result<StoreStatus, StoreEr
 }
 
 /// Joins the statuses of stores: the highest fullness counts, and all must be ready.
-async fn combined(stores: &Stores<'_>) -> Result<StoreStatus, StoreError> {
-    let each = try_join_all(stores.iter().map(|store| one(*store))).await?;
+async fn combined(stores: &Stores<'_>, facts: &CombinedFacts) -> Result<StoreStatus, StoreError> {
+    // A failure must not cancel the other calls: an `Encrypted` registers its keys in this one.
+    let outcomes = join_all(stores.iter().map(|store| one(*store))).await;
+    let each = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
 
     let mut combined = StoreStatus::default();
     combined.sessions = each.iter().map(|store| store.sessions).sum();
@@ -40,6 +42,7 @@ async fn combined(stores: &Stores<'_>) -> Result<StoreStatus, StoreError> {
     combined.warnings = each
         .iter()
         .flat_map(|store| store.warnings.clone())
+        .chain(facts.warning())
         .collect();
     combined.figures = each
         .iter()
@@ -51,14 +54,14 @@ async fn combined(stores: &Stores<'_>) -> Result<StoreStatus, StoreError> {
 #[async_trait]
 impl<S: SessionStore> Status for Sharded<S> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
-        combined(&self.all()).await
+        combined(&self.all(), self.combined_facts()).await
     }
 }
 
 #[async_trait]
 impl<New: SessionStore, Old: SessionStore> Status for Draining<New, Old> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
-        combined(&self.both()).await
+        combined(&self.both(), self.combined_facts()).await
     }
 }
 
@@ -67,6 +70,9 @@ impl<New: SessionStore, Old: SessionStore> Status for Draining<New, Old> {
 impl<S: SessionStore> Status for Cached<S> {
     async fn status(&self) -> Result<StoreStatus, StoreError> {
         let mut status = one(&self.tier.source).await?;
+        if self.tier.lacks_feed() {
+            status.warnings.push(NEEDS_FEED.to_owned());
+        }
 
         let usage = self.usage();
         let lease = "1 if the cache may answer from memory";

@@ -5,8 +5,8 @@
 use std::io;
 use std::sync::Mutex;
 
-use session_core::store::Sharding;
-use store_layers::{Encrypted, EncryptedBuilder, EncryptionKey};
+use session_core::store::{SessionStore as _, Sharding};
+use store_layers::{Connecting, Encrypted, EncryptedBuilder, EncryptionKey};
 use store_memory::MemoryStore;
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
@@ -17,9 +17,13 @@ fn builder(sharding: Sharding) -> EncryptedBuilder<MemoryStore> {
 }
 
 fn log_of(builder: EncryptedBuilder<MemoryStore>) -> String {
+    logged(|| drop(builder.build()))
+}
+
+fn logged(work: impl FnOnce()) -> String {
     let (reader, writer) = io::pipe().unwrap();
     let subscriber = tracing_subscriber::fmt().with_writer(Mutex::new(writer));
-    tracing::subscriber::with_default(subscriber.finish(), || drop(builder.build()));
+    tracing::subscriber::with_default(subscriber.finish(), work);
     io::read_to_string(reader).unwrap()
 }
 
@@ -30,4 +34,28 @@ fn hidden_users_whom_session_ids_reveal_are_reported() {
 
     let log = log_of(builder(Sharding::default()).hide_users());
     assert_eq!(log.matches("`Sharding::keyed`").count(), 1, "{log}");
+}
+
+#[tokio::test]
+async fn hidden_users_of_a_store_that_opens_later_are_reported_with_the_right_remedy() {
+    for (sharding, remedy) in [
+        (Sharding::default(), "give the store a `Sharding::keyed`"),
+        (Sharding::keyed(&[7; 32]), "`Connecting::start`"),
+    ] {
+        let source = MemoryStore::builder().sharding(sharding).build();
+        let late = Connecting::start("memory", move || std::future::ready(Ok(source.clone())));
+        let builder = Encrypted::builder(late.clone(), EncryptionKey::parse(KEY).unwrap());
+        let mut store = None;
+        assert_eq!(logged(|| store = Some(builder.hide_users().build())), "");
+
+        while late.opened().is_none() {
+            tokio::task::yield_now().await;
+        }
+        let store = store.unwrap();
+        let log = logged(|| {
+            store.facts();
+            store.facts();
+        });
+        assert_eq!(log.matches(remedy).count(), 1, "{log}");
+    }
 }

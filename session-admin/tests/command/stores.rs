@@ -1,13 +1,19 @@
 //! Every subcommand on each store.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use session_admin::Answers;
 use session_core::Sessions;
+use session_core::store::bulk::Page;
+use session_core::store::{ErrorKind, SessionId, Sharding, SharedStore, StoreError, Subject};
 use store_cluster::ClusterStore;
+use store_layers::Sharded;
 use store_memory::MemoryStore;
+use test_intercept::{Intercept, Interceptor, Verb};
 
-use crate::support::{fill, run, socket, try_all};
+use crate::support::{fill, run, sign_in, socket, try_all};
 
 async fn try_url(url: &str) {
     let missing = run(url, &["count"]);
@@ -108,4 +114,54 @@ async fn in_a_cluster_of_two() {
         .await
         .unwrap();
     try_all(&socket(folder.path(), "cluster.sock"));
+}
+
+/// A store that does not respond.
+#[derive(Debug)]
+struct Down;
+
+#[async_trait]
+impl Interceptor<MemoryStore> for Down {
+    async fn around<T, C>(&self, _: Verb, _: C) -> Result<T, StoreError>
+    where
+        T: Send,
+        C: Future<Output = Result<T, StoreError>> + Send,
+    {
+        Err(StoreError::new("down", ErrorKind::Unavailable))
+    }
+
+    async fn scan(
+        &self,
+        _: &MemoryStore,
+        _: Option<SessionId>,
+        _: usize,
+    ) -> Result<Page, StoreError> {
+        Err(StoreError::new("down", ErrorKind::Unavailable))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_one_shard_down_everybody_on_the_others_is_signed_out_and_the_command_fails() {
+    let healthy = MemoryStore::new();
+    let on_healthy = Sessions::new(healthy.clone());
+    let users = (0..).map(|number| Subject::new(format!("user {number}")).unwrap());
+    let of_last_store = |user: &Subject| Sharding::default().shard_of(user).number() >= 0xc000;
+    for user in users.filter(of_last_store).take(300) {
+        sign_in(&on_healthy, user.as_str()).await;
+    }
+    assert_eq!(on_healthy.count().await.unwrap(), 300);
+
+    let stores: [SharedStore; 3] = [
+        Arc::new(MemoryStore::new()),
+        Arc::new(Intercept::new(MemoryStore::new(), Down)),
+        Arc::new(healthy),
+    ];
+    let sessions = Sessions::new(Sharded::new(stores).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("shop.sock");
+    let _answers = Answers::new(sessions).listen(path).await.unwrap();
+
+    let store = socket(folder.path(), "shop.sock");
+    run(&store, &["end", "--all", "--yes"]).assert_fails(3, "down store: out of reach");
+    assert_eq!(on_healthy.count().await.unwrap(), 0);
 }

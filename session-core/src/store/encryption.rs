@@ -35,6 +35,15 @@ impl Metadata for RegisteredKey {
     const ENTRY: &str = "session:key";
 }
 
+/// The announcement, among the [keys](KEYS), that a server places hidden users in shards without
+/// the store's sharding key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnkeyedAliases;
+
+impl Metadata for UnkeyedAliases {
+    const ENTRY: &str = "session:unkeyed-aliases";
+}
+
 /// The data that is hidden from a caller that has no key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hidden {

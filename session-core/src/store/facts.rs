@@ -1,6 +1,7 @@
 //! Static properties of a store.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use crate::id::{SessionId, Sharding};
@@ -40,6 +41,17 @@ pub struct StoreFacts {
     /// unknown has this time for all attempts.
     #[doc(alias = "timeout")]
     pub time_limit: Duration,
+    /// `true` while the store, or one behind it, is still being opened. The other properties may
+    /// then be defaults, so a layer must read them again later.
+    pub is_provisional: bool,
+    /// `true` if an `Encrypted` in front of this store writes unkeyed aliases, because the store
+    /// was not open when it or a layer in between was built. For `store-layers`.
+    #[doc(hidden)]
+    pub began_unkeyed: bool,
+    /// Present if the store is an `Encrypted`, and `true` while a server is known to write unkeyed
+    /// aliases into it. For `store-layers`.
+    #[doc(hidden)]
+    pub has_unkeyed_aliases: Option<Arc<AtomicBool>>,
 }
 
 impl StoreFacts {
@@ -56,6 +68,9 @@ impl StoreFacts {
             ticket_life: TICKET_LIFE,
             copies: None,
             time_limit: Duration::from_secs(5),
+            is_provisional: false,
+            began_unkeyed: false,
+            has_unkeyed_aliases: None,
         }
     }
 

@@ -15,7 +15,7 @@ use session_core::store::feed::{Feed, FeedItem};
 use session_core::store::record::Revision;
 use session_core::store::runtime::Daemon;
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::tier::Tier;
 
@@ -23,20 +23,32 @@ use super::tier::Tier;
 /// within the other two thirds.
 pub(crate) const NONCES: u32 = 3;
 
+/// The time between two looks at a source that is not open yet.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Starts to follow the feed of the source, before the first copy is made.
 pub(crate) fn follow<S: SessionStore>(tier: Arc<Tier<S>>) -> Daemon {
     Daemon::start(move || {
-        let feed = tier.source.abilities().watch.map(|watch| watch.watch());
-        // An earlier task may have left items unread.
-        drop_all(&tier);
+        let mut feed = subscribe(&tier);
 
         let tier = Arc::clone(&tier);
         async move {
+            while feed.is_none() && !tier.lacks_feed() {
+                sleep(POLL_INTERVAL).await;
+                feed = subscribe(&tier);
+            }
             if let Some(feed) = feed {
                 join(listen(Arc::clone(&tier), feed), send_nonces(tier)).await;
             }
         }
     })
+}
+
+fn subscribe<S: SessionStore>(tier: &Tier<S>) -> Option<Feed> {
+    let feed = tier.source.abilities().watch.map(|watch| watch.watch());
+    // Earlier items were missed, or left unread by an earlier task.
+    drop_all(tier);
+    feed
 }
 
 /// Invalidates the sessions that the feed reports. They are handled in order, so everything before

@@ -16,5 +16,6 @@ mod time;
 mod usage;
 
 pub use options::CachedBuilder;
+pub(crate) use options::NEEDS_FEED;
 pub use store::Cached;
 pub use usage::CachedUsage;

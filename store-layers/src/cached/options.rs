@@ -43,6 +43,8 @@ pub struct CachedBuilder<S> {
 /// The shortest possible bound.
 const MIN_BOUND: Duration = Duration::from_millis(30);
 
+pub(crate) const NEEDS_FEED: &str = "a cache needs a store with a feed (Watch)";
+
 impl<S: SessionStore> Cached<S> {
     /// Configures a cache in front of `source`.
     ///
@@ -93,18 +95,20 @@ impl<S: SessionStore> CachedBuilder<S> {
     /// # Errors
     ///
     /// `Config` if the source has no [`Watch`](session_core::store::Watch), or outside a runtime.
+    /// If the lack shows only when a [`Connecting`](crate::Connecting) has opened, all loads go to
+    /// the source, and it is a problem in the health check.
     pub fn start(self) -> Result<Cached<S>, StoreError> {
-        let refused = |why: &'static str| {
-            StoreError::new(self.source.facts().name, ErrorKind::Config).because(why)
-        };
+        let name = self.source.facts().name;
+        let refused = |why: &'static str| StoreError::new(name, ErrorKind::Config).because(why);
         Handle::try_current()
             .map_err(|_| refused("a cache must be started within a tokio runtime"))?;
-        if self.source.abilities().watch.is_none() {
-            return Err(refused("a cache needs a store with a feed (Watch)"));
-        }
 
         let copies = Copies::new(self.max_copies, self.max_bytes, self.max_age);
         let tier = Arc::new(Tier::new(self.source, Lease::new(self.bound), copies));
+        if tier.lacks_feed() {
+            return Err(refused(NEEDS_FEED));
+        }
+
         let tasks = Arc::new(follow(Arc::clone(&tier)));
         Ok(Cached { tier, tasks })
     }

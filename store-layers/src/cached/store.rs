@@ -115,7 +115,7 @@ impl<S: fmt::Debug> fmt::Debug for Cached<S> {
 #[deny(clippy::missing_trait_methods)]
 impl<S: SessionStore> SessionStore for Cached<S> {
     fn facts(&self) -> &StoreFacts {
-        &self.tier.facts
+        self.tier.facts()
     }
 
     fn abilities(&self) -> Abilities<'_> {

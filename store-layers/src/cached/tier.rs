@@ -14,12 +14,13 @@ use super::lease::Lease;
 use super::loads::{LoadResult, Loader, Loads};
 use super::time::SteadyClock;
 use super::usage::CachedUsage;
+use crate::derived::Derived;
 
 /// The copies, the lease and the source.
 #[derive(Debug)]
 pub(crate) struct Tier<S> {
     pub(crate) source: S,
-    pub(crate) facts: StoreFacts,
+    facts: Derived<StoreFacts>,
     pub(crate) clock: SteadyClock,
     pub(crate) lease: Lease,
     pub(crate) copies: Copies,
@@ -32,14 +33,17 @@ pub(crate) struct Tier<S> {
 
 impl<S: SessionStore> Tier<S> {
     pub(crate) fn new(source: S, lease: Lease, copies: Copies) -> Self {
-        let mut facts = source.facts().clone();
+        let of_source = source.facts();
+        let mut facts = of_source.clone();
         // Callers learn from this how stale a read may be.
         facts.copies = facts.copies.max(Some(copies.max_age));
+        // No release could start a cache before its source, so none needs unkeyed aliases here.
+        facts.began_unkeyed &= !facts.is_provisional;
 
         Self {
-            source,
             clock: SteadyClock::new(facts.clock.local()),
-            facts,
+            facts: Derived::new(&[of_source], facts),
+            source,
             lease,
             copies,
             loads: Arc::default(),
@@ -48,6 +52,21 @@ impl<S: SessionStore> Tier<S> {
             source_loads: AtomicU64::new(0),
             spawner: Spawner::default(),
         }
+    }
+
+    pub(crate) fn facts(&self) -> &StoreFacts {
+        self.facts.of_one(&self.source, |first, source| {
+            let mut facts = source.clone();
+            facts.copies = facts.copies.max(first.copies);
+            facts.began_unkeyed = first.began_unkeyed;
+            facts
+        })
+    }
+
+    /// Returns whether the source is open, and has no feed.
+    pub(crate) fn lacks_feed(&self) -> bool {
+        // In this order, because the source may open in between.
+        !self.source.facts().is_provisional && self.source.abilities().watch.is_none()
     }
 
     /// A live session from memory, if there is a valid copy and the lease holds.

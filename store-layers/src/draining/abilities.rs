@@ -3,8 +3,7 @@
 use std::ops::RangeInclusive;
 
 use async_trait::async_trait;
-use futures_util::TryStreamExt as _;
-use session_core::store::bulk::{self, Page, Pages, Walk};
+use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::Feed;
 use session_core::store::{
     PurgeExpired, Record, RecordFilter, Scan, SessionId, SessionStore, StoreError, Watch,
@@ -57,11 +56,7 @@ impl<New: SessionStore, Old: SessionStore> Scan for Draining<New, Old> {
 
         // Unlike `scan`, this lets each store continue where it stopped. Otherwise Redis would list
         // all its keys for each page.
-        let cursors = self.both().map(|store| Cursor {
-            pages: Some(combined::walk(&[store], walk)),
-            unread: Vec::new(),
-        });
-        bulk::pages(cursors, merge)
+        combined::merged_walk(&self.both())
     }
 
     async fn some(
@@ -79,40 +74,4 @@ impl<New: SessionStore, Old: SessionStore> Scan for Draining<New, Old> {
     async fn count(&self) -> Result<u64, StoreError> {
         combined::count(&self.both()).await
     }
-}
-
-/// A position in the ordered walk of one store.
-struct Cursor<'a> {
-    /// `None` after the last page.
-    pages: Option<Pages<'a>>,
-    unread: Page,
-}
-
-/// Returns the next page of two ordered walks, and the cursors unless both walks have ended.
-async fn merge(
-    mut cursors: [Cursor<'_>; 2],
-) -> Result<(Page, Option<[Cursor<'_>; 2]>), StoreError> {
-    for cursor in &mut cursors {
-        while cursor.unread.is_empty()
-            && let Some(pages) = &mut cursor.pages
-        {
-            match pages.try_next().await? {
-                Some(page) => cursor.unread = page,
-                None => cursor.pages = None,
-            }
-        }
-    }
-
-    // The page ends at the last id up to which both stores have been read.
-    let ends = cursors.iter().filter_map(|cursor| cursor.unread.last());
-    let Some(end) = ends.map(|(id, _)| *id).min() else {
-        return Ok((Vec::new(), None));
-    };
-
-    let mut page = Vec::new();
-    for cursor in &mut cursors {
-        page.extend(cursor.unread.extract_if(.., |(id, _)| *id <= end));
-    }
-    page.sort_by_key(|(id, _)| *id);
-    Ok((page, Some(cursors)))
 }

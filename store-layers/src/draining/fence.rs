@@ -5,7 +5,7 @@
 
 use session_core::store::{Fence, Ticket, Timestamp};
 
-use super::Side;
+use super::{NAME, Side};
 
 /// Joins the tickets of both stores. The joint fence has the names of the stores, then each fence
 /// and its time of issue.
@@ -35,6 +35,19 @@ pub(super) fn part(label: &str, ticket: &Ticket, side: Side) -> Option<Ticket> {
         None => return Some(ticket.clone()),
     };
     Some(ticket.at_fence(Fence::from_bytes(fence), issued_at))
+}
+
+/// Returns the label of a joint ticket if it can stand for the stores with these names. A server
+/// that started before a store labels it with the name of its `Connecting`, which can be any.
+pub(super) fn label_for<'a>([new, old]: [&str; 2], ticket: &'a Ticket) -> Option<&'a str> {
+    let label = std::str::from_utf8(text(&mut ticket.fence().as_bytes())?).ok()?;
+    let (first, second) = label.split_once('+')?;
+
+    // A name on the wrong side is that of another move. And if the old store is draining too, a
+    // ticket with other names is its own.
+    let is_exact = first == new && second == old;
+    let has_wrong_side = (first != new && first == old) || (second != old && second == new);
+    (is_exact || (!has_wrong_side && old != NAME)).then_some(label)
 }
 
 /// Writes a part with its length. Fences have a few bytes, and joint ones of several stores some
@@ -118,6 +131,22 @@ mod tests {
             assert_eq!(part("a+b", &other, Side::Old), Some(other));
         }
         assert_eq!(part("a+c", &joint, Side::New), None);
+    }
+
+    #[test]
+    fn a_label_may_have_other_names_unless_it_is_that_of_another_move() {
+        for (label, names, fits) in [
+            ("a+b", ["a", "b"], true),
+            ("late+b", ["a", "b"], true),
+            ("late+a", ["a", "a"], true),
+            ("a+draining", ["a", "draining"], true),
+            ("b+a", ["a", "b"], false),
+            ("b+c", ["a", "b"], false),
+            ("b+c", ["a", "draining"], false),
+        ] {
+            let joint = join(label, &ticket(b"1", 1), &ticket(b"2", 2));
+            assert_eq!(label_for(names, &joint), fits.then_some(label), "{label}");
+        }
     }
 
     #[test]

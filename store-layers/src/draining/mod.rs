@@ -25,8 +25,8 @@
 //! - **A list contains the sessions of both stores.** Each of them was live at some time during the
 //!   call.
 //! - **A ticket carries the fences of both stores.** A revoke takes effect in the new store first,
-//!   because sessions are created there, and then in the old one. If the second step fails, the
-//!   outcome is unknown, and the call can be repeated. A ticket whose fence a store cannot read is
+//!   because sessions are created there, and then in the old one. If either step fails, the other
+//!   is still taken, and the call can be repeated. A ticket whose fence a store cannot read is
 //!   `Revoked` there.
 //! - **The limit on sign-ins holds in each store.** Until its old sessions end, a subject may have
 //!   as many in the new store as well.
@@ -34,7 +34,8 @@
 //! - **Properties:** the weaker consistency, at best [`Consistency::PerSession`]; the smaller
 //!   bounds; the shorter lifetime of tickets; a server's clock if either store reads one.
 //! - **Capabilities:** expired sessions are purged if either store needs it; the feed and scans
-//!   work if both stores have them.
+//!   work if both stores have them. Work on all sessions does what it can in both stores before it
+//!   reports a failure.
 
 mod abilities;
 mod fence;
@@ -53,7 +54,8 @@ use session_core::store::{
     StoreFacts, Subject, Ticket,
 };
 
-use crate::combined;
+use crate::combined::{self, CombinedFacts};
+use crate::derived::Derived;
 
 /// The store's name in its own errors. Errors of the two stores have theirs.
 const NAME: &str = "draining";
@@ -98,8 +100,8 @@ pub struct Draining<New, Old>(Arc<Shared<New, Old>>);
 struct Shared<New, Old> {
     new: New,
     old: Old,
-    facts: StoreFacts,
-    /// The names of both stores, with which joint fences begin.
+    facts: Derived<CombinedFacts>,
+    /// The names that both stores had when they were combined. Joint fences begin with them.
     label: String,
     has_switched: AtomicBool,
     /// `true` if the last session was found in the old store, which is then searched first.
@@ -127,13 +129,13 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
     ///
     /// # Errors
     ///
-    /// `Config` if the two stores use different shardings.
+    /// `Config` if the two stores use different shardings. If that shows only when a
+    /// [`Connecting`](crate::Connecting) has opened, it is a problem in the health check.
     pub fn new(new: New, old: Old) -> Result<Self, StoreError> {
-        let mut facts = combined::facts(NAME, [new.facts(), old.facts()])?;
-        facts.name = NAME;
-        facts.consistency = facts.consistency.max(Consistency::PerSession);
+        let each = [new.facts(), old.facts()];
+        let facts = Derived::new(&each, of_a_move(CombinedFacts::new(NAME, &each)?));
 
-        let label = format!("{}+{}", new.facts().name, old.facts().name);
+        let label = each.map(|facts| facts.name).join("+");
         Ok(Self(Arc::new(Shared {
             new,
             old,
@@ -186,6 +188,14 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
                 .count();
         }
         Ok(Some(count))
+    }
+
+    pub(crate) fn combined_facts(&self) -> &CombinedFacts {
+        let facts = &self.0.facts;
+        facts.current(
+            || self.both().map(SessionStore::facts),
+            |each| of_a_move(facts.first().updated(each)),
+        )
     }
 
     pub(crate) fn both(&self) -> [&dyn SessionStore; 2] {
@@ -251,10 +261,17 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
     }
 }
 
+/// Adapts the properties of two stores to a move between them.
+fn of_a_move(mut combined: CombinedFacts) -> CombinedFacts {
+    combined.facts.name = NAME;
+    combined.facts.consistency = combined.facts.consistency.max(Consistency::PerSession);
+    combined
+}
+
 #[async_trait]
 impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
     fn facts(&self) -> &StoreFacts {
-        &self.0.facts
+        &self.combined_facts().facts
     }
 
     fn abilities(&self) -> Abilities<'_> {
@@ -333,7 +350,9 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
             side = side.other();
         }
 
-        let Some(ticket) = fence::part(&self.0.label, ticket, side) else {
+        let names = self.both().map(|store| store.facts().name);
+        let label = fence::label_for(names, ticket).unwrap_or(&self.0.label);
+        let Some(ticket) = fence::part(label, ticket, side) else {
             return Ok(SignInOutcome::Revoked);
         };
         self.at(side).sign_in(&ticket, id, record, limit).await
@@ -352,19 +371,8 @@ impl<New: SessionStore, Old: SessionStore> SessionStore for Draining<New, Old> {
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
         let new = self.0.new.revoke(subject, except).await;
-        if new
-            .as_ref()
-            .is_err_and(|error| error.applied() == Applied::No)
-        {
-            return new;
-        }
-
-        // Even after an unknown outcome: a cluster that misses an acknowledgement has revoked all
-        // the same, so the old store must follow.
         let old = self.0.old.revoke(subject, except).await;
-        let mut ended = new?;
-        ended.extend(old.map_err(StoreError::unknown)?);
-        Ok(ended)
+        combined::revoked(vec![new, old])
     }
 }
 

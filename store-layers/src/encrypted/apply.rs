@@ -26,8 +26,8 @@ impl<S: SessionStore> Encrypted<S> {
         record: &NewRecord,
         subject: Option<&Subject>,
     ) -> NewRecord {
-        match record.check(&self.0.facts.bounds) {
-            Ok(()) => self.0.cipher.seal_new(id, record, subject),
+        match record.check(&self.facts().bounds) {
+            Ok(()) => self.cipher().seal_new(id, record, subject),
             Err(_) => record.clone().with_entries(self.too_long()),
         }
     }
@@ -40,8 +40,8 @@ impl<S: SessionStore> Encrypted<S> {
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
         let source = &self.0.source;
-        let cipher = &self.0.cipher;
-        let bounds = &self.0.facts.bounds;
+        let cipher = self.cipher();
+        let bounds = &self.facts().bounds;
         let sealed = cipher.seal_change(id, change);
 
         if is_far_from(bounds, change, seen) {
@@ -86,7 +86,7 @@ impl<S: SessionStore> Encrypted<S> {
             }
         }
 
-        let error = StoreError::new(self.0.facts.name, ErrorKind::Unavailable);
+        let error = StoreError::new(self.facts().name, ErrorKind::Unavailable);
         Err(error
             .contention()
             .because("other calls kept changing the session"))

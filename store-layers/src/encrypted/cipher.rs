@@ -3,6 +3,9 @@
 //!
 //! With `hide_users`, the store knows a user by an *alias*, which contains a keyed hash of the
 //! name. The name itself is kept in an encrypted entry.
+//!
+//! An alias also names the user's shard. A layer that was built before its store was open computes
+//! that without the store's sharding key, and so writes *unkeyed* aliases.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -41,8 +44,11 @@ pub(super) struct Cipher {
     pub(super) keys: Vec<EncryptionKey>,
     pub(super) plain: Plain,
     pub(super) hides_users: bool,
+    /// `true` if the layer was built before its store was open.
+    pub(super) began_unkeyed: bool,
     /// The name of the store in errors.
     pub(super) store: &'static str,
+    /// The sharding of the aliases that this server writes.
     pub(super) sharding: Sharding,
 }
 
@@ -126,14 +132,22 @@ impl Cipher {
 
         let mut header = record.header();
         if let Some(Owner { subject, .. }) = &mut header.owner {
-            // An alias is made with the key that encrypts the user's name, so keys were compared
-            // above.
-            is_foreign |= Sharding::is_alias(subject) != self.hides(subject);
             if Sharding::is_alias(subject) {
+                let of_another = || unreadable("it is of another user".to_owned());
                 let name = user.and_then(|text| JsonText::parse(text).ok()?.decode().ok());
+                let name: Subject = name.ok_or_else(of_another)?;
+
                 // The header is not authenticated, so its alias must match the encrypted name.
-                let name = name.filter(|name| self.aliases(name).any(|alias| alias == *subject));
-                *subject = name.ok_or_else(|| unreadable("it is of another user".to_owned()))?;
+                if self.alias_in_use(&name).as_ref() != Some(subject) {
+                    is_foreign = true;
+                    let mut others = self.aliases(&name).chain(self.unkeyed_aliases(&name));
+                    if !others.any(|alias| alias == *subject) {
+                        return Err(of_another());
+                    }
+                }
+                *subject = name;
+            } else {
+                is_foreign |= self.hides(subject);
             }
         }
 
@@ -191,23 +205,50 @@ impl Cipher {
         Some((name, sealed))
     }
 
+    /// Returns whether new sessions of users are stored under an alias.
+    pub(super) fn writes_aliases(&self) -> bool {
+        self.hides_users && self.plain != Plain::Written
+    }
+
+    /// Returns whether this server writes other aliases than the store's sharding key gives.
+    pub(super) fn writes_unkeyed_aliases(&self) -> bool {
+        self.writes_aliases() && self.sharding.is_keyed() && self.sharding.has_unkeyed_users()
+    }
+
     /// Returns whether new sessions of a subject are stored under an alias. Those of metadata are
     /// not: stores leave them out of counts by their names.
     pub(super) fn hides(&self, subject: &Subject) -> bool {
-        self.hides_users && self.plain != Plain::Written && !is_reserved(subject.as_str())
+        self.writes_aliases() && !is_reserved(subject.as_str())
     }
 
     /// The name under which new sessions of a subject are stored.
     pub(super) fn stored_name(&self, subject: &Subject) -> Subject {
-        let alias = self.hides(subject).then(|| self.aliases(subject).next());
-        alias.flatten().unwrap_or_else(|| subject.clone())
+        self.alias_in_use(subject)
+            .unwrap_or_else(|| subject.clone())
     }
 
-    /// The aliases of a user, one for each key. Another server may use them although this one does
-    /// not.
+    fn alias_in_use(&self, subject: &Subject) -> Option<Subject> {
+        let key = self.key_in_use().filter(|_| self.hides(subject))?;
+        self.sharding.alias(subject, &key.alias(subject))
+    }
+
+    /// The aliases of a user under the store's own sharding, one for each key. Another server may
+    /// use them although this one does not.
     pub(super) fn aliases(&self, subject: &Subject) -> impl Iterator<Item = Subject> {
+        self.aliases_by(self.sharding.with_unkeyed_users(false), subject)
+    }
+
+    /// The further aliases of a user if the store's sharding has a key.
+    pub(super) fn unkeyed_aliases(&self, subject: &Subject) -> impl Iterator<Item = Subject> {
+        let differ = self.sharding.with_unkeyed_users(false).shard_of(subject)
+            != Sharding::default().shard_of(subject);
+        let aliases = differ.then(|| self.aliases_by(Sharding::default(), subject));
+        aliases.into_iter().flatten()
+    }
+
+    fn aliases_by(&self, sharding: Sharding, subject: &Subject) -> impl Iterator<Item = Subject> {
         let keys = self.keys.iter().filter(|_| !is_reserved(subject.as_str()));
-        keys.filter_map(|key| self.sharding.alias(subject, &key.alias(subject)))
+        keys.filter_map(move |key| sharding.alias(subject, &key.alias(subject)))
     }
 }
 

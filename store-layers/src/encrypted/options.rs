@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use session_core::store::{SessionStore, Sharding};
+use session_core::store::{SessionStore, Sharding, StoreFacts};
 
 use super::cipher::{Cipher, Plain};
 use super::key::EncryptionKey;
 use super::registry::Registry;
 use super::size;
 use super::store::{Encrypted, Shared};
+use crate::derived::Derived;
 
 /// Configures an [`Encrypted`] store.
 #[derive(Debug)]
@@ -24,6 +25,7 @@ impl<S: SessionStore> EncryptedBuilder<S> {
             keys: vec![key],
             plain: Plain::Refused,
             hides_users: false,
+            began_unkeyed: facts.began_unkeyed,
             store: facts.name,
             sharding: facts.sharding.clone(),
         };
@@ -69,7 +71,8 @@ impl<S: SessionStore> EncryptedBuilder<S> {
     ///
     /// Give the store a [keyed sharding](Sharding::keyed) as well. Otherwise
     /// the id of each session begins with 16 bits of a hash of the name, which is enough to tell
-    /// who is signed in.
+    /// who is signed in. The same happens in front of a [`Connecting`](crate::Connecting) that is
+    /// not open yet, so build this layer in its closure.
     #[must_use]
     pub fn hide_users(mut self) -> Self {
         self.cipher.hides_users = true;
@@ -79,22 +82,60 @@ impl<S: SessionStore> EncryptedBuilder<S> {
     /// Puts the layer in front of the store.
     #[must_use]
     pub fn build(self) -> Encrypted<S> {
-        let mut facts = self.source.facts().clone();
-        facts.bounds = size::plain(&facts.bounds);
-
-        if self.cipher.hides_users && facts.sharding == Sharding::default() {
-            tracing::warn!(
-                target: "sessions",
-                "session ids reveal their users despite `hide_users`: give the store a \
-                 `Sharding::keyed`. That takes a new store, so everybody signs in again"
-            );
-        }
+        let registry = Registry::new();
+        let source = self.source.facts();
+        let settings = Settings::new(self.cipher, source, &registry);
+        let settings = Derived::new(&[source], settings);
 
         Encrypted(Arc::new(Shared {
             source: self.source,
-            cipher: self.cipher,
-            registry: Registry::new(),
-            facts,
+            registry,
+            settings,
         }))
+    }
+}
+
+/// The options of the layer, applied to the properties of the store behind it.
+pub(super) struct Settings {
+    pub(super) cipher: Cipher,
+    pub(super) facts: StoreFacts,
+}
+
+impl Settings {
+    pub(super) fn new(mut cipher: Cipher, source: &StoreFacts, registry: &Registry) -> Self {
+        let mut facts = source.clone();
+        facts.bounds = size::plain(&facts.bounds);
+        facts.began_unkeyed = cipher.began_unkeyed;
+        facts.has_unkeyed_aliases = Some(Arc::clone(&registry.has_unkeyed_aliases));
+
+        // Earlier releases that start like this server find its users only under unkeyed aliases.
+        // The ids of their sessions must be in the same shards.
+        if cipher.began_unkeyed && cipher.writes_aliases() {
+            facts.sharding = facts.sharding.with_unkeyed_users(true);
+        }
+        cipher.store = facts.name;
+        cipher.sharding = facts.sharding.clone();
+
+        if cipher.hides_users && !facts.is_provisional {
+            warn_if_ids_reveal_users(&facts.sharding);
+        }
+        Self { cipher, facts }
+    }
+}
+
+fn warn_if_ids_reveal_users(sharding: &Sharding) {
+    if !sharding.is_keyed() {
+        tracing::warn!(
+            target: "sessions",
+            "session ids reveal their users despite `hide_users`: give the store a \
+             `Sharding::keyed`. That takes a new store, so everybody signs in again"
+        );
+    } else if sharding.has_unkeyed_users() {
+        tracing::warn!(
+            target: "sessions",
+            "session ids reveal their users despite `hide_users`, because the layers were built \
+             before the store was open: build them in the closure of `Connecting::start`. Nobody \
+             is signed out if all servers run this release first"
+        );
     }
 }

@@ -7,15 +7,19 @@
 //! A server also announces the keys that it only accepts. So a new key that is mistyped when a
 //! server begins to encrypt with it is refused, instead of becoming the newest and locking all
 //! other servers out. The documentation of `Encrypted` lists the steps of a change of keys.
+//!
+//! A server that writes unkeyed aliases announces that in the same list, so that revokes on
+//! other servers refuse its sign-ins.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use session_core::store::encryption::{KEYS, RegisteredKey, key_of};
-use session_core::store::metadata::{self, Stored};
+use session_core::store::encryption::{KEYS, RegisteredKey, UnkeyedAliases, key_of};
+use session_core::store::metadata::{self, Metadata, Stored};
 use session_core::store::wait::Deadline;
-use session_core::store::{ErrorKind, Remember, SessionStore, StoreError};
+use session_core::store::{ErrorKind, Remember, SessionStore, StoreError, Ticket};
 use tokio::sync::Semaphore;
 
 use super::cipher::Cipher;
@@ -48,6 +52,8 @@ pub(super) struct Registry {
     /// `true` if this server's keys fit the store.
     has_key: AtomicBool,
     all_hide_users: AtomicBool,
+    /// `true` if this server or another writes unkeyed aliases.
+    pub(super) has_unkeyed_aliases: Arc<AtomicBool>,
     /// The generation of the key in use, or 0. If the list is cleared during a change of keys, this
     /// keeps the old key from being registered as the newest.
     generation: AtomicU32,
@@ -60,10 +66,11 @@ pub(super) struct Registry {
 }
 
 impl Registry {
-    pub(super) const fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self {
             has_key: AtomicBool::new(false),
             all_hide_users: AtomicBool::new(false),
+            has_unkeyed_aliases: Arc::default(),
             generation: AtomicU32::new(0),
             lacks_older: AtomicBool::new(false),
             refusal: Mutex::new(None),
@@ -110,9 +117,16 @@ impl<S: SessionStore> Encrypted<S> {
 
     /// Compares this server's keys with the store's list, and registers them if they fit.
     pub(super) async fn check_keys(&self) -> Result<(), StoreError> {
-        let cipher = &self.0.cipher;
+        let source = &self.0.source;
+        let stored = metadata::list::<RegisteredKey>(source, KEYS).await?;
+        let mut unkeyed = Vec::new();
+        if stored.iter().any(|entry| entry.value.is_none()) {
+            unkeyed = metadata::list::<UnkeyedAliases>(source, KEYS).await?;
+        }
+
+        // The store has replied, so its sharding is known.
+        let cipher = self.cipher();
         let registry = &self.0.registry;
-        let stored = metadata::list::<RegisteredKey>(&self.0.source, KEYS).await?;
         let listed: Vec<_> = stored
             .iter()
             .filter_map(|entry| entry.value.as_ref())
@@ -133,6 +147,11 @@ impl<S: SessionStore> Encrypted<S> {
         registry
             .all_hide_users
             .store(all_hide_users, Ordering::Relaxed);
+        let has_unkeyed_aliases =
+            cipher.writes_unkeyed_aliases() || unkeyed.iter().any(|entry| entry.value.is_some());
+        registry
+            .has_unkeyed_aliases
+            .store(has_unkeyed_aliases, Ordering::Relaxed);
         registry.has_key.store(own.is_ok(), Ordering::Release);
         let own = own.map_err(|why| {
             let error = StoreError::new(cipher.store, ErrorKind::Config).because(why);
@@ -149,7 +168,7 @@ impl<S: SessionStore> Encrypted<S> {
             registry.generation.store(generation, Ordering::Relaxed);
         }
         if let Ok(_permit) = registry.registering.try_acquire()
-            && let Err(error) = self.register(&own, &stored).await
+            && let Err(error) = self.register(&own, &stored, &unkeyed).await
         {
             // A store that is full or read-only still serves sessions.
             tracing::debug!(%error, "the encryption keys could not be registered; retrying");
@@ -163,40 +182,63 @@ impl<S: SessionStore> Encrypted<S> {
             return Ok(false);
         };
 
-        let sample = scan.some(SAMPLE, |_| true).await?;
+        // The users of one shard need not wait until the others are open.
+        let is_opening = self.facts().is_provisional;
+        let sample = match scan.some(SAMPLE, |_| true).await {
+            Err(_) if is_opening => return Ok(false),
+            sample => sample?,
+        };
         let mut keys = sample
             .iter()
             .filter_map(|(_, record)| key_of(record))
             .peekable();
-        Ok(keys.peek().is_some() && !keys.any(|key| self.0.cipher.has_key(key)))
+        Ok(keys.peek().is_some() && !keys.any(|key| self.cipher().has_key(key)))
     }
 
-    /// Adds the entries that the list lacks, and replaces those that have half of their time left.
+    /// Keeps this server's entries on the list.
     async fn register(
         &self,
         own: &[RegisteredKey],
         stored: &[Stored<RegisteredKey>],
+        unkeyed: &[Stored<UnkeyedAliases>],
     ) -> Result<(), StoreError> {
-        let source = &self.0.source;
-        let ticket = metadata::ticket(source, KEYS).await?;
+        let ticket = metadata::ticket(&self.0.source, KEYS).await?;
 
         for key in own {
             // A key without a generation is only announced.
             let life = key.generation.map_or(ANNOUNCED, |_| IN_USE);
-            let same = stored
-                .iter()
-                .filter(|entry| entry.value.as_ref() == Some(key));
-            let mut same: Vec<_> = same.map(|entry| (entry.expires_at, entry.id)).collect();
+            self.keep_listed(&ticket, key, life, stored).await?;
+        }
+        if self.cipher().writes_unkeyed_aliases() {
+            self.keep_listed(&ticket, &UnkeyedAliases, IN_USE, unkeyed)
+                .await?;
+        }
+        Ok(())
+    }
 
-            // Servers that start together add duplicates. Sorting makes them all keep the same one.
-            same.sort_unstable();
-            let is_fresh = |(expires_at, _): &mut _| *expires_at > ticket.issued_at() + life / 2;
-            if same.pop_if(is_fresh).is_none() {
-                metadata::insert(source, &ticket, key, life).await?;
-            }
-            for (_, id) in same {
-                source.delete(id, Remember::Id).await?;
-            }
+    /// Adds an entry if the list lacks it, or replaces it if it has half of its time left.
+    async fn keep_listed<T: Metadata + PartialEq>(
+        &self,
+        ticket: &Ticket,
+        value: &T,
+        life: Duration,
+        stored: &[Stored<T>],
+    ) -> Result<(), StoreError> {
+        let source = &self.0.source;
+        let mut same: Vec<_> = stored
+            .iter()
+            .filter(|entry| entry.value.as_ref() == Some(value))
+            .map(|entry| (entry.expires_at, entry.id))
+            .collect();
+
+        // Servers that start together add duplicates. Sorting makes them all keep the same one.
+        same.sort_unstable();
+        let is_fresh = |(expires_at, _): &mut _| *expires_at > ticket.issued_at() + life / 2;
+        if same.pop_if(is_fresh).is_none() {
+            metadata::insert(source, ticket, value, life).await?;
+        }
+        for (_, id) in same {
+            source.delete(id, Remember::Id).await?;
         }
         Ok(())
     }

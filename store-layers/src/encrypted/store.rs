@@ -4,9 +4,10 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::{join, join_all, try_join_all};
 use session_core::store::encryption::KEYS;
 use session_core::store::record::{RESERVED_PREFIX, skip_corrupt};
 use session_core::store::{
@@ -17,8 +18,10 @@ use session_core::store::{
 
 use super::cipher::{Cipher, Plain};
 use super::key::EncryptionKey;
-use super::options::EncryptedBuilder;
+use super::options::{EncryptedBuilder, Settings};
 use super::registry::Registry;
+use crate::combined;
+use crate::derived::Derived;
 
 /// Encrypts the values of all entries before the store behind it sees them, and users' names if you
 /// want. A dump of the database then does not reveal what sessions hold. Clones share everything.
@@ -77,9 +80,8 @@ pub struct Encrypted<S>(pub(super) Arc<Shared<S>>);
 
 pub(super) struct Shared<S> {
     pub(super) source: S,
-    pub(super) cipher: Cipher,
     pub(super) registry: Registry,
-    pub(super) facts: StoreFacts,
+    pub(super) settings: Derived<Settings>,
 }
 
 impl<S: SessionStore> Encrypted<S> {
@@ -88,8 +90,18 @@ impl<S: SessionStore> Encrypted<S> {
         EncryptedBuilder::new(source, key)
     }
 
+    fn settings(&self) -> &Settings {
+        self.0.settings.of_one(&self.0.source, |first, source| {
+            Settings::new(first.cipher.clone(), source, &self.0.registry)
+        })
+    }
+
+    pub(super) fn cipher(&self) -> &Cipher {
+        &self.settings().cipher
+    }
+
     pub(super) fn opened(&self, id: SessionId, record: &Record) -> Result<Record, StoreError> {
-        self.0.cipher.open_record(id, record)
+        self.cipher().open_record(id, record)
     }
 
     /// Decrypts a list, and leaves out what cannot be read.
@@ -106,29 +118,54 @@ impl<S: SessionStore> Encrypted<S> {
 
     /// All names under which the store may know a subject, whatever the settings of the server that
     /// signed it in: what can be opened must be found.
-    fn names_of(&self, subject: &Subject) -> Vec<Subject> {
+    fn names_of(&self, subject: &Subject) -> Names {
+        let cipher = self.cipher();
         // A name that looks like an alias may be another user's.
         let own = Some(subject.clone()).filter(|name| !Sharding::is_alias(name));
-        self.0.cipher.aliases(subject).chain(own).collect()
+
+        let mut names = Names {
+            required: cipher.aliases(subject).chain(own).collect(),
+            unannounced: cipher.unkeyed_aliases(subject).collect(),
+        };
+        if self.0.registry.has_unkeyed_aliases.load(Ordering::Relaxed) {
+            names.required.append(&mut names.unannounced);
+        }
+        names
     }
 
-    /// Returns whether a revoke can skip a hidden user's real name. Revoking under that name would
-    /// write it to the store, with its fence.
-    async fn can_spare_name(&self, subject: &Subject) -> Result<bool, StoreError> {
-        let cipher = &self.0.cipher;
-        if !cipher.hides(subject) || cipher.plain != Plain::Refused {
-            return Ok(false);
-        }
-        Ok(self.0.registry.do_all_hide_users()
-            && self.0.source.sessions_of(subject).await?.is_empty())
+    /// Lists the sessions of an [unannounced](Names::unannounced) alias. It may be in another store
+    /// of a `Sharded`, whose outage must not affect the users of sites that have no such aliases.
+    async fn sessions_of_unannounced(&self, alias: &Subject) -> Vec<(SessionId, Record)> {
+        let listed = self.0.source.sessions_of(alias).await;
+        listed.unwrap_or_else(|error| {
+            tracing::debug!(%error, "sessions under an unkeyed alias could not be listed");
+            Vec::new()
+        })
     }
+
+    /// Returns whether a revoke can skip a hidden user's real name if it has no sessions. Revoking
+    /// under that name would write it to the store, with its fence.
+    fn can_spare_name(&self, subject: &Subject) -> bool {
+        let cipher = self.cipher();
+        cipher.hides(subject)
+            && cipher.plain == Plain::Refused
+            && self.0.registry.do_all_hide_users()
+    }
+}
+
+/// The names of one subject in the store.
+struct Names {
+    required: Vec<Subject>,
+    /// The unkeyed aliases, unless a server has announced that it writes them. Earlier releases do
+    /// not announce it.
+    unannounced: Vec<Subject>,
 }
 
 #[async_trait]
 #[deny(clippy::missing_trait_methods)]
 impl<S: SessionStore> SessionStore for Encrypted<S> {
     fn facts(&self) -> &StoreFacts {
-        &self.0.facts
+        &self.settings().facts
     }
 
     fn abilities(&self) -> Abilities<'_> {
@@ -192,7 +229,7 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
             self.require_key().await?;
         }
 
-        let name = self.0.cipher.stored_name(subject);
+        let name = self.cipher().stored_name(subject);
         Ok(self.0.source.ticket(&name).await?.named(subject.clone()))
     }
 
@@ -206,7 +243,7 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
         self.require_key().await?;
 
         let subject = ticket.subject();
-        let ticket = ticket.named(self.0.cipher.stored_name(subject));
+        let ticket = ticket.named(self.cipher().stored_name(subject));
         let sealed = self.sealed_new(id, record, Some(subject));
         let outcome = self.0.source.sign_in(&ticket, id, &sealed, limit).await?;
 
@@ -224,15 +261,23 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
         self.require_key().await?;
 
         let names = self.names_of(subject);
-        let lists = names.iter().map(|name| self.0.source.sessions_of(name));
-        let mut listed: Vec<_> = try_join_all(lists).await?.into_iter().flatten().collect();
+        let required = names
+            .required
+            .iter()
+            .map(|name| self.0.source.sessions_of(name));
+        let unannounced = names
+            .unannounced
+            .iter()
+            .map(|alias| self.sessions_of_unannounced(alias));
+        let (lists, more) = join(try_join_all(required), join_all(unannounced)).await;
+        let mut listed: Vec<_> = lists?.into_iter().chain(more).flatten().collect();
 
         // Metadata that cannot be read is listed without its entry: a caller that finds sessions by
         // it must know that it has missed some.
         for (id, record) in &mut listed {
             if record.is_reserved() && self.opened(*id, record).is_err() {
                 *record = Record::from_entries(&record.header(), &[])
-                    .map_err(|reason| StoreError::corrupt(self.0.facts.name, reason))?;
+                    .map_err(|reason| StoreError::corrupt(self.facts().name, reason))?;
             }
         }
         self.opened_list(listed)
@@ -246,25 +291,26 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
         // Another server may just have begun to use a name that this one does not know.
         self.recheck_keys().await?;
 
-        let mut names = self.names_of(subject);
-        if self.can_spare_name(subject).await? {
-            names.retain(|name| name != subject);
-        }
-
-        let revokes = names.iter().map(|name| self.0.source.revoke(name, except));
-        let outcomes = join_all(revokes).await;
-
-        // If one of several revokes fails, the others may still have taken effect.
-        let has_several_names = outcomes.len() > 1;
-        let mut ended = Vec::new();
-        for outcome in outcomes {
-            match outcome {
-                Ok(ids) => ended.extend(ids),
-                Err(error) if has_several_names => return Err(error.unknown()),
-                Err(error) => return Err(error),
+        let source = &self.0.source;
+        let names = self.names_of(subject);
+        let can_spare_name = self.can_spare_name(subject);
+        let required = names.required.iter().map(|name| async move {
+            if can_spare_name && name == subject && source.sessions_of(name).await?.is_empty() {
+                return Ok(Vec::new());
             }
-        }
-        Ok(ended)
+            source.revoke(name, except).await
+        });
+        // The fence of an unkeyed alias would reveal whose the keyed one is.
+        let unannounced = names.unannounced.iter().map(|alias| async move {
+            if self.sessions_of_unannounced(alias).await.is_empty() {
+                return None;
+            }
+            Some(source.revoke(alias, except).await)
+        });
+
+        let (mut outcomes, more) = join(join_all(required), join_all(unannounced)).await;
+        outcomes.extend(more.into_iter().flatten());
+        combined::revoked(outcomes)
     }
 
     // Both decline, because every call may have to wait for a check of the keys.

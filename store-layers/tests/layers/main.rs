@@ -8,8 +8,12 @@
     reason = "a test fails by panicking"
 )]
 
+#[cfg(feature = "encryption")]
+mod aliases;
 mod cached;
+mod connecting;
 mod draining;
 #[cfg(feature = "encryption")]
 mod encrypted;
+mod outages;
 mod sharded;

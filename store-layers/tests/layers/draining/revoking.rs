@@ -86,13 +86,25 @@ async fn a_revoke_that_the_old_store_fails_is_unknown_and_has_closed_the_new_one
 }
 
 #[tokio::test]
-async fn a_revoke_that_the_new_store_refuses_has_done_nothing() {
+async fn a_revoke_that_the_new_store_refuses_still_ends_the_sessions_in_the_old_one() {
+    let world = World::new();
+    world.presented(&world.reading).await;
+    let new = world.presented(&world.switched).await;
+    world.new.fail_next(Fault::Refused);
+    let error = world.switched.revoke(&world.alice, None).await.unwrap_err();
+    assert_eq!(error.applied(), Applied::Unknown);
+    assert_eq!(world.listed().await, [new]);
+}
+
+#[tokio::test]
+async fn a_revoke_that_both_stores_refuse_has_done_nothing() {
     let world = World::new();
     let old = world.presented(&world.reading).await;
     world.new.fail_next(Fault::Refused);
+    world.old.fail_next(Fault::Refused);
     let error = world.switched.revoke(&world.alice, None).await.unwrap_err();
     assert_eq!(error.applied(), Applied::No);
-    world.new.heal();
+    world.old.heal();
     assert_eq!(world.listed().await, [old]);
 }
 

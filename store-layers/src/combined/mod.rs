@@ -1,54 +1,23 @@
 //! The properties and capabilities of several stores that are used as one, as by `Sharded` and
 //! `Draining`.
 
+mod facts;
+mod walk;
+
 use std::ops::RangeInclusive;
 
 use futures_util::future::try_join_all;
-use futures_util::{StreamExt as _, stream};
-use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::{
-    Abilities, ClockSource, ErrorKind, PurgeExpired, Record, RecordFilter, Scan, SessionId,
-    SessionStore, Status, StoreError, StoreFacts, Watch,
+    Abilities, Applied, PurgeExpired, Record, RecordFilter, Scan, SessionId, SessionStore, Status,
+    StoreError, Watch,
 };
+
+pub(crate) use self::facts::CombinedFacts;
+pub(crate) use self::walk::{merged_walk, walk};
 
 /// The stores, each possibly of another type.
 pub(crate) type Stores<'a> = [&'a dyn SessionStore];
-
-/// Joins properties: the weakest consistency, the smallest bounds, and a server's clock if a store
-/// reads one. The name of the first store stays. Errors have `name`.
-pub(crate) fn facts<'a>(
-    name: &'static str,
-    stores: impl IntoIterator<Item = &'a StoreFacts>,
-) -> Result<StoreFacts, StoreError> {
-    let config = |why: &str| StoreError::new(name, ErrorKind::Config).because(why);
-    let mut stores = stores.into_iter();
-    let first = stores.next();
-    let mut combined = first.ok_or_else(|| config("there is no store"))?.clone();
-
-    for facts in stores {
-        if facts.sharding.fingerprint() != combined.sharding.fingerprint() {
-            return Err(config("the stores use different shardings"));
-        }
-
-        // A weaker consistency compares as greater.
-        combined.consistency = combined.consistency.max(facts.consistency);
-        if let ClockSource::Process(_) = combined.clock {
-            combined.clock = facts.clock.clone();
-        }
-
-        let bounds = &mut combined.bounds;
-        let others = &facts.bounds;
-        bounds.value_bytes = bounds.value_bytes.min(others.value_bytes);
-        bounds.session_bytes = bounds.session_bytes.min(others.session_bytes);
-        bounds.entries = bounds.entries.min(others.entries);
-
-        combined.ticket_life = combined.ticket_life.min(facts.ticket_life);
-        combined.time_limit = combined.time_limit.max(facts.time_limit);
-        combined.copies = combined.copies.max(facts.copies);
-    }
-    Ok(combined)
-}
 
 /// The capabilities of `combined`: purging if any store needs it; the feed and scans if all stores
 /// have them.
@@ -116,28 +85,46 @@ pub(crate) async fn echo(stores: &Stores<'_>, nonce: u64) -> Result<(), StoreErr
         .map(drop)
 }
 
-/// Walks one store after the other.
-pub(crate) fn walk<'a>(stores: &Stores<'a>, walk: Walk) -> Pages<'a> {
-    let scans = stores.iter().filter_map(|store| store.abilities().scan);
-    let walks: Vec<_> = scans.map(|scan| scan.walk(walk)).collect();
-    stream::iter(walks).flatten().boxed()
+/// Joins the outcomes of the revokes that make up one. If one has failed, the others may still
+/// have taken effect.
+pub(crate) fn revoked(
+    outcomes: Vec<Result<Vec<SessionId>, StoreError>>,
+) -> Result<Vec<SessionId>, StoreError> {
+    let is_unchanged = outcomes
+        .iter()
+        .all(|outcome| matches!(outcome, Err(error) if error.applied() == Applied::No));
+
+    match outcomes.into_iter().collect::<Result<Vec<_>, _>>() {
+        Ok(ended) => Ok(ended.concat()),
+        Err(error) if is_unchanged => Err(error),
+        Err(error) => Err(error.unknown()),
+    }
 }
 
-/// Returns some sessions of the stores, those that are found first.
+/// Returns some sessions of the stores, those that are found first. A store's failure counts only
+/// if the others have too few.
 pub(crate) async fn some(
     stores: &Stores<'_>,
     limit: usize,
     is_wanted: RecordFilter,
 ) -> Result<Vec<(SessionId, Record)>, StoreError> {
     let mut found = Vec::new();
+    let mut failure = None;
     for store in stores {
         if let Some(scan) = store.abilities().scan
             && found.len() < limit
         {
-            found.extend(scan.some(limit - found.len(), is_wanted).await?);
+            match scan.some(limit - found.len(), is_wanted).await {
+                Ok(some) => found.extend(some),
+                Err(error) => failure = Some(error),
+            }
         }
     }
-    Ok(found)
+
+    match failure {
+        Some(error) if found.len() < limit => Err(error),
+        _ => Ok(found),
+    }
 }
 
 /// Counts the sessions of all stores.

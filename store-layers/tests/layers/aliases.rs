@@ -1,0 +1,235 @@
+//! Encryption in front of a store that is still being opened, and the two aliases that a hidden
+//! user then has.
+
+use std::sync::Arc;
+
+use futures_util::TryStreamExt as _;
+use session_core::store::bulk::Walk;
+use session_core::store::{
+    ErrorKind, Freshness, LoadOutcome, SessionId, SessionStore, Sharding, SharedStore,
+};
+use store_layers::{Encrypted, EncryptionKey};
+use store_memory::MemoryStore;
+use test_intercept::{Fault, Intercept, Script, Verb};
+
+use crate::connecting::{
+    Late, Stack, assert_starts_do_not_matter, cached, draining, finish, keyed, sharded, sign_in,
+    subject,
+};
+use crate::draining::world::ids;
+
+const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+
+fn encrypted(store: SharedStore) -> SharedStore {
+    Arc::new(Encrypted::builder(store, EncryptionKey::parse(KEY).unwrap()).build())
+}
+
+fn hidden(store: SharedStore) -> SharedStore {
+    let builder = Encrypted::builder(store, EncryptionKey::parse(KEY).unwrap());
+    Arc::new(builder.hide_users().build())
+}
+
+/// Encryption in front of shards, and in front of each.
+const SHARDED: [Stack; 2] = [
+    |stores| hidden(sharded(stores)),
+    |stores| sharded(stores.map(hidden)),
+];
+
+fn scripted() -> [Intercept<MemoryStore, Script>; 2] {
+    [keyed(), keyed()].map(|store| Intercept::new(store, Script::default()))
+}
+
+fn started_after(stack: Stack, stores: &[impl SessionStore + Clone; 2]) -> SharedStore {
+    stack(stores.clone().map(|store| Arc::new(store) as _))
+}
+
+async fn started_before(stack: Stack, stores: &[impl SessionStore + Clone; 2]) -> SharedStore {
+    let opening = stores.clone().map(Late::new);
+    let store = stack(opening.each_ref().map(Late::store));
+    for late in &opening {
+        late.open().await;
+    }
+    store
+}
+
+async fn stored_name(source: &MemoryStore, id: SessionId) -> String {
+    let LoadOutcome::Live(record) = source.load(id, Freshness::Source).await.unwrap() else {
+        panic!("the session is not in this store");
+    };
+    record.subject().unwrap().to_owned()
+}
+
+#[tokio::test(start_paused = true)]
+async fn encryption_follows_stores_that_open_later() {
+    assert_starts_do_not_matter(|[store, _]| encrypted(store)).await;
+    assert_starts_do_not_matter(|stores| sharded(stores.map(encrypted))).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hidden_users_are_signed_out_whichever_started_first() {
+    assert_starts_do_not_matter(|[_, store]| hidden(store)).await;
+    assert_starts_do_not_matter(|stores| cached(hidden(sharded(stores)))).await;
+    assert_starts_do_not_matter(|stores| hidden(cached(draining(stores)))).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_server_opens_lists_and_revokes_the_sessions_of_the_other() {
+    for stack in SHARDED {
+        let stores = scripted();
+        let servers = [
+            started_before(stack, &stores).await,
+            started_after(stack, &stores),
+        ];
+        let alice = subject("alice");
+
+        for server in &servers {
+            let mut both = [
+                sign_in(&servers[0], &alice).await,
+                sign_in(&servers[1], &alice).await,
+            ];
+            both.sort_unstable();
+            assert_eq!(ids(server, &alice).await, both);
+            for id in both {
+                let loaded = server.load(id, Freshness::Source).await.unwrap();
+                assert!(
+                    matches!(loaded, LoadOutcome::Live(record) if record.subject() == Some("alice"))
+                );
+            }
+            assert_eq!(server.revoke(&alice, None).await.unwrap().len(), 2);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_revoke_refuses_a_sign_in_that_is_under_way_on_the_other_server() {
+    for stack in SHARDED {
+        let stores = scripted();
+        let before = started_before(stack, &stores).await;
+        let after = started_after(stack, &stores);
+
+        for (first, second) in [(&before, &after), (&after, &before)] {
+            let alice = subject("alice");
+            let ticket = first.ticket(&alice).await.unwrap();
+            second.revoke(&alice, None).await.unwrap();
+            assert_eq!(finish(first, &ticket).await, None);
+        }
+    }
+}
+
+/// Released servers know only their own alias, so each program must go on writing that.
+#[tokio::test(start_paused = true)]
+async fn the_alias_that_is_written_depends_on_the_start_as_in_earlier_releases() {
+    let alice = subject("alice");
+    let source = keyed();
+    let opening = [Late::new(source.clone()), Late::new(keyed())];
+    let shards = sharded(opening.each_ref().map(Late::store));
+    let before = hidden(opening[0].store());
+    for late in &opening {
+        late.open().await;
+    }
+
+    // The shards were built too early, although the encryption is not.
+    for (server, sharding) in [
+        (before, Sharding::default()),
+        (hidden(shards), Sharding::default()),
+        (hidden(opening[0].store()), source.facts().sharding.clone()),
+    ] {
+        let id = sign_in(&server, &alice).await;
+        let prefix = format!("~user:{:04x}:", sharding.shard_of(&alice).number());
+        assert!(stored_name(&source, id).await.starts_with(&prefix));
+    }
+}
+
+/// Earlier releases do not announce their aliases.
+#[tokio::test(start_paused = true)]
+async fn sessions_under_an_alias_that_nobody_has_announced_are_revoked() {
+    for stack in SHARDED {
+        let stores = scripted();
+        let alice = subject("alice");
+        let id = sign_in(&started_before(stack, &stores).await, &alice).await;
+        for store in &stores {
+            store.revoke(&subject("session:keys"), None).await.unwrap();
+        }
+
+        let after = started_after(stack, &stores);
+        assert_eq!(ids(&after, &alice).await, [id]);
+        assert_eq!(after.revoke(&alice, None).await.unwrap(), [id]);
+    }
+}
+
+/// The fence of an unkeyed alias would tell whose the keyed one is.
+#[tokio::test(start_paused = true)]
+async fn a_site_that_starts_after_its_stores_writes_no_unkeyed_alias() {
+    let stores = scripted();
+    let after = started_after(SHARDED[0], &stores);
+    after.revoke(&subject("alice"), None).await.unwrap();
+
+    // Alice's unkeyed shard is in the first store, and her keyed one in the second.
+    assert!(!stores[0].calls().contains(&Verb::Revoke));
+    assert!(stores[1].calls().contains(&Verb::Revoke));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_store_of_the_unkeyed_alias_is_needed_only_if_a_server_writes_that() {
+    for stack in SHARDED {
+        let stores = scripted();
+        let after = started_after(stack, &stores);
+        // Bob's keyed shard is in the first store, and his unkeyed one in the second.
+        let bob = subject("bob");
+        let id = sign_in(&after, &bob).await;
+
+        stores[1].fail_all(&Verb::ALL, Fault::Refused);
+        assert_eq!(ids(&after, &bob).await, [id]);
+        assert_eq!(after.revoke(&bob, None).await.unwrap(), [id]);
+        stores[1].heal();
+
+        let before = started_before(stack, &stores).await;
+        before.abilities().status.unwrap().status().await.unwrap();
+        sign_in(&before, &bob).await;
+
+        stores[1].fail_all(&Verb::ALL, Fault::Refused);
+        let error = after.revoke(&bob, None).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Unavailable);
+        assert!(after.sessions_of(&bob).await.is_err());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_site_serves_the_users_of_the_shard_that_is_open() {
+    let opening = [MemoryStore::new(), MemoryStore::new()].map(Late::new);
+    let store = hidden(sharded(opening.each_ref().map(Late::store)));
+    opening[0].open().await;
+    sign_in(&store, &subject("alice")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_move_to_a_keyed_store_that_only_a_late_start_allows_goes_on_working() {
+    let stores = [keyed(), MemoryStore::new()];
+    let store = started_before(|stores| hidden(draining(stores)), &stores).await;
+
+    let alice = subject("alice");
+    let id = sign_in(&store, &alice).await;
+    assert_eq!(store.revoke(&alice, None).await.unwrap(), [id]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hidden_user_is_signed_out_of_the_store_that_can_be_reached_during_a_move() {
+    for down in 0..2 {
+        let stores = scripted();
+        let servers = [[0, 1], [1, 0]].map(|order| {
+            let stores = order.map(|index| stores[index].clone());
+            started_after(|stores| hidden(draining(stores)), &stores)
+        });
+        let alice = subject("alice");
+        for server in &servers {
+            sign_in(server, &alice).await;
+        }
+
+        stores[down].fail_all(&Verb::ALL, Fault::Refused);
+        servers[0].revoke(&alice, None).await.unwrap_err();
+
+        let scan = stores[1 - down].abilities().scan.unwrap();
+        let left: Vec<_> = scan.walk(Walk::InOrder).try_concat().await.unwrap();
+        assert!(left.iter().all(|(_, record)| record.is_reserved()));
+    }
+}
