@@ -71,9 +71,16 @@ pub(crate) fn of_connecting(error: sqlx::Error) -> ConnectError {
 
 /// Returns whether the server refused the login, so that a newer one may help.
 pub(crate) fn is_login_refused(error: &sqlx::Error) -> bool {
-    // Access is denied to the database (1044) or the server (1045, 1698), the password has expired
-    // (1862), or the account is locked (3118 in MySQL, 4151 in MariaDB).
-    matches!(number(error), Some(1044 | 1045 | 1698 | 1862 | 3118 | 4151))
+    // Access is denied to the database (1044), the server (1045, 1698) or from this host (1130), or
+    // the account's plugin is not loaded (1524).
+    let is_denied = matches!(number(error), Some(1044 | 1045 | 1130 | 1524 | 1698));
+    // The password has expired. The server refuses the login (1862), or the statements (1820).
+    let has_expired = matches!(number(error), Some(1820 | 1862));
+    // The account is locked (3118 in MySQL, 4151 in MariaDB), or blocked after wrong passwords
+    // (3955 in MySQL, 4150 in MariaDB).
+    let is_locked = matches!(number(error), Some(3118 | 3955 | 4150 | 4151));
+
+    is_denied || has_expired || is_locked
 }
 
 fn kind(error: &sqlx::Error) -> ErrorKind {
@@ -83,6 +90,8 @@ fn kind(error: &sqlx::Error) -> ErrorKind {
         // A missing privilege (1142, 1143, 1227); no such database (1049), table (1146) or
         // column (1054).
         Some(1049 | 1054 | 1142 | 1143 | 1146 | 1227) => ErrorKind::Config,
+        // The server requires TLS (3159), or a login that the driver does not have (1251).
+        Some(1251 | 3159) => ErrorKind::Config,
         Some(_) if is_login_refused(error) => ErrorKind::Config,
         Some(_) => ErrorKind::Unavailable,
         None => match error {

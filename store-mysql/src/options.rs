@@ -176,7 +176,9 @@ impl MySqlStoreBuilder {
 
         let checking = async {
             let mut call = tables.acquire(Purpose::Read).await?;
-            Ok(migrate::is_complete(&mut call, ADDITIONS).await)
+            // The query fails if a table is missing.
+            let is_complete = migrate::is_complete(&mut call, ADDITIONS).await;
+            Ok(is_complete.unwrap_or(false))
         };
         let is_complete = within(NAME, deadline, checking).await;
         if is_complete.map_err(|error| self.server.add_address(error))? {

@@ -30,16 +30,9 @@ impl Driver for MySqlDriver {
     const SURVIVES_CANCELLATION: bool = false;
 
     async fn connect(&self) -> Result<(MySqlConnection, Role), ConnectError> {
-        let settings = self.settings();
-        let connect = || async {
-            let mut connection = self.log_in().await?;
-            let role = role(&connection.fetch_all(AssertSqlSafe(&*settings)).await?)?;
-            Ok((connection, role))
-        };
-
         // The server may close a connection during its login, so that is retried once.
-        let connected = match connect().await {
-            Err(sqlx::Error::Io(_)) => connect().await,
+        let connected = match self.log_in().await {
+            Err(sqlx::Error::Io(_)) => self.log_in().await,
             connected => connected,
         };
         connected.map_err(of_connecting)
@@ -83,7 +76,7 @@ impl MySqlDriver {
         )
     }
 
-    async fn log_in(&self) -> Result<MySqlConnection, sqlx::Error> {
+    async fn log_in(&self) -> Result<(MySqlConnection, Role), sqlx::Error> {
         let Some(logins) = &self.server.logins else {
             return self.log_in_with(None).await;
         };
@@ -95,13 +88,20 @@ impl MySqlDriver {
             .map_err(io::Error::other)?
     }
 
-    async fn log_in_with(&self, login: Option<Login>) -> Result<MySqlConnection, sqlx::Error> {
+    async fn log_in_with(
+        &self,
+        login: Option<Login>,
+    ) -> Result<(MySqlConnection, Role), sqlx::Error> {
         let options = self.server.options_with(login)?;
         // The store needs no `sql_mode`, and Vitess refuses the one that sqlx sets.
         let options = options.pipes_as_concat(false).no_engine_substitution(false);
         // Sessions must not appear in the application's log.
         // The driver's future is large, and would become part of every caller's.
-        Box::pin(options.disable_statement_logging().connect()).await
+        let mut connection = Box::pin(options.disable_statement_logging().connect()).await?;
+
+        // This is part of the login: MariaDB may refuse an expired password only here.
+        let rows = connection.fetch_all(AssertSqlSafe(self.settings())).await?;
+        Ok((connection, role(&rows)?))
     }
 }
 

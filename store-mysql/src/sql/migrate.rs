@@ -67,38 +67,36 @@ const LACKS_SHARDS: &str = "(SELECT COUNT(*) FROM {shards}) < 65536";
 
 /// Returns whether [`script`] has nothing to do. Finding that out needs no privilege to change
 /// tables, and does not wait for a backup.
-pub(crate) async fn is_complete(call: &mut Call, additions: &[Addition]) -> bool {
+pub(crate) async fn is_complete(call: &mut Call, additions: &[Addition]) -> Result<bool, Failure> {
     // The join reads nothing, but fails if one of its tables is missing.
     let complete = format!(
         "SELECT 1 FROM {{meta}} WHERE additions >= {} AND NOT {LACKS_SHARDS}
             AND NOT EXISTS (SELECT 1 FROM {{records}} JOIN {{news}} WHERE FALSE)",
         additions.len()
     );
-    call.run(&complete).await.is_ok_and(|rows| !rows.is_empty())
+    Ok(!call.run(&complete).await?.is_empty())
 }
 
-/// Checks the version of the tables, what was added to them, their sharding, and that the server
+/// Checks the version of the tables, that they are complete, their sharding, and that the server
 /// takes all writes.
 pub(crate) async fn check(
     call: &mut Call,
     sharding: &Sharding,
     additions: &[Addition],
 ) -> Result<(), Failure> {
-    let present = "SELECT version, additions, sharding,
-        CAST(@@max_allowed_packet AS SIGNED) FROM {meta}";
+    let present = "SELECT version, sharding, CAST(@@max_allowed_packet AS SIGNED) FROM {meta}";
     let rows = call.run(present).await?;
     let row = rows.first().ok_or_else(|| refused(LACKING))?;
     let version: i64 = get(row, 0)?;
-    let added: i64 = get(row, 1)?;
-    let packet: i64 = get(row, 3)?;
+    let packet: i64 = get(row, 2)?;
 
     let why = if version > VERSION {
         format!(
             "a newer release has replaced the tables: they have version {version}, and this one can use version {VERSION}"
         )
-    } else if usize::try_from(added).is_ok_and(|added| added < additions.len()) {
+    } else if !is_complete(call, additions).await? {
         LACKING.to_owned()
-    } else if get::<&[u8]>(row, 2)? != sharding.fingerprint() {
+    } else if get::<&[u8]>(row, 1)? != sharding.fingerprint() {
         "the servers that share these sessions use another sharding key or version".to_owned()
     } else if call.is_read_only() {
         "the server is read-only: connect to the primary".to_owned()

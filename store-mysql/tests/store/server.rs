@@ -1,11 +1,14 @@
 //! Starting on servers with unusual settings, and on tables that somebody has damaged.
 
 use std::error::Error as _;
+use std::future::ready;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use session_core::store::{
     Change, ErrorKind, SessionId, SessionStore as _, SignInOutcome, StoreError,
 };
 use store_mysql::MySqlStore;
+use store_mysql::sqlx::Executor as _;
 use test_servers::MySqlServer;
 use test_support::sessions::{fresh_subject, live, new_record, user};
 use test_support::time::in_time;
@@ -44,8 +47,28 @@ async fn what_the_tables_lack_is_restored_at_a_start() {
     open(&server).await;
     assert!(add(&store, id, "a", None).await);
 
-    run(&server, "DROP TABLE session_records").await;
-    visitor(&open(&server).await, HOUR).await;
+    for (damage, keeps_sessions) in [
+        ("TRUNCATE session_shards", true),
+        ("TRUNCATE session_meta", true),
+        ("DROP TABLE session_shards", true),
+        ("DROP TABLE session_meta", true),
+        ("DROP TABLE session_news", true),
+        ("DROP TABLE session_records", false),
+    ] {
+        run(&server, damage).await;
+        let without_migration = builder(&server, "root").without_feed().connect();
+        assert_refused(without_migration.await, "migrate");
+
+        let started = open(&server).await;
+        assert_eq!(
+            live(&started, id).await.is_some(),
+            keeps_sessions,
+            "{damage}"
+        );
+        let subject = fresh_subject();
+        let signed_in = user(&started, &subject).await;
+        assert_eq!(store.revoke(&subject, None).await.unwrap(), [signed_in]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -105,10 +128,43 @@ async fn a_server_that_cannot_be_used_is_refused_with_the_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_locked_account_is_refused_with_the_reason() {
+async fn a_login_that_no_retry_helps_is_refused_with_the_reason() {
     let server = MySqlServer::start(&[]);
-    let account = "CREATE USER app ACCOUNT LOCK; GRANT ALL ON app.* TO app";
+    let accounts = "CREATE USER locked ACCOUNT LOCK; CREATE USER expired PASSWORD EXPIRE;
+        CREATE USER blocked IDENTIFIED BY 'right'; GRANT ALL ON app.* TO locked, expired, blocked";
+    let mut root = run(&server, accounts).await;
+    let mut change = async |statements: &'static str| {
+        root.execute(statements).await.unwrap();
+    };
+    let start = |login| try_open(builder(&server, login));
+
+    assert_refused(start("locked").await, "locked");
+
+    // By default, the server accepts an expired password, and refuses the statements after it.
+    assert_refused(start("expired").await, "1820");
+    change("SET GLOBAL disconnect_on_expired_password = ON").await;
+    assert_refused(start("expired").await, "expired");
+
+    change("SET GLOBAL max_password_errors = 1").await;
+    assert_refused(start("blocked:wrong").await, "denied");
+    assert_refused(start("blocked:right").await, "blocked");
+
+    // No account is left for this host.
+    change("DELETE FROM mysql.global_priv WHERE host <> 'localhost'; FLUSH PRIVILEGES").await;
+    assert_refused(start("root").await, "1130");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_an_expired_password_the_provider_is_asked_again() {
+    let server = MySqlServer::start(&[]);
+    let account = "CREATE USER expired PASSWORD EXPIRE; GRANT ALL ON app.* TO expired";
     run(&server, account).await;
 
-    assert_refused(try_open(builder(&server, "app")).await, "locked");
+    let is_first = AtomicBool::new(true);
+    let builder = builder(&server, "nobody").login_from(move || {
+        let is_first = is_first.swap(false, Ordering::Relaxed);
+        let user = if is_first { "expired" } else { "root" };
+        ready(Ok((user.to_owned(), String::new())))
+    });
+    builder.migrate().await.unwrap();
 }
