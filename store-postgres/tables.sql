@@ -15,13 +15,29 @@ BEGIN
     version bigint NOT NULL,
     sharding bytea NOT NULL
 );
+    END IF;
+    IF NOT EXISTS (SELECT FROM "public"."session_meta") THEN
         INSERT INTO "public"."session_meta" (version, sharding) VALUES (0, '\x0144863b03e9909b');
     END IF;
     IF (SELECT sharding FROM "public"."session_meta") <> '\x0144863b03e9909b' THEN
         RAISE EXCEPTION 'the servers that share these sessions use another sharding key or version' USING ERRCODE = 'object_not_in_prerequisite_state';
     END IF;
 
-    IF (SELECT version FROM "public"."session_meta") = 0 THEN
+    -- The tables are new, or somebody has dropped a part of them.
+    IF (SELECT version = 0 OR version = 1 AND (to_regclass('"public"."session_records"') IS NULL
+        OR to_regclass('"public"."session_fences"') IS NULL
+        OR to_regprocedure('"public"."session_now"(bigint)') IS NULL
+        OR to_regprocedure('"public"."session_revoke"(bigint, text, bytea, text)') IS NULL
+        OR to_regprocedure('"public"."session_purge"(bigint, bigint, bigint, bigint)') IS NULL
+        OR to_regprocedure('"public"."session_lock_subject"(bigint, text, bigint, text)') IS NULL) FROM "public"."session_meta") THEN
+        -- A session may hold the ticket of a sign-in that only its fence refuses.
+        IF to_regclass('"public"."session_fences"') IS NULL AND to_regclass('"public"."session_records"') IS NOT NULL THEN
+            IF EXISTS (SELECT due_at FROM "public"."session_records") THEN
+                RAISE EXCEPTION '"public"."session_fences" is missing, so sign-ins that were revoked could still be completed: sign everybody out with `TRUNCATE "public"."session_records"`, and migrate again' USING ERRCODE = 'object_not_in_prerequisite_state';
+            END IF;
+        END IF;
+
+IF to_regclass('"public"."session_records"') IS NULL THEN
 
 CREATE  TABLE "public"."session_records" (
     created_at bigint NOT NULL,
@@ -54,6 +70,10 @@ COMMENT ON COLUMN "public"."session_records".ended_at IS
 CREATE INDEX ON "public"."session_records" (due_at);
 CREATE INDEX ON "public"."session_records" (subject) WHERE subject IS NOT NULL AND ended_at IS NULL;
 
+END IF;
+
+IF to_regclass('"public"."session_fences"') IS NULL THEN
+
 -- Always logged, so that revoked subjects stay revoked after a crash.
 CREATE TABLE "public"."session_fences" (
     fence bigint NOT NULL,
@@ -63,9 +83,17 @@ COMMENT ON TABLE "public"."session_fences" IS
     'The time at which a subject was last revoked. Tickets issued under another fence are refused.';
 CREATE INDEX ON "public"."session_fences" (fence);
 
+END IF;
+
+IF to_regprocedure('"public"."session_now"(bigint)') IS NULL THEN
+
 CREATE FUNCTION "public"."session_now"(test_clock bigint) RETURNS bigint LANGUAGE sql VOLATILE AS $$
     SELECT coalesce(test_clock, floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint)
 $$;
+
+END IF;
+
+IF to_regclass('"public"."session_list"') IS NULL THEN
 
 CREATE VIEW "public"."session_list" AS
 SELECT
@@ -79,6 +107,10 @@ FROM "public"."session_records"
 WHERE ended_at IS NULL AND "public"."session_now"(NULL) < LEAST(deadline, last_seen_at + idle);
 COMMENT ON VIEW "public"."session_list" IS
     'The live sessions. An anonymous session has no subject.';
+
+END IF;
+
+IF to_regproc('"public"."session_begin"') IS NULL THEN
 
 -- Inserts a session, of a subject or anonymous. Its instants are relative to its beginning, whose time is added here.
 CREATE FUNCTION "public"."session_begin"(
@@ -173,6 +205,11 @@ PERFORM pg_advisory_xact_lock(hashtextextended(owner, '"public"."session_records
     ended := coalesce(leaving, '{}');
 END
 $$;
+
+END IF;
+
+IF to_regprocedure('"public"."session_revoke"(bigint, text, bytea, text)') IS NULL THEN
+
 -- Raises the fence of a subject and ends its sessions except one.
 CREATE FUNCTION "public"."session_revoke"(
     test_clock bigint,
@@ -207,6 +244,11 @@ PERFORM pg_advisory_xact_lock(hashtextextended(owner, '"public"."session_records
     FROM unnest(ended) AS gone WHERE channel IS NOT NULL;
 END
 $$;
+
+END IF;
+
+IF to_regprocedure('"public"."session_purge"(bigint, bigint, bigint, bigint)') IS NULL THEN
+
 -- Checks at most a batch of rows that may have expired, and removes those that have. Returns the expired sessions, and
 -- at the end a row that has only the number of checked rows. Never waits: locked rows are skipped, and only one call
 -- works at a time.
@@ -257,8 +299,15 @@ BEGIN
     RETURN NEXT;
 END
 $$;
-UPDATE "public"."session_meta" SET version = 1;
 
+END IF;
+
+        -- A table of the application may have one of these names.
+        PERFORM created_at, last_seen_at, deadline, revision, idle, renewal, nonce, attempt, ended_at, predecessor, secrets, subject FROM "public"."session_records" WHERE false;
+        PERFORM subject, fence FROM "public"."session_fences" WHERE false;
+
+        ALTER TABLE "public"."session_meta" ADD COLUMN IF NOT EXISTS additions bigint NOT NULL DEFAULT 0;
+        UPDATE "public"."session_meta" SET version = 1, additions = 0;
     END IF;
 
     IF (SELECT coalesce((to_jsonb(meta) ->> 'additions')::bigint, 0) FROM "public"."session_meta" AS meta) < 1 THEN
@@ -268,7 +317,7 @@ IF (SELECT additions FROM "public"."session_meta") < 1 THEN
 
 -- Waits for other sign-ins of a subject. Returns the time after that, or nothing if the subject was revoked or its
 -- sessions have changed since they were read.
-CREATE FUNCTION "public"."session_lock_subject"(
+CREATE OR REPLACE FUNCTION "public"."session_lock_subject"(
     test_clock bigint,
     owner text,
     ticket_fence bigint, -- NULL if the ticket is one of another store

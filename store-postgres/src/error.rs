@@ -20,6 +20,16 @@ const NO_TABLES: &str = "create the tables with `migrate` or `sessions migrate`,
 /// The code for a missing privilege, also that to connect.
 const DENIED: &str = "42501";
 
+/// The messages with which `PgBouncer` refuses a login. It has one code for all of its errors.
+const POOLER_REFUSALS: [&str; 6] = [
+    "authentication failed",
+    "no authentication method",
+    "login rejected",
+    "no such user",
+    "no such database",
+    "SSL required",
+];
+
 /// An error of the driver, translated.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -43,8 +53,10 @@ impl Failure {
             Some(reported) => match reported.code().unwrap_or_default().as_ref() {
                 // A prepared statement of this name exists already.
                 "42P05" => POOLER_ADVICE.into(),
-                // No such table.
-                "42P01" => format!("{} (SQLSTATE 42P01): {NO_TABLES}", reported.message()).into(),
+                // No such table or function.
+                code @ ("42P01" | "42883") => {
+                    format!("{} (SQLSTATE {code}): {NO_TABLES}", reported.message()).into()
+                }
                 code => format!("{} (SQLSTATE {code})", reported.message()).into(),
             },
             None => match (pem::explain(&error.to_string()), error) {
@@ -105,6 +117,11 @@ pub(crate) fn is_login_refused(error: &sqlx::Error) -> bool {
     // Class 28 is "invalid authorization". PgBouncer uses 08P01 for all of its errors.
     code.is_some_and(|code| code.starts_with("28") || code == "08P01" || code == DENIED)
         && !is_too_many_connections(error)
+}
+
+fn is_refused_by_pooler(error: &sqlx::Error) -> bool {
+    let message = error.to_string();
+    POOLER_REFUSALS.iter().any(|text| message.contains(text))
 }
 
 fn is_denied(error: &sqlx::Error) -> bool {
@@ -182,10 +199,7 @@ fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
     match &*code {
         // The server had closed the idle connection before the statement arrived.
         "57P05" => of(ErrorKind::Unavailable, Applied::No, false),
-        // PgBouncer has refused the password.
-        "08P01" if error.to_string().contains("authentication failed") => {
-            of(ErrorKind::Config, Applied::No, false)
-        }
+        "08P01" if is_refused_by_pooler(error) => of(ErrorKind::Config, Applied::No, false),
         // The connection is lost, the server is shutting down, or the outcome is unknown.
         code if code.starts_with("08") || code.starts_with("57P") || code == "40003" => {
             of(ErrorKind::Unavailable, in_doubt, false)

@@ -245,7 +245,8 @@ impl PostgresStoreBuilder {
     /// # Errors
     ///
     /// `Config` if a name is invalid, a privilege is missing, or the tables belong to servers with
-    /// another sharding; `Unavailable`.
+    /// another sharding; if `session_fences` was dropped while there are sessions, because an empty
+    /// one could undo a sign-out. `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let script = self.migration()?;
         let migration = async {

@@ -1,6 +1,6 @@
 -- Waits for other sign-ins of a subject. Returns the time after that, or nothing if the subject was revoked or its
 -- sessions have changed since they were read.
-CREATE FUNCTION {lock_subject}(
+CREATE OR REPLACE FUNCTION {lock_subject}(
     test_clock bigint,
     owner text,
     ticket_fence bigint, -- NULL if the ticket is one of another store

@@ -19,7 +19,7 @@ const VERSION: i64 = 1;
 /// The additions to the tables since then, oldest first: statements that create a column with a
 /// default, an index or a function. Released servers go on using the tables, so nothing is renamed,
 /// changed or removed, and a function that has to change gets a new name, such as `revoke_2`.
-/// Published additions are never edited.
+/// Published additions are never edited. All run again after a repair, so they must be repeatable.
 pub(crate) const ADDITIONS: &[&str] = &[include_str!("lock_subject.sql")];
 
 /// The timeout of a migration, including the wait for concurrent ones.
@@ -34,13 +34,35 @@ const META: &str = "CREATE TABLE {meta} (
 const OTHER_SHARDING: &str =
     "the servers that share these sessions use another sharding key or version";
 
-/// The tables, indices and functions of version 1. Released, and therefore never edited.
-fn version_1(is_unlogged: bool) -> String {
-    with_lf(include_str!("version_1/tables.sql"))
-        .replace("{begin}\n", include_str!("version_1/begin.sql"))
-        .replace("{revoke}\n", include_str!("version_1/revoke.sql"))
-        .replace("{purge}\n", include_str!("version_1/purge.sql"))
-        .replace("{unlogged}", if is_unlogged { "UNLOGGED" } else { "" })
+const LOST_FENCES: &str = "{fences} is missing, so sign-ins that were revoked could still be \
+    completed: sign everybody out with `TRUNCATE {records}`, and migrate again";
+
+const LACKING: &str = "the tables lack something that this release needs: call `migrate`";
+
+/// The tables and functions of version 1: the SQL that finds each, and the SQL that creates it.
+/// Released, and therefore never edited.
+const VERSION_1: [(&str, &str); 7] = [
+    (RECORDS, include_str!("version_1/records.sql")),
+    (FENCES, include_str!("version_1/fences.sql")),
+    (NOW, include_str!("version_1/now.sql")),
+    ("to_regclass('{list}')", include_str!("version_1/list.sql")),
+    ("to_regproc('{begin}')", include_str!("version_1/begin.sql")),
+    (REVOKE, include_str!("version_1/revoke.sql")),
+    (PURGE, include_str!("version_1/purge.sql")),
+];
+
+const RECORDS: &str = "to_regclass('{records}')";
+const FENCES: &str = "to_regclass('{fences}')";
+const NOW: &str = "to_regprocedure('{now}(bigint)')";
+const REVOKE: &str = "to_regprocedure('{revoke}(bigint, text, bytea, text)')";
+const PURGE: &str = "to_regprocedure('{purge}(bigint, bigint, bigint, bigint)')";
+const LOCK_SUBJECT: &str = "to_regprocedure('{lock_subject}(bigint, text, bigint, text)')";
+
+/// The SQL condition that a table or a function which this release uses is missing.
+fn is_incomplete() -> String {
+    let needed = [RECORDS, FENCES, NOW, REVOKE, PURGE, LOCK_SUBJECT];
+    let conditions = needed.map(|lookup| format!("{lookup} IS NULL"));
+    conditions.join("\n        OR ")
 }
 
 /// The SQL that creates the tables if they are missing, and adds what they lack.
@@ -50,6 +72,8 @@ pub(crate) fn script(
     is_unlogged: bool,
     additions: &[&str],
 ) -> String {
+    let version_1 = VERSION_1
+        .map(|(lookup, create)| format!("\nIF {lookup} IS NULL THEN\n\n{create}\nEND IF;\n"));
     let steps = (1..).zip(additions).map(|(number, addition): (usize, _)| {
         format!(
             "\nIF (SELECT additions FROM {{meta}}) < {number} THEN\n\n{addition};\n\
@@ -63,7 +87,10 @@ pub(crate) fn script(
         .replace("{sharding}", &format!("\\x{fingerprint:016x}"))
         .replace("{other_sharding}", OTHER_SHARDING)
         .replace("{create_meta}", META)
-        .replace("{version_1}\n", &version_1(is_unlogged))
+        .replace("{is_incomplete}", &is_incomplete())
+        .replace("{lost_fences}", LOST_FENCES)
+        .replace("{version_1}", &version_1.concat())
+        .replace("{unlogged}", if is_unlogged { "UNLOGGED" } else { "" })
         .replace("{newest}", &format!("{}", additions.len()))
         .replace("{additions}\n", &steps.collect::<String>());
     names.text(&script)
@@ -87,24 +114,26 @@ pub(crate) async fn check(
     additions: &[&str],
 ) -> Result<(), StoreError> {
     // The first release's table has no column `additions`. Through JSON, that is no error.
-    let present = names.statement(
+    let present = names.statement(&format!(
         "SELECT version, coalesce((to_jsonb(meta) ->> 'additions')::bigint, 0), sharding,
-            current_setting('server_encoding')
-        FROM {meta} AS meta",
-    );
-    let present = sqlx::query_as(present).fetch_one(connection).await;
-    let (version, added, sharded, encoding): (i64, i64, Vec<u8>, String) =
-        present.map_err(unapplied)?;
+            current_setting('server_encoding'), {}
+        FROM {{meta}} AS meta",
+        is_incomplete()
+    ));
+    let present = sqlx::query_as(present).fetch_optional(connection).await;
+    let (version, added, sharded, encoding, lacks_part): (i64, i64, Vec<u8>, String, bool) =
+        present
+            .map_err(unapplied)?
+            .ok_or_else(|| refused(LACKING))?;
 
     if version > VERSION {
         return Err(refused(format!(
             "a newer release has replaced the tables: they have version {version}, and this one can use version {VERSION}"
         )));
     }
-    if version < VERSION || usize::try_from(added).is_ok_and(|added| added < additions.len()) {
-        return Err(refused(
-            "the tables lack something that this release needs: call `migrate`",
-        ));
+    let lacks_addition = usize::try_from(added).is_ok_and(|added| added < additions.len());
+    if version < VERSION || lacks_addition || lacks_part {
+        return Err(refused(LACKING));
     }
     if encoding != "UTF8" {
         return Err(refused(format!(
@@ -130,8 +159,8 @@ mod tests {
     /// Additions as a later release might make them: a column, and a changed function under a new
     /// name.
     const LATER: [&str; 2] = [
-        "ALTER TABLE {records} ADD COLUMN place text",
-        "CREATE FUNCTION {schema}.revoke_2() RETURNS bigint LANGUAGE sql AS 'SELECT 2::bigint'",
+        "ALTER TABLE {records} ADD COLUMN IF NOT EXISTS place text",
+        "CREATE OR REPLACE FUNCTION {schema}.revoke_2() RETURNS bigint LANGUAGE sql AS 'SELECT 2::bigint'",
     ];
 
     /// Released servers call these functions and read these columns. Put a change into
@@ -139,7 +168,10 @@ mod tests {
     #[test]
     fn version_1_is_never_edited() {
         let names = Names::new("public", "session_").unwrap();
-        let text = names.text(&(version_1(false) + META));
+        let parts = VERSION_1.map(|(_, create)| create);
+        let (tables, functions) = parts.split_at(4);
+        let text = format!("{}\n{}{META}", tables.join("\n"), functions.concat());
+        let text = names.text(&text.replace("{unlogged}", ""));
         let hash = Sha256::digest(text.as_bytes());
         let hash: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(
@@ -169,14 +201,15 @@ mod tests {
         let sharding = Sharding::default();
 
         // Two upgrades, and then the oldest release starts again.
-        for additions in [&LATER[..0], &LATER[..1], &LATER, &LATER[..0]] {
+        for later in [&LATER[..0], &LATER[..1], &LATER, &LATER[..0]] {
+            let additions = &[ADDITIONS, later].concat();
             let script = script(&names, &sharding, false, additions);
             migrate(&mut connection, &script).await.unwrap();
             let checked = check(&mut connection, &names, &sharding, additions).await;
             checked.unwrap();
         }
 
-        let newer = [&LATER[..], &["SELECT 1"]].concat();
+        let newer = [ADDITIONS, &LATER, &["SELECT 1"]].concat();
         let lacking = check(&mut connection, &names, &sharding, &newer).await;
         assert_eq!(lacking.unwrap_err().kind(), ErrorKind::Config);
 

@@ -11,17 +11,29 @@ BEGIN
     END IF;
     IF to_regclass('{meta}') IS NULL THEN
         {create_meta};
+    END IF;
+    IF NOT EXISTS (SELECT FROM {meta}) THEN
         INSERT INTO {meta} (version, sharding) VALUES (0, '{sharding}');
     END IF;
     IF (SELECT sharding FROM {meta}) <> '{sharding}' THEN
         RAISE EXCEPTION '{other_sharding}' USING ERRCODE = 'object_not_in_prerequisite_state';
     END IF;
 
-    IF (SELECT version FROM {meta}) = 0 THEN
-
+    -- The tables are new, or somebody has dropped a part of them.
+    IF (SELECT version = 0 OR version = 1 AND ({is_incomplete}) FROM {meta}) THEN
+        -- A session may hold the ticket of a sign-in that only its fence refuses.
+        IF to_regclass('{fences}') IS NULL AND to_regclass('{records}') IS NOT NULL THEN
+            IF EXISTS (SELECT due_at FROM {records}) THEN
+                RAISE EXCEPTION '{lost_fences}' USING ERRCODE = 'object_not_in_prerequisite_state';
+            END IF;
+        END IF;
 {version_1}
-UPDATE {meta} SET version = 1;
+        -- A table of the application may have one of these names.
+        PERFORM {columns} FROM {records} WHERE false;
+        PERFORM subject, fence FROM {fences} WHERE false;
 
+        ALTER TABLE {meta} ADD COLUMN IF NOT EXISTS additions bigint NOT NULL DEFAULT 0;
+        UPDATE {meta} SET version = 1, additions = 0;
     END IF;
 
     IF (SELECT coalesce((to_jsonb(meta) ->> 'additions')::bigint, 0) FROM {meta} AS meta) < {newest} THEN

@@ -78,7 +78,7 @@ impl Statements {
             end: tagged(include_str!("end.sql")),
             fence: tagged("SELECT {now}($2), (SELECT fence FROM {fences} WHERE subject = $1)"),
             sessions_of: tagged(include_str!("sessions_of.sql")),
-            revoke: tagged("SELECT * FROM {revoke}($1, $2, $3, $4)"),
+            revoke: tagged(include_str!("revoke.sql")),
             scan: tagged(include_str!("scan.sql")),
             walk: tagged(include_str!("walk.sql")),
             walk_subjects: tagged(include_str!("walk_subjects.sql")),

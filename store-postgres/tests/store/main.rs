@@ -11,6 +11,7 @@
 mod batching;
 mod cleanup;
 mod connections;
+mod damage;
 mod feed;
 mod locks;
 mod logins;

@@ -145,3 +145,14 @@ async fn slow_logins_are_not_taken_for_a_full_pooler() {
     let builder = schema.builder_at(format!("postgres://postgres@127.0.0.1:{slow}/postgres"));
     visitor(&builder.connect().await.unwrap()).await;
 }
+
+#[tokio::test]
+async fn a_login_that_the_pooler_refuses_is_a_mistake_in_the_configuration() {
+    let (server, schema) = server().await;
+    let pooler = Pooler::start(server.port(), &["auth_type = md5", "auth_user = postgres"]);
+    let stranger = pooler.url().replace("postgres@", "nobody:secret@");
+
+    let error = schema.builder_at(stranger).connect().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Config, "{error:?}");
+    assert!(error.in_words().contains("no such user"), "{error:?}");
+}
