@@ -1,16 +1,27 @@
 //! The conversion of SQLite's errors into errors of a store.
 
-use rusqlite::ErrorCode;
+use rusqlite::{ErrorCode, ffi};
 use session_core::store::record::Corrupt;
 use session_core::store::{ErrorKind, StoreError};
 
 use crate::store::NAME;
+
+const DAMAGED: &str = "the file is damaged: stop the program, and restore a backup, or delete the \
+    file if it holds only sessions";
+
+const CHANGED_TABLES: &str =
+    "the store's tables were dropped or changed: restart the program, which creates missing ones";
+
+const OTHER_TABLES: &str = "a table whose name begins with `session_` is not as the store needs \
+    it: drop it if it is the store's, or give the sessions a file of their own";
 
 /// The reason why a step failed: one call of the store, in a transaction that others may share.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// The step was refused before it wrote anything. Other steps in the same transaction continue.
     Refused(StoreError),
+    /// The step has given up. Nothing of the transaction is kept.
+    Aborted(StoreError),
     /// SQLite failed. Nothing of the transaction is kept.
     Sqlite(rusqlite::Error),
 }
@@ -42,12 +53,63 @@ pub(crate) fn is_busy(error: &rusqlite::Error) -> bool {
     )
 }
 
+/// Returns `true` if a statement does not fit the tables. SQLite has only its generic code for
+/// that, which the store's statements cannot get for another reason.
+pub(crate) fn is_mismatch(error: &rusqlite::Error) -> bool {
+    matches!(error, rusqlite::Error::SqlInputError { .. })
+        || extended_code(error) == Some(ffi::SQLITE_ERROR)
+}
+
+fn is_damage(error: &rusqlite::Error) -> bool {
+    matches!(
+        error.sqlite_error_code(),
+        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
+    )
+}
+
+fn extended_code(error: &rusqlite::Error) -> Option<i32> {
+    error.sqlite_error().map(|error| error.extended_code)
+}
+
+/// Returns the error for a file that cannot be opened.
+pub(crate) fn unopened(error: rusqlite::Error) -> StoreError {
+    if is_damage(&error) {
+        with_advice(ErrorKind::Corrupt, &error, DAMAGED)
+    } else if extended_code(&error) == Some(ffi::SQLITE_ERROR) {
+        // An option of the URL has a wrong value.
+        StoreError::new(NAME, ErrorKind::Config).because(error)
+    } else {
+        rolled_back(error)
+    }
+}
+
+/// Adapts the failure of a migration: no retry helps with a damaged file or with other tables.
+pub(crate) fn unmigrated(failure: Failure) -> Failure {
+    match failure {
+        Failure::Sqlite(error) if is_mismatch(&error) => {
+            Failure::Aborted(with_advice(ErrorKind::Config, &error, OTHER_TABLES))
+        }
+        Failure::Sqlite(error) if is_damage(&error) => Failure::Aborted(unopened(error)),
+        failure => failure,
+    }
+}
+
 /// Returns the error for a transaction that SQLite rolled back.
 pub(crate) fn rolled_back(error: rusqlite::Error) -> StoreError {
+    // Not `Corrupt`, which stands for one session: its user would be taken for a new visitor, and
+    // no outage would be reported.
+    if is_damage(&error) {
+        return with_advice(ErrorKind::Unavailable, &error, DAMAGED);
+    }
+    if is_mismatch(&error) {
+        return with_advice(ErrorKind::Unavailable, &error, CHANGED_TABLES);
+    }
+
     let kind = match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => ErrorKind::Full,
+        // The index of the log cannot grow.
+        _ if extended_code(&error) == Some(ffi::SQLITE_IOERR_SHMSIZE) => ErrorKind::Full,
         Some(ErrorCode::TooBig) => ErrorKind::TooLarge,
-        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => ErrorKind::Corrupt,
         Some(
             ErrorCode::CannotOpen
             | ErrorCode::PermissionDenied
@@ -57,6 +119,15 @@ pub(crate) fn rolled_back(error: rusqlite::Error) -> StoreError {
         _ => ErrorKind::Unavailable,
     };
     StoreError::new(NAME, kind).because(error)
+}
+
+fn with_advice(kind: ErrorKind, error: &rusqlite::Error, advice: &str) -> StoreError {
+    let words = match error {
+        // Its message would quote the whole statement.
+        rusqlite::Error::SqlInputError { msg, .. } => msg.clone(),
+        error => error.to_string(),
+    };
+    StoreError::new(NAME, kind).because(format!("{words}: {advice}"))
 }
 
 /// Returns the error for a failed commit.

@@ -13,7 +13,7 @@ use session_core::store::runtime::Daemon;
 use tokio::sync::Notify;
 
 use crate::sql::connection::Connection;
-use crate::sql::step::Step;
+use crate::sql::step::{Position, Step};
 
 /// The maximum number of items by which a reader may lag behind before it gets a gap.
 const CAPACITY: usize = 4096;
@@ -29,8 +29,8 @@ pub(crate) struct FeedPublisher {
 }
 
 impl FeedPublisher {
-    /// Creates the feed of the items that are recorded after number `last`.
-    pub(crate) fn new(reader: Connection, last: i64) -> Self {
+    /// Creates the feed of the items that are recorded after `last`.
+    pub(crate) fn new(reader: Connection, last: Option<Position>) -> Self {
         let follower = Follower {
             reader,
             source: feed::FeedPublisher::new(CAPACITY),
@@ -74,9 +74,9 @@ impl FeedPublisher {
 struct Follower {
     reader: Connection,
     source: feed::FeedPublisher,
-    /// The number of the last item that was sent. It is locked while items are sent, so that they
-    /// keep their order.
-    last: Arc<Mutex<i64>>,
+    /// The last item that was sent. It is locked while items are sent, so that they keep their
+    /// order.
+    last: Arc<Mutex<Option<Position>>>,
 }
 
 impl Follower {
@@ -88,6 +88,7 @@ impl Follower {
             if let Err(error) = &caught_up
                 && could_read
             {
+                let error = error.in_words();
                 tracing::warn!(%error, "the feed of sessions cannot be read; retrying");
             }
             could_read = caught_up.is_ok();
@@ -102,13 +103,23 @@ impl Follower {
 
         let catch_up = move |at: &Step<'_>| {
             let mut last = last.lock();
-            for (number, item) in at.feed_since(*last)? {
-                // The table has dropped the items in between.
-                if number != *last + 1 {
+
+            // The table has dropped the items in between, or was restored or emptied.
+            if let Some(position) = *last
+                && !at.is_in_feed(position)?
+            {
+                *last = at.last_in_feed()?;
+                source.send(FeedItem::Gap);
+            }
+
+            let mut sent = last.map_or(0, |position| position.number);
+            for (position, item) in at.feed_since(sent)? {
+                if position.number != sent + 1 {
                     source.send(FeedItem::Gap);
                 }
                 source.send(item);
-                *last = number;
+                sent = position.number;
+                *last = Some(position);
             }
             Ok(())
         };

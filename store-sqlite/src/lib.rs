@@ -28,9 +28,12 @@
 //! - The newest changes are in a second file, whose name ends with `-wal`. The store copies them
 //!   into the database every ten seconds. Back up with `VACUUM INTO` or `.backup` of the `sqlite3`
 //!   program, not by copying the file; and mount or move the whole folder.
+//! - The program never opens these files except through SQLite. Closing one drops its POSIX locks,
+//!   and another program then deletes the log.
 //!
-//! If the file is deleted or replaced while the program runs, calls return `Unavailable`, because
-//! all that SQLite would write from then on is lost.
+//! If the file, its log or the log's index (`-shm`) is deleted or replaced while the program runs,
+//! calls return `Unavailable` and checkpoints stop: all that SQLite would write from then on is
+//! lost, or damages the file.
 //!
 //! # Durability
 //!
@@ -54,15 +57,18 @@
 //! fourth connection copies the log into the file.
 //!
 //! The errors are [`Full`](session_core::ErrorKind::Full) for a full disk,
-//! [`Corrupt`](session_core::ErrorKind::Corrupt) for a damaged file,
 //! [`Config`](session_core::ErrorKind::Config) for a file that cannot be written, and
 //! [`Unavailable`](session_core::ErrorKind::Unavailable) for a file that another process has locked
-//! for longer than the [timeout](SqliteStoreBuilder::time_limit).
+//! for longer than the [timeout](SqliteStoreBuilder::time_limit). A damaged file is `Unavailable`
+//! too, or [`Corrupt`](session_core::ErrorKind::Corrupt) if that shows when it is opened.
 //!
 //! # Tables
 //!
 //! `SELECT * FROM session_list` shows who is signed in, and until when. Secrets are stored only as
 //! SHA-256 hashes.
+//!
+//! Opening the file creates the tables and indices that are missing. It fails if one has other
+//! columns, or if `session_fences` is missing while there are sessions: that could undo a sign-out.
 //!
 //! Expired sessions are never read as live. [`Sessions`](session_core::Sessions) remove them.
 //!

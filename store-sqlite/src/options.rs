@@ -8,11 +8,11 @@ use session_core::store::batch::Batching;
 use session_core::store::wait::Deadline;
 use session_core::store::{ErrorKind, StoreError, StoreFacts};
 
-use crate::error::unavailable;
+use crate::error::{unavailable, unmigrated};
 use crate::feed::FeedPublisher;
 use crate::sql::checkpoint::{Checkpointer, is_fragile};
 use crate::sql::connection::{self, Connection, Settings};
-use crate::sql::file::{self, OpenFile};
+use crate::sql::file::{self, Watched};
 use crate::sql::migrate::{ADDITIONS, migrate};
 use crate::sql::step::Step;
 use crate::store::{NAME, Shared, SqliteStore};
@@ -98,8 +98,9 @@ impl SqliteStoreBuilder {
     /// # Errors
     ///
     /// `Config` if the file cannot be opened or written, or has another sharding or a newer
-    /// version; `Corrupt` if it is damaged or is not a database; `Full` if the disk is full;
-    /// `Unavailable` if another process holds the file for too long.
+    /// version, or has [tables that cannot be repaired](crate#tables); `Corrupt` if it is damaged
+    /// or is not a database; `Full` if the disk is full; `Unavailable` if another process holds the
+    /// file for too long.
     ///
     /// # Panics
     ///
@@ -111,7 +112,6 @@ impl SqliteStoreBuilder {
             timeout: self.facts.time_limit,
             batching: self.batching,
             checkpointer: None,
-            file: OpenFile::of(&writer),
         };
 
         // One connection writes. The others read beside it, so that a long list delays no request.
@@ -134,8 +134,8 @@ impl SqliteStoreBuilder {
 
         let sharding = self.facts.sharding.clone();
         let prepare = move |at: &Step<'_>| {
-            migrate(at.connection, &sharding, ADDITIONS)?;
-            at.last_in_feed()
+            migrate(at.connection, &sharding, ADDITIONS).map_err(unmigrated)?;
+            at.last_in_feed().map_err(unmigrated)
         };
         let last_in_feed = writer.run(0, prepare).await?;
         if let Some(checkpointer) = &settings.checkpointer {
@@ -154,9 +154,7 @@ impl SqliteStoreBuilder {
     }
 
     /// Opens the connection that writes, and three more unless the database is in memory.
-    async fn open_connections(
-        &self,
-    ) -> Result<(rusqlite::Connection, Option<[rusqlite::Connection; 3]>), StoreError> {
+    async fn open_connections(&self) -> Result<(Watched, Option<[Watched; 3]>), StoreError> {
         let deadline = Deadline::after(self.facts.time_limit);
         let path = file::resolve(&self.path);
         file::check_options(&path)

@@ -83,7 +83,15 @@ impl SessionStore for SqliteStore {
     }
 
     async fn load(&self, id: SessionId, _: Freshness) -> Result<LoadOutcome, StoreError> {
-        self.0.loader.run(0, move |at| at.load(id)).await
+        let load = move |at: &Step<'_>| {
+            let found = at.load(id)?;
+            // Only the index was read. A health check, which loads an unknown id, must see more.
+            if matches!(found, LoadOutcome::Absent) {
+                at.check_table()?;
+            }
+            Ok(found)
+        };
+        self.0.loader.run(0, load).await
     }
 
     async fn apply(
@@ -137,7 +145,7 @@ impl SessionStore for SqliteStore {
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
         let subject = subject.clone();
         let ticket = move |at: &Step<'_>| {
-            let fence = Fence::from_u64(at.fence(&subject)?);
+            let fence = Fence::from_u64(at.fence(&subject)?.unwrap_or_default());
             Ok(Ticket::new(subject.clone(), fence, at.now))
         };
         self.0.loader.run(0, ticket).await

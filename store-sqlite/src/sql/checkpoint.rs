@@ -5,9 +5,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rusqlite::Connection;
 use session_core::store::runtime::Daemon;
 use tokio::task::spawn_blocking;
+
+use crate::sql::file::Watched;
 
 /// The number of changes between two checkpoints: eight megabytes of log if the sessions are small.
 /// A session that changed several times in between is copied once.
@@ -17,6 +18,10 @@ const CHANGES: usize = 2_000;
 /// of at most this time, both to sessions and to the application's own tables.
 const PERIOD: Duration = Duration::from_secs(10);
 
+/// The size of the write-ahead log, in pages, at which the connection that writes copies the log
+/// itself: 64 MB. If as many cannot be copied, that is worth a warning.
+pub(crate) const MAX_LOG_PAGES: i64 = 16_000;
+
 /// The timeout of the wait for other connections, where a checkpoint has to keep them from writing.
 const BUSY_TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -24,15 +29,14 @@ const BUSY_TIMEOUT: Duration = Duration::from_millis(100);
 /// the disk, and so would all changes after it.
 #[derive(Clone, Debug)]
 pub(crate) struct Checkpointer {
-    connection: Arc<Mutex<Connection>>,
+    copier: Arc<Mutex<Copier>>,
     changes: Arc<AtomicUsize>,
-    statement: &'static str,
     pub(crate) periodic: Arc<Daemon>,
 }
 
 impl Checkpointer {
     /// Copies the log from time to time, until the value is dropped.
-    pub(crate) fn new(connection: Connection) -> Self {
+    pub(crate) fn new(connection: Watched) -> Self {
         // A `FULL` checkpoint blocks writers, which avoids the bug of fragile versions.
         let keeps_others_out =
             is_fragile(rusqlite::version_number()) && connection.busy_timeout(BUSY_TIMEOUT).is_ok();
@@ -42,14 +46,17 @@ impl Checkpointer {
             "PRAGMA wal_checkpoint"
         };
 
-        let connection = Arc::new(Mutex::new(connection));
-        let weak = Arc::downgrade(&connection);
-        let periodic = Daemon::start(move || copy_periodically(weak.clone(), statement));
+        let copier = Arc::new(Mutex::new(Copier {
+            connection,
+            statement,
+            has_warned: false,
+        }));
+        let weak = Arc::downgrade(&copier);
+        let periodic = Daemon::start(move || copy_periodically(weak.clone()));
 
         Self {
-            connection,
+            copier,
             changes: Arc::default(),
-            statement,
             periodic: Arc::new(periodic),
         }
     }
@@ -66,36 +73,66 @@ impl Checkpointer {
     pub(crate) fn start(&self) {
         self.changes.store(0, Ordering::Relaxed);
 
-        let connection = Arc::clone(&self.connection);
-        let statement = self.statement;
+        let copier = Arc::clone(&self.copier);
         spawn_blocking(move || {
             // One checkpoint at a time is enough.
-            if let Some(connection) = connection.try_lock() {
-                copy_log(&connection, statement);
+            if let Some(mut copier) = copier.try_lock() {
+                copier.copy_log();
             }
         });
     }
 }
 
-async fn copy_periodically(connection: Weak<Mutex<Connection>>, statement: &'static str) {
+async fn copy_periodically(copier: Weak<Mutex<Copier>>) {
     loop {
         tokio::time::sleep(PERIOD).await;
-        let Some(connection) = connection.upgrade() else {
+        let Some(copier) = copier.upgrade() else {
             return;
         };
 
         // A checkpoint under way is not enough: it may have begun before the last changes.
-        let _ = spawn_blocking(move || copy_log(&connection.lock(), statement)).await;
+        let _ = spawn_blocking(move || copier.lock().copy_log()).await;
     }
 }
 
-fn copy_log(connection: &Connection, statement: &str) {
-    if let Err(error) = connection.query_row(statement, [], |_| Ok(())) {
-        tracing::warn!(
-            %error,
-            "the write-ahead log cannot be copied into the sessions' file, and keeps growing; \
-             the next checkpoint retries"
-        );
+/// The connection of a [`Checkpointer`], and the state of its checkpoints.
+#[derive(Debug)]
+struct Copier {
+    connection: Watched,
+    statement: &'static str,
+    /// `true` from a warning until the log has been copied again.
+    has_warned: bool,
+}
+
+impl Copier {
+    fn copy_log(&mut self) {
+        // The store's calls report a lost file.
+        if self.connection.check_files().is_err() {
+            return;
+        }
+
+        // The row has the pages in the log, and the number of them that are in the file now.
+        let pages = self.connection.query_row(self.statement, [], |row| {
+            Ok((row.get::<_, i64>(1)?, row.get::<_, i64>(2)?))
+        });
+        let error = match pages {
+            // Another connection is copying the log.
+            Ok((-1, _)) => return,
+            Ok((logged, copied)) if logged - copied < MAX_LOG_PAGES => {
+                self.has_warned = false;
+                return;
+            }
+            Ok(_) => "a read transaction has been open for long: end it, or its program".to_owned(),
+            Err(error) => error.to_string(),
+        };
+
+        if !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!(
+                %error,
+                "the write-ahead log cannot be copied into the sessions' file, and keeps growing; \
+                 the next checkpoint retries"
+            );
+        }
     }
 }
 

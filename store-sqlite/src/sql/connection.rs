@@ -14,9 +14,9 @@ use session_core::store::wait::Deadline;
 use session_core::store::{Applied, Clock, ErrorKind, SessionId, StoreError};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
-use crate::error::{Failure, is_busy, rolled_back, unavailable, uncommitted};
-use crate::sql::checkpoint::Checkpointer;
-use crate::sql::file::OpenFile;
+use crate::error::{Failure, is_busy, rolled_back, unavailable, uncommitted, unopened};
+use crate::sql::checkpoint::{Checkpointer, MAX_LOG_PAGES};
+use crate::sql::file::Watched;
 use crate::sql::step::Step;
 use crate::sql::transaction::Transaction;
 use crate::store::NAME;
@@ -27,10 +27,6 @@ const RETRY_PAUSE: Duration = Duration::from_millis(1);
 
 /// The maximum number of prepared statements that a connection keeps: more than the store has.
 const STATEMENTS: usize = 32;
-
-/// The size of the write-ahead log, in pages, at which the connection that writes copies the log
-/// itself: 64 MB.
-const MAX_LOG_PAGES: i64 = 16_000;
 
 /// The size, in bytes, to which the log is truncated after a long read has made it grow.
 const KEPT_LOG: i64 = 64 << 20;
@@ -50,7 +46,7 @@ pub(crate) struct Connection {
 
 /// The sender that passes batches to SQLite.
 struct Executor {
-    connection: Arc<AsyncMutex<rusqlite::Connection>>,
+    connection: Arc<AsyncMutex<Watched>>,
     writes: bool,
     settings: Settings,
 }
@@ -63,8 +59,6 @@ pub(crate) struct Settings {
     pub(crate) batching: Batching,
     /// The checkpoints; `None` for a database in memory.
     pub(crate) checkpointer: Option<Checkpointer>,
-    /// The file; `None` for a database in memory.
-    pub(crate) file: Option<OpenFile>,
 }
 
 /// A waiting step. It may run again if another step in its batch failed.
@@ -81,11 +75,7 @@ type Call = Arc<dyn Fn(&Step<'_>) -> Result<(), Failure> + Send + Sync>;
 
 impl Connection {
     /// Creates a connection. It only reads if there is another one, the `writer`.
-    pub(crate) fn new(
-        connection: rusqlite::Connection,
-        writer: Option<&Self>,
-        settings: &Settings,
-    ) -> Self {
+    pub(crate) fn new(connection: Watched, writer: Option<&Self>, settings: &Settings) -> Self {
         let executor = Executor {
             connection: Arc::new(AsyncMutex::new(connection)),
             writes: writer.is_none(),
@@ -139,7 +129,7 @@ impl BatchSender for Executor {
     type Operation = Operation;
     /// `true` if the step was in doubt.
     type Answer = bool;
-    type Connection = OwnedMutexGuard<rusqlite::Connection>;
+    type Connection = OwnedMutexGuard<Watched>;
 
     fn store(&self) -> &'static str {
         NAME
@@ -193,7 +183,7 @@ impl BatchSender for Executor {
 
 /// Runs a batch on a thread that may block, and starts a checkpoint if one is due.
 fn run_batch(
-    connection: &rusqlite::Connection,
+    connection: &Watched,
     writes: bool,
     settings: &Settings,
     operations: &[Operation],
@@ -203,13 +193,6 @@ fn run_batch(
     let Some(last) = last.filter(|last| !last.has_passed()) else {
         return Err(BatchFailure::All(unavailable("no thread was free in time")));
     };
-    if let Some(file) = &settings.file
-        && !file.is_in_place()
-    {
-        return Err(BatchFailure::All(unavailable(
-            "the file was deleted or replaced: put it back, or restart the program",
-        )));
-    }
 
     // Stop waiting for another process before the callers time out, so that they learn that
     // nothing was written.
@@ -236,11 +219,13 @@ fn run_batch(
 /// Runs steps in one transaction. Either all of them are kept, or none. Returns for each whether it
 /// is in doubt, or why it was refused.
 fn transact(
-    connection: &rusqlite::Connection,
+    connection: &Watched,
     writes: bool,
     clock: &dyn Clock,
     operations: &[Operation],
 ) -> Result<Vec<Result<bool, StoreError>>, FailedAt> {
+    // Without a commit, SQLite starts no checkpoint of its own, either.
+    connection.check_files().map_err(FailedAt::Check)?;
     let transaction = Transaction::begin(connection, writes).map_err(FailedAt::Begin)?;
 
     let mut results = Vec::with_capacity(operations.len());
@@ -249,11 +234,17 @@ fn transact(
         results.push(match (operation.call)(&step) {
             Ok(()) => Ok(step.is_in_doubt()),
             Err(Failure::Refused(error)) => Err(error),
+            Err(Failure::Aborted(error)) => return Err(FailedAt::Check(error)),
             Err(Failure::Sqlite(error)) => return Err(FailedAt::Step(error)),
         });
     }
 
     transaction.commit().map_err(FailedAt::Commit)?;
+    if writes {
+        // A change that went into a lost log must not be confirmed.
+        let in_doubt = |error: StoreError| FailedAt::Check(error.unknown());
+        connection.check_files().map_err(in_doubt)?;
+    }
     Ok(results)
 }
 
@@ -262,12 +253,16 @@ enum FailedAt {
     Begin(rusqlite::Error),
     Step(rusqlite::Error),
     Commit(rusqlite::Error),
+    /// A check of the files or the tables.
+    Check(StoreError),
 }
 
 impl FailedAt {
     fn is_busy(&self) -> bool {
-        let (Self::Begin(error) | Self::Step(error) | Self::Commit(error)) = self;
-        is_busy(error)
+        match self {
+            Self::Begin(error) | Self::Step(error) | Self::Commit(error) => is_busy(error),
+            Self::Check(_) => false,
+        }
     }
 }
 
@@ -277,6 +272,7 @@ impl From<FailedAt> for BatchFailure {
             FailedAt::Begin(error) => Self::All(rolled_back(error)),
             FailedAt::Step(error) => Self::OneOfThem(rolled_back(error)),
             FailedAt::Commit(error) => Self::All(uncommitted(error)),
+            FailedAt::Check(error) => Self::All(error),
         }
     }
 }
@@ -305,7 +301,7 @@ pub(crate) fn open(
     path: &Path,
     synchronous: &str,
     deadline: Deadline,
-) -> Result<rusqlite::Connection, StoreError> {
+) -> Result<Watched, StoreError> {
     let attempt = || {
         let connection = rusqlite::Connection::open(path)?;
         // `retry_while_busy` does the waiting, with shorter pauses than SQLite's.
@@ -317,10 +313,13 @@ pub(crate) fn open(
         connection.pragma_update(None, "wal_autocheckpoint", MAX_LOG_PAGES)?;
         connection.pragma_update(None, "journal_size_limit", KEPT_LOG)?;
         connection.execute_batch(synchronous)?;
-        Ok((connection, mode))
+
+        // The first read opens the log, so that there is one to watch.
+        connection.query_row("PRAGMA schema_version", [], |_| Ok(()))?;
+        Ok((Watched::new(connection), mode))
     };
 
-    let (connection, mode) = retry_while_busy(deadline, is_busy, attempt).map_err(rolled_back)?;
+    let (connection, mode) = retry_while_busy(deadline, is_busy, attempt).map_err(unopened)?;
     if mode == "wal" || is_private(&connection) {
         Ok(connection)
     } else {

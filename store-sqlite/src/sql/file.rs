@@ -1,12 +1,16 @@
-//! The file of a store: its name, its mode, and whether it is still in its place.
+//! The file of a store: its name, its mode, and whether it and its log are still in place.
 
 use std::io;
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use percent_encoding::percent_decode_str;
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
+use session_core::store::StoreError;
 use session_core::store::server_url::{FRAGMENT, local_path};
+
+use crate::error::{is_mismatch, unavailable};
 
 /// The path of a file in memory.
 const IN_MEMORY: &str = ":memory:";
@@ -88,31 +92,86 @@ fn to_create(path: &Path) -> Option<PathBuf> {
 /// may hold them: opening it shows what is wrong.
 pub(crate) fn has_tables(path: &Path) -> bool {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI;
-    let tables = "SELECT count(*) FROM sqlite_master WHERE name = 'session_meta'";
+    let rows = "SELECT count(*) FROM session_meta";
     let found = Connection::open_with_flags(path, flags)
-        .and_then(|file| file.query_row(tables, [], |row| row.get::<_, i64>(0)));
-    found.unwrap_or(1) > 0
+        .and_then(|file| file.query_row(rows, [], |row| row.get::<_, i64>(0)));
+    found.map_or_else(|error| !is_mismatch(&error), |rows| rows > 0)
 }
 
-/// An open file. SQLite goes on with it after somebody has deleted or replaced it, and all that it
-/// writes from then on is lost when the program ends.
-#[derive(Clone, Debug)]
-pub(crate) struct OpenFile {
-    path: Arc<Path>,
+/// A connection that watches its files: the database, its write-ahead log, and the log's index.
+///
+/// SQLite goes on with a file that somebody has deleted or replaced. No other process sees what it
+/// writes from then on, and a checkpoint overwrites what they have written.
+#[derive(Debug)]
+pub(crate) struct Watched {
+    connection: Connection,
+    files: Vec<OpenFile>,
+}
+
+#[derive(Debug)]
+struct OpenFile {
+    path: PathBuf,
     identity: (u64, u64),
+    /// The error if it is no longer in its place.
+    problem: &'static str,
+}
+
+/// The suffix of each file's name, and the error if the file is gone.
+const FILES: [(&str, &str); 3] = [("", LOST_FILE), ("-wal", LOST_LOG), ("-shm", LOST_LOG)];
+
+const LOST_FILE: &str = "the file was deleted or replaced: put it back; or stop the program, \
+    delete the old log (-wal and -shm), which would damage another file, and start it again";
+
+const LOST_LOG: &str = "the file's write-ahead log (-wal) or its index (-shm) was deleted or \
+    replaced, and the newest changes may be lost: stop all programs that use the file, run `PRAGMA \
+    integrity_check`, and start them again. Other programs delete the log if this one has opened \
+    the file without SQLite, as for a copy or a download";
+
+impl Watched {
+    /// Notes the files of a connection that has read from its database. One in memory has none,
+    /// and with `vfs=unix-excl` there is no index.
+    pub(crate) fn new(connection: Connection) -> Self {
+        let database = connection.path().filter(|path| !path.is_empty());
+        let files = FILES.into_iter().filter_map(|(suffix, problem)| {
+            let path = PathBuf::from(format!("{}{suffix}", database?));
+            Some(OpenFile {
+                identity: identity(&path).ok()?,
+                path,
+                problem,
+            })
+        });
+
+        let files = files.collect();
+        Self { connection, files }
+    }
+
+    /// Checks that each file is still the one at its path. The last connection that closes removes
+    /// the log and its index, but that cannot happen while this one is open.
+    pub(crate) fn check_files(&self) -> Result<(), StoreError> {
+        let lost = self.files.iter().find(|file| !file.is_in_place());
+        lost.map_or(Ok(()), |file| Err(unavailable(file.problem)))
+    }
+}
+
+impl Deref for Watched {
+    type Target = Connection;
+
+    fn deref(&self) -> &Connection {
+        &self.connection
+    }
+}
+
+impl Drop for Watched {
+    fn drop(&mut self) {
+        // On closing, SQLite would copy its outdated log, and delete that of other processes.
+        if self.check_files().is_err() {
+            let _ = self.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true);
+        }
+    }
 }
 
 impl OpenFile {
-    /// Returns `None` for a database in memory.
-    pub(crate) fn of(connection: &Connection) -> Option<Self> {
-        let path = connection.path().filter(|path| !path.is_empty())?;
-        let path = Arc::from(Path::new(path));
-        let identity = identity(&path).ok()?;
-        Some(Self { path, identity })
-    }
-
-    /// Returns whether the file is still the one at its path.
-    pub(crate) fn is_in_place(&self) -> bool {
+    fn is_in_place(&self) -> bool {
         match identity(&self.path) {
             Ok(identity) => identity == self.identity,
             // The process may have dropped its permission to read the folder.

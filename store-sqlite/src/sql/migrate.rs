@@ -20,7 +20,8 @@ const VERSION_1: &str = include_str!("schema_1.sql");
 
 /// The additions to the tables since then, oldest first: statements that create a column with a
 /// default, or an index. Released processes go on using the tables, so nothing is renamed, changed
-/// or removed. Published additions are never edited.
+/// or removed. Published additions are never edited. A dropped table comes back as in version 1, so
+/// the first addition has to see to that case.
 pub(crate) const ADDITIONS: &[&str] = &[];
 
 const META: &str = "CREATE TABLE IF NOT EXISTS session_meta (
@@ -30,6 +31,18 @@ const META: &str = "CREATE TABLE IF NOT EXISTS session_meta (
 )";
 
 const COUNT: &str = "CREATE TABLE IF NOT EXISTS session_additions (number INTEGER PRIMARY KEY)";
+
+/// Statements that can only be prepared if the tables have the store's columns and indices. A table
+/// that was renamed takes its indices along.
+const PROBES: [&str; 3] = [
+    "SELECT id, subject, expires_at, record, secrets FROM session_records
+        INDEXED BY session_records_due WHERE due_at = 0",
+    "SELECT subject FROM session_fences INDEXED BY session_fences_age WHERE fence = 0",
+    "SELECT number, id, is_end FROM session_feed",
+];
+
+const LOST_FENCES: &str = "the table session_fences is missing, so sign-ins that were revoked \
+    could still be completed: sign everybody out with `DELETE FROM session_records`, and restart";
 
 /// Creates the tables if they are missing, and adds what they lack, within a transaction.
 pub(crate) fn migrate(
@@ -45,7 +58,6 @@ pub(crate) fn migrate(
         .optional()?;
 
     match present {
-        None => connection.execute_batch(VERSION_1)?,
         Some((_, fingerprint)) if fingerprint != sharding.fingerprint() => {
             return Err(refused(
                 "the sessions in this file use another sharding key or version",
@@ -56,8 +68,9 @@ pub(crate) fn migrate(
                 "a newer release has replaced the tables in this file, and this one cannot use them",
             ));
         }
-        Some(_) => {}
+        _ => {}
     }
+    create_missing(connection)?;
     add(connection, additions)?;
 
     // This is always written, to find out immediately whether the file is writable.
@@ -65,6 +78,35 @@ pub(crate) fn migrate(
         "INSERT OR REPLACE INTO session_meta (only_row, version, sharding) VALUES (1, ?1, ?2)",
         (VERSION, sharding.fingerprint()),
     )?;
+    Ok(())
+}
+
+/// Creates each table and index of version 1 that is missing: schema tools drop some and leave
+/// others.
+fn create_missing(connection: &Connection) -> Result<(), Failure> {
+    let finds = |query: &str| connection.prepare(query)?.exists([]);
+    let has_records = finds("SELECT 1 FROM sqlite_master WHERE name = 'session_records'")?;
+    let has_fences = finds("SELECT 1 FROM sqlite_master WHERE name = 'session_fences'")?;
+
+    // A session may hold the ticket of a sign-in that only its fence refuses. The column shows that
+    // the table is not one of the application, which nobody must be told to empty.
+    if has_records && !has_fences && finds("SELECT due_at FROM session_records")? {
+        return Err(refused(LOST_FENCES));
+    }
+
+    let script = VERSION_1
+        .replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS")
+        .replace("CREATE INDEX", "CREATE INDEX IF NOT EXISTS");
+    let (tables, view) = script.split_once("CREATE VIEW").unwrap_or_default();
+    connection.execute_batch(tables)?;
+    // The store does not need the view, so whoever has dropped only that is rid of it.
+    if !has_records {
+        connection.execute_batch(&format!("CREATE VIEW IF NOT EXISTS{view}"))?;
+    }
+
+    for probe in PROBES {
+        connection.prepare(probe)?;
+    }
     Ok(())
 }
 
@@ -86,7 +128,7 @@ fn add(connection: &Connection, additions: &[&str]) -> Result<(), Failure> {
 }
 
 fn refused(why: &'static str) -> Failure {
-    Failure::Refused(StoreError::new(NAME, ErrorKind::Config).because(why))
+    Failure::Aborted(StoreError::new(NAME, ErrorKind::Config).because(why))
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@
 
 pub(crate) const LOAD: &str =
     "SELECT record, expires_at, secrets FROM session_records WHERE id = ?1";
+/// Reads the pages from the table's root to the place where new sessions go.
+pub(crate) const LAST_ROW: &str = "SELECT max(rowid) FROM session_records";
 pub(crate) const INSERT: &str =
     "INSERT OR REPLACE INTO session_records (id, subject, expires_at, due_at, record)
     VALUES (?1, ?2, ?3, ?3, ?4)";
@@ -30,8 +32,8 @@ pub(crate) const COUNT: &str = "SELECT count(live), max(place) FROM (
         AND (subject IS NULL OR subject NOT GLOB 'session:*') THEN 1 END AS live
     FROM session_records WHERE rowid > ?1 ORDER BY rowid LIMIT 20000)";
 pub(crate) const FENCE: &str = "SELECT fence FROM session_fences WHERE subject = ?1";
-pub(crate) const RAISE_FENCE: &str = "INSERT INTO session_fences (subject, fence) VALUES (?1, ?2)
-    ON CONFLICT (subject) DO UPDATE SET fence = max(fence + 1, excluded.fence)";
+pub(crate) const SET_FENCE: &str =
+    "INSERT OR REPLACE INTO session_fences (subject, fence) VALUES (?1, ?2)";
 pub(crate) const PURGE_FENCES: &str = "DELETE FROM session_fences WHERE subject IN (
     SELECT subject FROM session_fences WHERE fence <= ?1 ORDER BY fence LIMIT ?2
     )";
@@ -41,7 +43,9 @@ pub(crate) const REMOVE: &str = "DELETE FROM session_records WHERE id = ?1 RETUR
 pub(crate) const SET_DUE: &str = "UPDATE session_records SET due_at = ?2 WHERE id = ?1";
 pub(crate) const PUBLISH: &str = "INSERT INTO session_feed (id, is_end) VALUES (?1, ?2)";
 pub(crate) const TRIM_FEED: &str = "DELETE FROM session_feed WHERE number = ?1";
-pub(crate) const LAST_IN_FEED: &str = "SELECT max(number) FROM session_feed";
+pub(crate) const LAST_IN_FEED: &str = "SELECT id, number FROM session_feed
+    WHERE number = (SELECT max(number) FROM session_feed)";
+pub(crate) const IS_IN_FEED: &str = "SELECT 1 FROM session_feed WHERE number = ?1 AND id = ?2";
 pub(crate) const FEED_SINCE: &str =
     "SELECT id, number, is_end FROM session_feed WHERE number > ?1 ORDER BY number";
 
@@ -49,8 +53,9 @@ pub(crate) const FEED_SINCE: &str =
 mod tests {
     use super::*;
 
-    const ALL: [&str; 19] = [
+    const ALL: [&str; 21] = [
         LOAD,
+        LAST_ROW,
         INSERT,
         REPLACE,
         END,
@@ -60,7 +65,7 @@ mod tests {
         WALK,
         WALK_SUBJECTS,
         FENCE,
-        RAISE_FENCE,
+        SET_FENCE,
         PURGE_FENCES,
         DUE,
         REMOVE,
@@ -68,6 +73,7 @@ mod tests {
         PUBLISH,
         TRIM_FEED,
         LAST_IN_FEED,
+        IS_IN_FEED,
         FEED_SINCE,
     ];
 

@@ -26,6 +26,14 @@ pub(crate) struct Cursor {
     pub(crate) rowid: i64,
 }
 
+/// A row of the feed's table. Its number alone would not do: a table that was restored or emptied
+/// uses the numbers again.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Position {
+    pub(crate) number: i64,
+    id: SessionId,
+}
+
 /// One step of the store, within a transaction. The rules of the contract use it through its
 /// [`View`](session_core::store::rules::View).
 #[derive(Debug)]
@@ -143,13 +151,19 @@ impl<'a> Step<'a> {
         Ok(counted?)
     }
 
-    /// Returns the subject's fence, a number that each revoke raises; 0 if none is stored.
-    pub(crate) fn fence(&self, subject: &Subject) -> Result<u64, Failure> {
+    /// Fails if the table of sessions is damaged as a whole.
+    pub(crate) fn check_table(&self) -> Result<(), Failure> {
+        Ok(self.statement(sql::LAST_ROW)?.query_row([], |_| Ok(()))?)
+    }
+
+    /// Returns the subject's fence, a number that each revoke changes. One that cannot be read
+    /// refuses all earlier tickets.
+    pub(crate) fn fence(&self, subject: &Subject) -> Result<Option<u64>, Failure> {
         let mut query = self.statement(sql::FENCE)?;
-        let fence: Option<i64> = query
-            .query_row([subject.as_str()], |row| row.get(0))
-            .optional()?;
-        Ok(fence.unwrap_or_default().cast_unsigned())
+        let fence = query.query_row([subject.as_str()], |row| {
+            Ok(row.get(0).map_or(u64::MAX, i64::cast_unsigned))
+        });
+        Ok(fence.optional()?)
     }
 
     /// Checks at most `batch` rows that may be due, and removes those that are. Returns the number
@@ -202,15 +216,21 @@ impl<'a> Step<'a> {
         Ok(())
     }
 
-    /// Returns the number of the last recorded item.
-    pub(crate) fn last_in_feed(&self) -> Result<i64, Failure> {
+    /// Returns the position of the last recorded item.
+    pub(crate) fn last_in_feed(&self) -> Result<Option<Position>, Failure> {
         let mut query = self.statement(sql::LAST_IN_FEED)?;
-        let last: Option<i64> = query.query_row([], |row| row.get(0))?;
-        Ok(last.unwrap_or_default())
+        let mut rows = query.query([])?;
+        rows.next()?.map(position).transpose()
     }
 
-    /// Returns the items after number `last`, each with its own number.
-    pub(crate) fn feed_since(&self, last: i64) -> Result<Vec<(i64, FeedItem)>, Failure> {
+    /// Returns whether the feed's table still has the item at this position.
+    pub(crate) fn is_in_feed(&self, position: Position) -> Result<bool, Failure> {
+        let mut query = self.statement(sql::IS_IN_FEED)?;
+        Ok(query.exists((position.number, position.id.as_bytes()))?)
+    }
+
+    /// Returns the items after number `last`, each with its position.
+    pub(crate) fn feed_since(&self, last: i64) -> Result<Vec<(Position, FeedItem)>, Failure> {
         let mut query = self.statement(sql::FEED_SINCE)?;
         let mut rows = query.query([last])?;
 
@@ -221,10 +241,17 @@ impl<'a> Step<'a> {
             } else {
                 FeedItem::Renewed(id(row)?)
             };
-            items.push((row.get(1)?, item));
+            items.push((position(row)?, item));
         }
         Ok(items)
     }
+}
+
+fn position(row: &Row<'_>) -> Result<Position, Failure> {
+    Ok(Position {
+        id: id(row)?,
+        number: row.get(1)?,
+    })
 }
 
 /// Returns the id in the first column.

@@ -68,11 +68,18 @@ impl View for &Step<'_> {
     fn is_revoked(&self, ticket: &Ticket) -> Result<bool, Failure> {
         let fence = self.fence(ticket.subject())?;
         // A ticket without a number belongs to another store.
-        Ok(ticket.fence().to_u64().is_none_or(|number| number < fence))
+        let Some(number) = ticket.fence().to_u64() else {
+            return Ok(true);
+        };
+        Ok(fence.is_some_and(|fence| fence != number))
     }
 
     fn raise_fence(&mut self, subject: &Subject) -> Result<(), Failure> {
-        self.execute(sql::RAISE_FENCE, (subject.as_str(), millis(self.now)))?;
+        // The fence must change whatever it is. It is at least the current time, so that it never
+        // repeats one that was purged.
+        let present = self.fence(subject)?.unwrap_or_default().cast_signed();
+        let next = present.wrapping_add(1).max(millis(self.now));
+        self.execute(sql::SET_FENCE, (subject.as_str(), next))?;
         Ok(())
     }
 

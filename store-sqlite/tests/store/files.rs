@@ -188,6 +188,8 @@ async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
         let error = store.load(id, Freshness::Source).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
+        // A mere restart would apply the old log to a restored file.
+        assert!(error.in_words().contains("delete the old log"), "{error:?}");
     }
     std::fs::rename(&aside, file.path()).unwrap();
     assert!(live(&store, id).await.is_some());
@@ -195,9 +197,17 @@ async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
 
 /// While a program reads for long, SQLite cannot empty its log, which then stays as
 /// large.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_log_of_a_file_shrinks_again_after_a_long_read() {
+#[tokio::test]
+async fn a_log_that_a_long_read_makes_grow_is_reported_once_and_shrinks_again() {
     let file = File::new();
+    let messages = file.path().with_extension("txt");
+    let writer = std::fs::File::create(&messages).unwrap();
+    tracing_subscriber::fmt().with_writer(writer).init();
+    let warnings = || {
+        let messages = std::fs::read_to_string(&messages).unwrap();
+        messages.matches("a read transaction").count()
+    };
+
     let store = file.builder().open().await.unwrap();
     let log = file.path().with_extension("db-wal");
     let size = || std::fs::metadata(&log).unwrap().len() >> 20;
@@ -209,10 +219,21 @@ async fn the_log_of_a_file_shrinks_again_after_a_long_read() {
     while size() < 80 {
         create(&store, &new_record().with_entries([large.clone()])).await;
     }
+    eventually("it is reported", async || {
+        skip(Duration::from_secs(10)).await;
+        warnings() > 0
+    })
+    .await;
+    for _ in 0..3 {
+        skip(Duration::from_secs(10)).await;
+        visitor(&store).await;
+    }
+
     reader.execute_batch("COMMIT").unwrap();
     eventually("it shrinks", async || {
         visitor(&store).await;
         size() <= 64
     })
     .await;
+    assert_eq!(warnings(), 1);
 }

@@ -9,5 +9,8 @@
 )]
 
 mod files;
+#[cfg(unix)]
+mod lost_log;
 mod outages;
 mod purge;
+mod tables;

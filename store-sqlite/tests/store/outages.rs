@@ -1,6 +1,7 @@
 //! A SQLite file that is locked, read-only, damaged or on a full disk: each call ends in time with
 //! an error that says so, and nothing acknowledged is lost.
 
+use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use rusqlite::Connection;
 use session_core::store::{
     ErrorKind, Freshness, LoadOutcome, Remember, SessionId, SessionStore, Sharding, StoreError,
 };
-use session_core::{Clock, SystemClock, Timestamp};
+use session_core::{Clock, Sessions, SystemClock, Timestamp};
 use store_sqlite::SqliteStore;
 use test_servers::{SmallDisk, eventually};
 use test_support::sessions::{
@@ -183,12 +184,57 @@ async fn a_session_in_a_damaged_page_is_an_error_and_others_are_served() {
         match store.load(*id, Freshness::Source).await {
             Ok(found) => assert!(matches!(found, LoadOutcome::Live(_)), "{found:?}"),
             Err(error) => {
-                assert_eq!(error.kind(), ErrorKind::Corrupt);
+                assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
                 damaged += 1;
             }
         }
     }
     assert!(0 < damaged && damaged < ids.len(), "{damaged} are damaged");
+}
+
+/// Closes the only store of a file, and overwrites the root page of a table with zeros.
+async fn damage(file: &File, store: SqliteStore, table: &str) {
+    let root = "SELECT rootpage FROM sqlite_master WHERE name = ?1";
+    let other = Connection::open(file.path()).unwrap();
+    let root: u16 = other.query_row(root, [table], |row| row.get(0)).unwrap();
+    drop(other);
+    drop(store);
+    let log = file.path().with_extension("db-wal");
+    eventually("the log is gone", async || !log.exists()).await;
+
+    let mut bytes = std::fs::read(file.path()).unwrap();
+    let page = bytes.chunks_mut(4096).nth(usize::from(root) - 1);
+    page.unwrap().fill(0);
+    std::fs::write(file.path(), &bytes).unwrap();
+}
+
+#[tokio::test]
+async fn a_damaged_table_is_an_outage_that_the_health_check_reports() {
+    let file = File::new();
+    let store = file.builder().open().await.unwrap();
+    let id = visitor(&store).await;
+    damage(&file, store, "session_records").await;
+
+    let store = file.builder().open().await.unwrap();
+    let sessions = Sessions::builder(store.clone()).upkeep(None).build();
+    let health = sessions.health().await;
+    let text = health.to_string();
+    assert!(!health.is_ready, "{text}");
+    assert!(
+        text.contains("malformed") && text.contains("restore"),
+        "{text}"
+    );
+
+    assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
+    assert_refused(try_visitor(&store).await, ErrorKind::Unavailable);
+}
+
+#[tokio::test]
+async fn damage_that_is_found_at_the_start_is_no_outage_to_wait_for() {
+    let file = File::new();
+    damage(&file, file.builder().open().await.unwrap(), "session_meta").await;
+
+    assert_refused(file.builder().open().await, ErrorKind::Corrupt);
 }
 
 /// A later release may write records of another layout into the same file.
@@ -253,4 +299,21 @@ async fn on_a_disk_that_the_log_has_filled_sessions_can_be_ended() {
         let is_ended = async || store.delete(id, Remember::Id).await.is_ok();
         eventually("the log is used again", is_ended).await;
     }
+}
+
+/// The log's index is the first file that needs room.
+#[tokio::test]
+#[ignore = "it needs root, to mount a disk: cargo xtask test --ci"]
+async fn a_start_on_a_full_disk_is_refused_as_full() {
+    let disk = SmallDisk::mount("1m");
+    let path = disk.path("sessions.db");
+    let id = visitor(&open(&path).await).await;
+    let log = disk.path("sessions.db-wal");
+    eventually("the log is gone", async || !Path::new(&log).exists()).await;
+
+    disk.fill();
+    assert_refused(SqliteStore::open(&path).await, ErrorKind::Full);
+
+    disk.empty();
+    assert!(live(&open(&path).await, id).await.is_some());
 }
