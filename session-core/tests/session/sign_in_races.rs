@@ -1,11 +1,11 @@
 //! Sign-ins that overlap with sign-outs, writes and other sign-ins.
 
 use session_core::adapter::HandlerOutcome;
-use session_core::{EventKind, SessionError, SessionHandle};
+use session_core::{EventKind, LimitPolicy, SessionError, SessionHandle};
 use test_example::User;
 use test_intercept::Verb;
 
-use crate::support::{Jar, World, assert_fails};
+use crate::support::{Jar, World, assert_fails, at_most};
 
 /// A password is being hashed, and meanwhile the browser signs out.
 #[tokio::test]
@@ -142,6 +142,20 @@ async fn a_session_that_has_expired_or_had_ended_prevents_no_sign_in() {
     let session = world.request(&jar);
     assert_eq!(session.subject().await.unwrap(), None);
     session.sign_in_as(&User::new("alice")).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_web_view_can_sign_in_although_that_evicts_its_phone() {
+    let world = World::with(|builder| builder.limit(at_most(1, LimitPolicy::EndOldest)));
+    let mut view = world.web_view(&world.signed_in("alice").await).await;
+
+    let again = async |session: &SessionHandle| {
+        session.subject().await.unwrap();
+        world.sign_in_on(session, "alice").await;
+    };
+    world.handle(&mut view, again).await;
+
+    assert_eq!(world.who(&mut view).await.as_deref(), Some("alice"));
 }
 
 /// As after a password reset.

@@ -25,13 +25,13 @@ impl SessionHandle {
         own.filter(|own| own.subject() == Some(user))
     }
 
-    /// Refuses the sign-in that has created the session `new`, if `own` was signed out or its
-    /// credential revoked. A store that cannot tell prevents no sign-in.
+    /// Refuses a sign-in if `own` was signed out or its credential revoked. `new` is the session
+    /// that the sign-in has created by now. A store that cannot tell prevents no sign-in.
     pub(super) async fn require_unrevoked(
         &self,
         own: Option<&Live>,
         user: &Subject,
-        new: SessionId,
+        new: Option<SessionId>,
     ) -> Result<(), SessionError> {
         let Some(own) = own else {
             return Ok(());
@@ -47,7 +47,7 @@ impl SessionHandle {
         &self,
         own: &Live,
         user: &Subject,
-        new: SessionId,
+        new: Option<SessionId>,
     ) -> Result<bool, SessionError> {
         let sessions = self.sessions();
         let has_expired_at = |time: Timestamp| sessions.expires_at(&own.record) <= time;
@@ -65,7 +65,7 @@ impl SessionHandle {
                 let listed = sessions.store().sessions_of(user).await?;
                 let has_successor = listed
                     .iter()
-                    .any(|(id, record)| *id != new && life.contains(&record.created_at()));
+                    .any(|(id, record)| Some(*id) != new && life.contains(&record.created_at()));
                 Ok(!has_successor)
             }
         }

@@ -254,11 +254,20 @@ impl SessionHandle {
     }
 
     /// Creates the new session and makes it the request's. Runs inside `run_uncancellable`.
-    async fn sign_in_now(&self, sign_in: SignIn, own: Option<Live>) -> Result<(), SessionError> {
+    async fn sign_in_now(
+        &self,
+        sign_in: SignIn,
+        mut own: Option<Live>,
+    ) -> Result<(), SessionError> {
         self.require_uncommitted()?;
         let sessions = self.sessions();
         let logouts = self.register_with_provider(&sign_in).await?;
         self.require_still_pending(&sign_in).await?;
+
+        // A web view is checked first, because the limit may evict its parent for this sign-in.
+        let user = sign_in.proof.subject();
+        let child = own.take_if(|own| own.link.is_some());
+        self.require_unrevoked(child.as_ref(), user, None).await?;
 
         let mut before = self.before(&sign_in);
         let admitted = self.admit_with_fallbacks(&sign_in, &mut before).await;
@@ -273,7 +282,7 @@ impl SessionHandle {
         let live = Live::of_cookie(token.id, &token.secret, record);
         let (kept, unrevoked) = join(
             self.with_current_entries(&sign_in, &before, &live),
-            self.require_unrevoked(own.as_ref(), sign_in.proof.subject(), live.id),
+            self.require_unrevoked(own.as_ref(), user, Some(live.id)),
         )
         .await;
         let valid = match &sign_in.options.provider {
