@@ -5,10 +5,16 @@
 
 use std::error::Error as _;
 
+use futures_util::TryFutureExt as _;
 use futures_util::future::{join_all, try_join_all};
 use redis::{FromRedisValue as _, RedisError};
 use session_core::store::bulk::{Page, Walk};
-use session_core::store::{LoadOutcome, SessionId, StoreError};
+use session_core::store::commit::Server as _;
+use session_core::store::record::skip_corrupt;
+use session_core::store::rules::View as _;
+use session_core::store::snapshot::Scope;
+use session_core::store::wait::Deadline;
+use session_core::store::{LoadOutcome, SessionId, StoreError, Subject};
 
 use crate::redis::error::unavailable;
 use crate::redis::protocol::command::{Command, DELETE};
@@ -25,8 +31,13 @@ pub(crate) struct Cursor<'a> {
     /// `None` before the first page.
     scanner: Option<KeyScanner<'a>>,
     /// The ids that the scanner has found, and whose sessions are yet to be read.
-    unread: Vec<SessionId>,
+    unread: Vec<Found>,
+    /// The first failure. It ends the walk once the other masters have been read.
+    failure: Option<StoreError>,
 }
+
+/// A session's id, with the subject of the index in which it was found, if it was.
+type Found = (SessionId, Option<Subject>);
 
 impl Shared {
     /// Reads the next page of a walk in order, and returns the ids that are left unless it is the
@@ -57,31 +68,88 @@ impl Shared {
             none => none.insert(KeyScanner::new(self).await?),
         };
 
-        if cursor.unread.is_empty() {
+        match self.read_next(walk, scanner, &mut cursor.unread).await {
+            Ok(Some(page)) => Ok((page, Some(cursor))),
+            Ok(None) => cursor.failure.map_or(Ok((Vec::new(), None)), Err),
+            Err(error) => {
+                cursor.unread.clear();
+                cursor.failure.get_or_insert(error);
+                Ok((Vec::new(), Some(cursor)))
+            }
+        }
+    }
+
+    /// Reads further sessions, or returns `None` if there are no more.
+    async fn read_next(
+        &self,
+        walk: Walk,
+        scanner: &mut KeyScanner<'_>,
+        unread: &mut Vec<Found>,
+    ) -> Result<Option<Page>, StoreError> {
+        if unread.is_empty() {
             let found = if walk == Walk::WithSubject {
                 self.next_indexed(scanner).await?
             } else {
-                scanner.next().await?
+                let ids = scanner.next().await?;
+                ids.map(|ids| ids.into_iter().map(|id| (id, None)).collect())
             };
             let Some(found) = found else {
-                return Ok((Vec::new(), None));
+                return Ok(None);
             };
-            cursor.unread = found;
+            *unread = found;
         }
 
         let deadline = self.client.deadline();
-        let ids = cursor
-            .unread
-            .split_off(cursor.unread.len().saturating_sub(PAGE));
-        let loaded = try_join_all(ids.iter().map(|id| self.load_listed(*id, deadline))).await?;
-        Ok((loaded.into_iter().flatten().collect(), Some(cursor)))
+        let found = unread.split_off(unread.len().saturating_sub(PAGE));
+        let loads = found
+            .into_iter()
+            .map(|found| self.load_found(found, deadline));
+        Ok(Some(try_join_all(loads).await?.concat()))
+    }
+
+    /// Reads a session or, if a sign-in has replaced it, those that its subject has now. Otherwise
+    /// a walk would never see a user who keeps signing in again.
+    async fn load_found(
+        &self,
+        (id, subject): Found,
+        deadline: Deadline,
+    ) -> Result<Page, StoreError> {
+        let loaded = self.load(id, deadline).await.map(Some);
+        match (skip_corrupt(id, loaded)?, subject) {
+            (Some((_, LoadOutcome::Live(record))), _) => Ok(vec![(id, record)]),
+            (Some((_, LoadOutcome::Ended(ended))), Some(subject)) if !ended.secrets.is_empty() => {
+                self.load_sessions_of(&subject, deadline).await
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Reads the sessions that a subject has at one instant. One that ends just then lacks the
+    /// application's entries.
+    async fn load_sessions_of(
+        &self,
+        subject: &Subject,
+        deadline: Deadline,
+    ) -> Result<Page, StoreError> {
+        let scope = Scope {
+            sessions: Some(subject),
+            ..Scope::default()
+        };
+        let listed = self.read(scope, deadline).await?.sessions_of(subject)?;
+
+        let loads = listed.iter().map(|(id, _)| self.load_listed(*id, deadline));
+        let loaded = try_join_all(loads).await?;
+        let sessions = loaded.into_iter().zip(listed);
+        Ok(sessions
+            .map(|(whole, listed)| whole.unwrap_or(listed))
+            .collect())
     }
 
     /// Returns the ids in further indices, or `None` if there are no more.
     async fn next_indexed(
         &self,
         scanner: &mut KeyScanner<'_>,
-    ) -> Result<Option<Vec<SessionId>>, StoreError> {
+    ) -> Result<Option<Vec<Found>>, StoreError> {
         let Some(indices) = scanner.next_keys(&self.keys.all_indices()).await? else {
             return Ok(None);
         };
@@ -96,12 +164,18 @@ impl Shared {
                     .arg(0)
                     .arg(-1)
                     .idempotent();
-                Some(self.client.run(command, deadline))
+                let subject = self.keys.subject_of(key);
+                Some(
+                    self.client
+                        .run(command, deadline)
+                        .map_ok(|reply| (reply, subject)),
+                )
             });
 
-            for reply in try_join_all(reads).await? {
+            for (reply, subject) in try_join_all(reads).await? {
                 let members = Vec::<Vec<u8>>::from_redis_value(reply).map_err(unavailable)?;
-                ids.extend(members.iter().filter_map(|member| id_of(member)));
+                let members = members.iter().filter_map(|member| id_of(member));
+                ids.extend(members.map(|id| (id, subject.clone())));
             }
         }
         Ok(Some(ids))

@@ -146,13 +146,12 @@ async fn with_one_shard_down_everybody_on_the_others_is_signed_out_and_the_comma
     let on_healthy = Sessions::new(healthy.clone());
     let users = (0..).map(|number| Subject::new(format!("user {number}")).unwrap());
     let of_last_store = |user: &Subject| Sharding::default().shard_of(user).number() >= 0xc000;
-    for user in users.filter(of_last_store).take(300) {
+    for user in users.filter(of_last_store).take(205) {
         sign_in(&on_healthy, user.as_str()).await;
     }
-    assert_eq!(on_healthy.count().await.unwrap(), 300);
+    assert_eq!(on_healthy.count().await.unwrap(), 205);
 
-    let stores: [SharedStore; 3] = [
-        Arc::new(MemoryStore::new()),
+    let stores: [SharedStore; 2] = [
         Arc::new(Intercept::new(MemoryStore::new(), Down)),
         Arc::new(healthy),
     ];

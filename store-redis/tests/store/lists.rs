@@ -1,16 +1,17 @@
 //! Lists of sessions: those of one user, and estimates from a sample.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use session_conformance::{Proxy, Traffic};
 use session_core::store::bulk::Walk;
-use session_core::store::{Scan as _, SessionId, SessionStore as _, SignInLimit};
+use session_core::store::{Remember, Scan as _, SessionId, SessionStore as _, SignInLimit};
 use test_servers::RedisServer;
 use test_support::sessions::{fresh_subject, new_record, user, visitor, write};
 
-use crate::support::{connect, count, start};
+use crate::support::{connect, count, start, steady_cluster};
 
 /// Copies a session a thousand times, and adds as many keys of another application.
 const FILL: &str = "for copy = ARGV[1] * 1000, ARGV[1] * 1000 + 999 do
@@ -69,6 +70,41 @@ async fn walks_in_order_that_take_turns_each_list_the_keys_once() {
 
     assert_eq!(scans(), before);
     assert_eq!(found, [ids.clone(), ids]);
+}
+
+/// `sessions end --all` relies on this.
+#[tokio::test]
+async fn a_walk_finds_users_who_sign_in_again_after_their_index_was_read() {
+    let (_server, store) = start().await;
+    let subjects: Vec<_> = (0..200).map(|_| fresh_subject()).collect();
+    let ids = join_all(subjects.iter().map(|subject| user(&store, subject))).await;
+
+    // The first page has read all indices, but not all sessions.
+    let mut walk = store.walk(Walk::WithSubject);
+    let mut found = walk.try_next().await.unwrap().unwrap();
+    for (subject, id) in subjects.iter().zip(ids) {
+        user(&store, subject).await;
+        store.delete(id, Remember::Secrets).await.unwrap();
+    }
+    found.extend(walk.try_concat().await.unwrap());
+
+    let users: BTreeSet<_> = found.iter().map(|(_, record)| record.subject()).collect();
+    assert_eq!(users.len(), subjects.len());
+}
+
+#[tokio::test]
+async fn a_walk_reads_the_other_masters_before_it_fails() {
+    let mut cluster = steady_cluster();
+    let store = connect(&cluster.url()).await.unwrap();
+    join_all((0..200).map(|_| visitor(&store))).await;
+    let (first, others) = cluster.masters().split_first_mut().unwrap();
+    let keys = |master: &RedisServer| master.ask(&["KEYS", "session:*:s:*"]).lines().count();
+    let reachable: usize = others.iter().map(keys).sum();
+    first.kill();
+
+    let pages: Vec<_> = store.walk(Walk::Unordered).collect().await;
+    assert!(pages.last().unwrap().is_err());
+    assert_eq!(pages.iter().flatten().flatten().count(), reachable);
 }
 
 /// A sign-in under a limit is decided again if the user's sessions change meanwhile. Entries must

@@ -90,6 +90,12 @@ impl Keys {
         let tag = key.strip_prefix(&*self.prefix)?.get(1..5)?;
         u16::from_str_radix(tag, 16).ok().map(Shard::new)
     }
+
+    /// The subject in the key of an index.
+    pub(crate) fn subject_of(&self, index: &str) -> Option<Subject> {
+        let (_, subject) = index.strip_prefix(&*self.prefix)?.split_once("}:u:")?;
+        Subject::new(subject).ok()
+    }
 }
 
 /// The tag of a shard's keys, by which a cluster places them.
