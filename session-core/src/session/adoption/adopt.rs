@@ -297,7 +297,7 @@ fn has_adoptable_expiry(adopted: &Adopted, adoption: &Adoption) -> bool {
         tracing::warn!(
             target: TARGET,
             "a legacy session was not adopted, because it would outlast the note of a \
-             sign-out: give `Adoption::new` a longer lifetime"
+             sign-out: give `Adoption::new` or `Bridge::adopting` a longer lifetime"
         );
         return false;
     }
