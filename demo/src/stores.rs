@@ -1,9 +1,8 @@
 //! Opening the stores that the flags name.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use session_core::store::{SharedStore, StoreError};
+use session_core::store::SharedStore;
 use store_layers::{Cached, CachedUsage, Connecting, Draining, Encrypted, EncryptionKey};
 use store_url::AnyStore;
 
@@ -64,13 +63,15 @@ impl Opened {
         })
     }
 
-    /// Puts the cache in front of the store that `config` asks for, if it is not there yet.
+    /// Puts a cache in front of the store, if `config` asks for one.
     pub(crate) fn behind_cache(self, config: &Config) -> Result<Self, String> {
-        let Some(bound) = config.cache.filter(|_| self.cache.is_none()) else {
+        let Some(bound) = config.cache else {
             return Ok(self);
         };
-        let cache = cached(self.store, bound, config.cache_age);
-        let cache = cache.map_err(|error| error.in_words())?;
+        let cache = Cached::builder(self.store, bound)
+            .max_age(config.cache_age.unwrap_or(bound))
+            .start()
+            .map_err(|error| error.in_words())?;
         let used = cache.clone();
         Ok(Self {
             store: Arc::new(cache),
@@ -78,17 +79,6 @@ impl Opened {
             ..self
         })
     }
-}
-
-/// Puts a cache in front of a store. It may miss the end of a session for at most `bound`, and
-/// keeps no copy for longer than `age`.
-fn cached(
-    store: SharedStore,
-    bound: Duration,
-    age: Option<Duration>,
-) -> Result<Cached<SharedStore>, StoreError> {
-    let cache = Cached::builder(store, bound).max_age(age.unwrap_or(bound));
-    cache.start()
 }
 
 /// Opens the store that `config` names, and the store to drain, if there is one.
@@ -99,17 +89,11 @@ fn cached(
 pub(crate) async fn open_all(config: &Config) -> Result<Opened, String> {
     let name = config.node.as_deref();
     let opened = if config.wait_for_store && !config.store.starts_with("cluster:") {
-        open_later(config)
+        open_later(completed(&config.store, name)?)
     } else {
         open(&config.store, name).await?
     };
     let other = match config.drain_from.as_ref().or(config.drain_to.as_ref()) {
-        Some(_) if opened.cache.is_some() => {
-            return Err(
-                "--wait-for-store, --cache and a move between stores do not go together: leave one of them out"
-                    .to_owned(),
-            );
-        }
         Some(url) => open(url, name).await?,
         None => return Ok(opened),
     };
@@ -134,28 +118,20 @@ pub(crate) async fn open_all(config: &Config) -> Result<Opened, String> {
     })
 }
 
-/// Opens the store that `config` names in the background. A cache needs the store's feed, so it is
-/// started together with the store.
-fn open_later(config: &Config) -> Opened {
-    let url = config.store.clone();
-    let open = move || {
+/// Opens the store that `url` names in the background.
+fn open_later(url: String) -> Opened {
+    let store = Connecting::start("session", move || {
         let url = url.clone();
         async move { AnyStore::open(&url).await.map(AnyStore::into_shared) }
-    };
-    let Some(bound) = config.cache else {
-        return Opened::new(Arc::new(Connecting::start("session", open)));
-    };
-    let age = config.cache_age;
-    let store = Connecting::start("session", move || {
-        let opening = open();
-        async move { cached(opening.await?, bound, age) }
     });
-    let used = store.clone();
-    Opened {
-        cache: Some(Arc::new(move || {
-            used.opened().map(Cached::usage).unwrap_or_default()
-        })),
-        ..Opened::new(Arc::new(store))
+    Opened::new(Arc::new(store))
+}
+
+/// Adds what the demo's flags may leave out of a store's URL.
+fn completed(url: &str, name: Option<&str>) -> Result<String, String> {
+    match url {
+        "sqlite:" => Ok(format!("sqlite:{OWN_FILE}")),
+        url => cluster::completed(url, name),
     }
 }
 
@@ -166,10 +142,7 @@ fn open_later(config: &Config) -> Opened {
 /// A message for the person who typed the URL: the mistake in it, or the problem with the server
 /// that it names.
 pub(crate) async fn open(url: &str, name: Option<&str>) -> Result<Opened, String> {
-    let url = match url {
-        "sqlite:" => format!("sqlite:{OWN_FILE}"),
-        url => cluster::completed(url, name)?,
-    };
+    let url = completed(url, name)?;
     let store = AnyStore::open(&url)
         .await
         .map_err(|error| error.in_words())?;
@@ -186,6 +159,8 @@ pub(crate) async fn open(url: &str, name: Option<&str>) -> Result<Opened, String
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[tokio::test]

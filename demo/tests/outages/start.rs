@@ -1,9 +1,10 @@
 //! An application that starts during an outage.
 
 use reqwest::StatusCode;
+use serde_json::json;
 use test_servers::RedisServer;
 
-use crate::support::{Client, Server, eventually};
+use crate::support::{Client, Server, eventually, set_cookies};
 
 /// Starts the application while its store is down, brings the store back, and returns somebody who
 /// has signed in since.
@@ -41,4 +42,35 @@ async fn a_cache_in_front_of_a_store_that_was_down_answers_once_the_store_is_bac
         server.metric("session_cache_hits_total").await > 0
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_browser_reads_what_it_wrote_behind_encryption_and_a_cache_that_started_early() {
+    let key = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+    let flags = ["--cache", "10s", "--encryption-key", key];
+    let mut redis = RedisServer::start(&[]);
+    let (_server, alice) = starts_before_its_store(&mut redis, &flags).await;
+
+    let cookies = set_cookies(&alice.try_write("count", &json!(2)).await);
+    assert!(
+        cookies.iter().any(|cookie| cookie.contains("-changed=")),
+        "{cookies:?}"
+    );
+}
+
+#[tokio::test]
+async fn it_waits_for_its_default_store_also_with_a_cache_and_during_a_move() {
+    let folder = tempfile::tempdir().unwrap();
+    let waiting = [
+        "--listen",
+        "127.0.0.1:0",
+        "--insecure-cookies",
+        "--wait-for-store",
+    ];
+    let layers = ["--cache", "1s", "--drain-from", "memory:"];
+    let server = Server::start_in(folder.path(), &[waiting, layers].concat());
+
+    server.client().until_ok("/healthz").await;
+    server.signed_in("alice").await;
+    assert!(folder.path().join("demo-sessions.db").exists());
 }
