@@ -5,6 +5,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::future::join;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
@@ -21,6 +22,9 @@ pub(super) const DEFAULT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The time from the first request to an early round, which should not slow that request down.
 const EARLY_DELAY: Duration = Duration::from_secs(1);
+
+/// The time between two looks at a store that is not open yet.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Sessions {
     /// Removes all expired sessions, in bounded steps, and returns their number. Observers receive
@@ -86,7 +90,11 @@ impl Sessions {
             let first_request = self.shared.first_request.clone();
             Daemon::start(move || {
                 home.note_caller();
-                clean_up_every(interval, first_request.clone(), shared.clone())
+                let check = check_once_open(shared.clone());
+                let rounds = clean_up_every(interval, first_request.clone(), shared.clone());
+                async {
+                    join(check, rounds).await;
+                }
             })
         });
         cleanup.ensure_running();
@@ -139,15 +147,34 @@ impl Sessions {
     }
 }
 
+/// Returns the sessions, unless their last clone is gone.
+fn upgrade(shared: &Weak<Shared>) -> Option<Sessions> {
+    Some(Sessions {
+        shared: shared.upgrade()?,
+        client: Client::default(),
+        request: None,
+    })
+}
+
+/// Repeats the first check of a store that was still being opened, without waiting for a round.
+async fn check_once_open(shared: Weak<Shared>) {
+    let is_opening =
+        || upgrade(&shared).is_some_and(|sessions| sessions.store().facts().is_provisional);
+    if !is_opening() {
+        return;
+    }
+
+    while is_opening() {
+        sleep(POLL_INTERVAL).await;
+    }
+    if let Some(sessions) = upgrade(&shared) {
+        sessions.check_store().await;
+    }
+}
+
 /// Removes expired sessions every `interval`, as long as there are [`Sessions`].
 async fn clean_up_every(interval: Duration, first_request: FirstRequest, shared: Weak<Shared>) {
-    let sessions = || {
-        Some(Sessions {
-            shared: shared.upgrade()?,
-            client: Client::default(),
-            request: None,
-        })
-    };
+    let sessions = || upgrade(&shared);
 
     if let Some(sessions) = sessions() {
         sessions.check_store().await;

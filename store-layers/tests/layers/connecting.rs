@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::store::{
-    Bounds, Clock as _, ErrorKind, Freshness, SessionId, SessionStore, Sharding, SharedStore,
-    SignInOutcome, Subject, Ticket,
+    Bounds, Clock as _, ClockSource, ErrorKind, Freshness, SessionId, SessionStore, Sharding,
+    SharedStore, SignInOutcome, StoreFacts, Subject, Ticket,
 };
 use session_core::{ManualClock, Sessions};
 use store_layers::{Cached, Connecting, Draining, Sharded};
 use store_memory::MemoryStore;
+use test_intercept::{Intercept, Interceptor};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -148,6 +149,33 @@ pub(crate) async fn assert_starts_do_not_matter(stack: Stack) {
 #[tokio::test(start_paused = true)]
 async fn sessions_follow_a_store_that_opens_later() {
     assert_starts_do_not_matter(|[store, _]| store).await;
+}
+
+/// A store with these properties.
+#[derive(Debug)]
+struct WithFacts(StoreFacts);
+
+impl Interceptor<MemoryStore> for WithFacts {
+    fn facts<'a>(&'a self, _: &'a MemoryStore) -> &'a StoreFacts {
+        &self.0
+    }
+}
+
+/// Access tokens are judged by that time, without a call to the store.
+#[tokio::test(start_paused = true)]
+async fn sessions_learn_the_time_of_a_server_as_soon_as_it_is_open() {
+    let clock = ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let mut facts = store.facts().clone();
+    facts.clock = ClockSource::Server;
+    let late = Late::new(Intercept::new(store, WithFacts(facts)));
+    let sessions = Sessions::new(late.store());
+
+    // Between two rounds of the cleanup.
+    sleep(Duration::from_secs(70)).await;
+    late.open().await;
+    sleep(Duration::from_secs(1)).await;
+    assert!(sessions.now().as_millis().abs_diff(clock.now().as_millis()) < 10_000);
 }
 
 #[tokio::test(start_paused = true)]
