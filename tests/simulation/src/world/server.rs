@@ -1,5 +1,7 @@
 //! A server: the layers over the store, its sessions, and the application on top.
 
+use std::cell::RefCell;
+use std::future::ready;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -8,7 +10,7 @@ use session_core::store::SharedStore;
 use session_core::{Event, LimitPolicy, Sessions, SignInLimit, Timeouts, TokenFormat};
 use session_http::{Binding, Site, Transport};
 use session_token::{Secret, Tokens};
-use store_layers::{Cached, Draining, Encrypted, EncryptionKey, Sharded};
+use store_layers::{Cached, Connecting, Draining, Encrypted, EncryptionKey, Sharded};
 
 use super::app::App;
 use super::database::Hook;
@@ -34,6 +36,9 @@ pub(crate) const LAYERS: [&str; 8] = [
 const OLD: [StoreNo; 2] = [0, 1];
 const NEW: [StoreNo; 2] = [2, 3];
 
+/// The machine whose layers are built before its stores are open.
+const STARTS_BEFORE_STORES: usize = 1;
+
 pub(crate) struct Server {
     pub(crate) settings: Settings,
     pub(crate) sessions: Sessions,
@@ -47,8 +52,20 @@ pub(crate) struct Server {
 impl World<'_> {
     pub(crate) async fn start_server(&self, machine: usize, settings: Settings) -> Server {
         let Storage { keys, stores, .. } = settings.storage;
-        let old = || self.sharded(OLD, machine);
-        let new = || self.sharded(NEW, machine);
+        let opening = RefCell::new(Vec::new());
+        let connect = |number| -> SharedStore {
+            let store = self.connect(machine, number);
+            if machine != STARTS_BEFORE_STORES {
+                return store;
+            }
+
+            // The runtime has one thread, so the store is opened at the next `await`.
+            let late = Connecting::start("late", move || ready(Ok(Arc::clone(&store))));
+            opening.borrow_mut().push(late.clone());
+            Arc::new(late)
+        };
+        let old = || self.sharded(OLD, &connect);
+        let new = || self.sharded(NEW, &connect);
         let draining = matches!(stores, Stores::Draining | Stores::Switched)
             .then(|| Draining::new(new(), old()).unwrap());
         let mut store = match (&draining, stores) {
@@ -63,6 +80,11 @@ impl World<'_> {
         if settings.is_cached {
             let cache = Cached::builder(store, CACHE_BOUND).max_age(self.setup.cache_age());
             store = Arc::new(cache.start().unwrap());
+        }
+        for late in opening.into_inner() {
+            while late.opened().is_none() {
+                tokio::task::yield_now().await;
+            }
         }
 
         let events = Arc::clone(&self.events);
@@ -115,7 +137,8 @@ impl World<'_> {
             Stores::Old => OLD,
             Stores::New => NEW,
         };
-        let sessions = Sessions::shared_builder(self.sharded(shards, 0));
+        let store = self.sharded(shards, &|number| self.connect(0, number));
+        let sessions = Sessions::shared_builder(store);
         Some(sessions.clock(self.clock.clone()).upkeep(None).build())
     }
 
@@ -130,8 +153,12 @@ impl World<'_> {
         }
     }
 
-    fn sharded(&self, shards: [StoreNo; 2], machine: usize) -> SharedStore {
-        let mut shards = shards.into_iter().map(|it| self.connect(machine, it));
+    fn sharded(
+        &self,
+        shards: [StoreNo; 2],
+        connect: &dyn Fn(StoreNo) -> SharedStore,
+    ) -> SharedStore {
+        let mut shards = shards.into_iter().map(connect);
         match self.setup.has(Feature::Sharded) {
             true => Arc::new(Sharded::new(shards).unwrap()),
             false => shards.next().unwrap(),
