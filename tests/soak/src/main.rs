@@ -1,9 +1,10 @@
 //! Runs stores through random faults under load: `cargo xtask soak`.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Parser, Subcommand};
+use clap::{Parser, Subcommand, ValueEnum as _};
 use session_core::{Clock as _, SystemClock};
 use test_soak::{Plan, Target, cluster, servers};
 use tokio::task::JoinSet;
@@ -25,6 +26,12 @@ struct Cli {
     /// Run the cluster for one guarantee alone
     #[arg(long, value_enum)]
     show: Option<cluster::Aim>,
+    /// Play these incidents on clusters of their own, at the same time; all unless some are named
+    #[arg(long, value_enum, num_args = 0.., conflicts_with_all = ["store", "show", "seed", "seconds"])]
+    incidents: Option<Vec<cluster::Incident>>,
+    /// The program of the nodes in incidents: this one, built with another store-cluster
+    #[arg(long, requires = "incidents")]
+    nodes: Option<PathBuf>,
     /// Stop when the input ends, as it does when its holder is gone
     #[arg(long)]
     attended: bool,
@@ -96,6 +103,14 @@ async fn input_ends() {
 
 async fn run(cli: &Cli) -> Result<bool, String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
+    if let Some(named) = &cli.incidents {
+        let incidents = match named.as_slice() {
+            [] => cluster::Incident::value_variants(),
+            some => some,
+        };
+        return Ok(cluster::play(incidents, cli.nodes.as_ref().unwrap_or(&program)).await);
+    }
+
     let plan = Plan {
         length: Duration::from_secs(cli.seconds),
         seed: cli.seed.unwrap_or_else(|| SystemClock.now().as_millis()),

@@ -187,6 +187,12 @@ impl Network {
         self.nodes[to].run(&rule).await
     }
 
+    /// Drops the packets of more than so many bytes that a node is sent, as a wrong MTU does.
+    pub(crate) async fn lose_large(&self, to: usize, bytes: usize) -> Result<(), String> {
+        let rule = format!("iptables -w -A INPUT -i eth0 -m length ! --length 0:{bytes} -j DROP");
+        self.nodes[to].run(&rule).await
+    }
+
     /// Lets everything through again.
     pub(crate) async fn heal(&self) -> Result<(), String> {
         for node in &self.nodes {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use session_core::store::record::{EntryName, Renewal};
 use session_core::store::{
     Applied, ApplyOutcome, Change, Clock, CreateOutcome, Freshness, LoadOutcome, NewRecord,
-    Remember, SessionStore, SignInLimit, SignInOutcome, StoreError, Timestamp,
+    Remember, SessionStore, SignInLimit, SignInOutcome, Status, StoreError, Timestamp,
 };
 use session_core::{LimitPolicy, SystemClock, Timeouts};
 use store_cluster::{ClusterStore, Credentials, WriteAck};
@@ -43,6 +43,12 @@ pub struct Options {
     /// Let changes wait for no other node
     #[arg(long)]
     pub local: bool,
+    /// The number of nodes that start an empty cluster together
+    #[arg(long)]
+    pub expect: Option<usize>,
+    /// The timeout of a call, in seconds
+    #[arg(long)]
+    pub timeout: Option<u64>,
     /// By how many milliseconds its clock differs from the machine's
     #[arg(long, default_value_t = 0, allow_negative_numbers = true)]
     pub clock: i64,
@@ -78,6 +84,13 @@ pub async fn serve(options: &Options) -> Result<(), String> {
     if options.local {
         builder = builder.acknowledge(WriteAck::Local);
     }
+    if let Some(nodes) = options.expect {
+        builder = builder.expected_nodes(nodes);
+    }
+    if let Some(seconds) = options.timeout {
+        builder = builder.time_limit(Duration::from_secs(seconds));
+    }
+
     let store = builder.start().await.map_err(|error| describe(&error))?;
     serve_requests(
         |request| {
@@ -167,11 +180,16 @@ async fn follow(
             is_ready: store.is_ready(),
             sessions: store.usage().sessions,
         }),
+        Request::Health => Response::Health(store.status().await?.into()),
         Request::Digest { after } => Response::Digest(store.digest(Timestamp::from_millis(after))),
         Request::Clock { offset: to } => {
             offset.store(to, Ordering::Relaxed);
             Response::Done
         }
+        Request::Forget { node } => match store.forget(&node).await? {
+            true => Response::Done,
+            false => Response::Refused(format!("{node} is up, or unknown")),
+        },
         Request::Leave => store.clone().leave().await.map(|()| Response::Done)?,
     })
 }

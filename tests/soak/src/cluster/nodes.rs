@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -21,64 +22,98 @@ use crate::cluster::protocol::{Progress, Request, Response};
 /// A node's process.
 pub(crate) type Process = test_servers::nodes::Process<Request, Response>;
 
-/// The number of nodes.
+/// The number of nodes under load.
 pub(crate) const NODES: usize = 5;
 /// The time within which a cluster must be whole again after a fault.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(180);
 /// The pause between two looks at a condition.
-const LOOK: Duration = Duration::from_millis(20);
+pub(crate) const LOOK: Duration = Duration::from_millis(20);
 /// The time that a node on a busy machine may take to sum up all its sessions.
 const SUMMING_UP: Duration = Duration::from_secs(60);
 /// The log line of a node that hears something impossible from the others.
 const ALARM: &str = "ERROR store_cluster::node::driver:";
-/// A node reads its clock at most so long after its process was made, in milliseconds.
-const STARTING: u64 = 1_000;
 const PORT: u16 = 7001;
 /// The time after which an answer is given up: the store ends every call within a second.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Five nodes on one network.
+/// Nodes on one network.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     /// The network between the nodes.
     pub(crate) network: Network,
     program: PathBuf,
     folder: TempDir,
-    /// True if changes wait for no other node.
-    is_local: bool,
+    /// The further [options](crate::cluster::node::Options) of every node.
+    options: &'static [&'static str],
     seats: Vec<Seat>,
     peak_memory: AtomicU64,
 }
 
 /// A node, across its restarts.
-#[derive(Debug, Default)]
-struct Seat {
+#[derive(Debug)]
+pub(crate) struct Seat {
+    /// The network namespace, and so the address, at which it runs.
+    host: usize,
+    /// The hosts at which it looks for others.
+    seeds: Range<usize>,
     process: Mutex<Option<Arc<Process>>>,
     /// True if it gets calls.
     is_served: AtomicBool,
     clock: AtomicI64,
-    /// The instant of its last start, by its clock.
-    started: AtomicU64,
+}
+
+impl Seat {
+    pub(crate) fn new(host: usize, seeds: Range<usize>) -> Self {
+        Self {
+            host,
+            seeds,
+            process: Mutex::default(),
+            is_served: AtomicBool::new(false),
+            clock: AtomicI64::new(0),
+        }
+    }
+}
+
+/// The name of a node in the cluster.
+pub(crate) fn name(node: usize) -> String {
+    format!("node{node}")
 }
 
 impl Cluster {
-    /// Starts all nodes, with `program` as what a node is.
+    /// Makes the network and the certificates, and starts no node yet.
+    ///
+    /// # Errors
+    ///
+    /// If that is not possible here.
+    pub(crate) async fn new(
+        program: PathBuf,
+        options: &'static [&'static str],
+        seats: Vec<Seat>,
+    ) -> Result<Self, String> {
+        let folder = tempfile::Builder::new().prefix("cluster-soak-").tempdir();
+        let folder = folder.map_err(|error| error.to_string())?;
+        authority::certify(folder.path())?;
+
+        Ok(Self {
+            network: Network::make(seats.len(), Some(folder.path())).await?,
+            program,
+            folder,
+            options,
+            seats,
+            peak_memory: AtomicU64::new(0),
+        })
+    }
+
+    /// Starts the nodes of a run under load, with `program` as what a node is.
     ///
     /// # Errors
     ///
     /// If one does not start, or they do not come together.
     pub(crate) async fn start(program: PathBuf, is_local: bool) -> Result<Self, String> {
-        let folder = tempfile::Builder::new().prefix("cluster-soak-").tempdir();
-        let folder = folder.map_err(|error| error.to_string())?;
-        authority::certify(folder.path())?;
-        let cluster = Self {
-            network: Network::make(NODES, Some(folder.path())).await?,
-            program,
-            folder,
-            is_local,
-            seats: (0..NODES).map(|_| Seat::default()).collect(),
-            peak_memory: AtomicU64::new(0),
-        };
+        let options: &[&str] = if is_local { &["--local"] } else { &[] };
+        let seats = (0..NODES).map(|host| Seat::new(host, 0..NODES)).collect();
+        let cluster = Self::new(program, options, seats).await?;
+
         for node in 0..NODES {
             cluster.spawn(node)?;
         }
@@ -88,13 +123,14 @@ impl Cluster {
         Ok(cluster)
     }
 
-    fn spawn(&self, node: usize) -> Result<(), String> {
+    /// Starts a node, and does not wait for it.
+    pub(crate) fn spawn(&self, node: usize) -> Result<(), String> {
         let seat = &self.seats[node];
         let folder = self.folder.path();
-        let mut command = self.network.command(node, &self.program);
-        command.args(["node", "--name", &format!("node{node}")]);
-        command.args(["--listen", &format!("{}:{PORT}", address(node))]);
-        for other in 0..NODES {
+        let mut command = self.network.command(seat.host, &self.program);
+        command.args(["node", "--name", &name(node)]);
+        command.args(["--listen", &format!("{}:{PORT}", address(seat.host))]);
+        for other in seat.seeds.clone() {
             command.args(["--seed", &format!("{}:{PORT}", address(other))]);
         }
         let files = authority::files(folder);
@@ -102,23 +138,29 @@ impl Cluster {
             command.arg(option).arg(file);
         }
         command.args(["--clock", &seat.clock.load(Ordering::Relaxed).to_string()]);
-        if self.is_local {
-            command.arg("--local");
-        }
+        command.args(self.options);
         let log = File::options()
             .create(true)
             .append(true)
             .open(self.log(node));
         command.stderr(log.map_err(|error| error.to_string())?);
         let process = Process::start(command).map_err(|error| format!("a node: {error}"))?;
-        seat.started
-            .store(self.time_of(node) + STARTING, Ordering::Relaxed);
         *seat.process.lock() = Some(Arc::new(process));
         Ok(())
     }
 
     fn log(&self, node: usize) -> PathBuf {
         self.folder.path().join(format!("node{node}.log"))
+    }
+
+    /// The warnings and errors that a node has logged, in all its runs.
+    pub(crate) fn logged(&self, node: usize) -> String {
+        std::fs::read_to_string(self.log(node)).unwrap_or_default()
+    }
+
+    /// The numbers of all nodes.
+    pub(crate) fn nodes(&self) -> Range<usize> {
+        0..self.seats.len()
     }
 
     /// Waits until a node holds what the others hold, and gives it work.
@@ -131,8 +173,7 @@ impl Cluster {
         let process = self.process(node).ok_or("it was not started")?;
         while !is_ready(&process).await {
             if process.is_over() || begun.elapsed() > RECOVERY {
-                let log = std::fs::read_to_string(self.log(node)).unwrap_or_default();
-                return Err(format!("node {node} is not ready: {log}"));
+                return Err(format!("node {node} is not ready: {}", self.logged(node)));
             }
             sleep(LOOK).await;
         }
@@ -163,22 +204,18 @@ impl Cluster {
 
     /// Starts a node that was ended, with an empty memory.
     pub(crate) async fn start_again(&self, node: usize) -> Result<(), String> {
-        // One whose clock stands before its former start would be refused.
-        while self.time_of(node) <= self.seats[node].started.load(Ordering::Relaxed) {
-            sleep(LOOK).await;
-        }
         self.spawn(node)?;
         self.joined(node).await
     }
 
-    /// A node's clock.
-    fn time_of(&self, node: usize) -> u64 {
-        let offset = self.seats[node].clock.load(Ordering::Relaxed);
-        SystemClock.now().shifted(offset).as_millis()
-    }
-
     /// Shuts a node down gracefully, and starts it again.
     pub(crate) async fn renew(&self, node: usize) -> Result<(), String> {
+        self.shut_down(node).await?;
+        self.start_again(node).await
+    }
+
+    /// Shuts a node down gracefully.
+    pub(crate) async fn shut_down(&self, node: usize) -> Result<(), String> {
         let seat = &self.seats[node];
         seat.is_served.store(false, Ordering::Relaxed);
         // What was sent before is answered by then.
@@ -187,8 +224,7 @@ impl Cluster {
         self.note_memory(&process);
         // One that the others do not acknowledge in time has left all the same.
         let _ = process.call(Request::Leave, CALL_TIMEOUT).await;
-        process.ended(RECOVERY).await?;
-        self.start_again(node).await
+        process.ended(RECOVERY).await
     }
 
     /// Freezes a node for so long.
@@ -199,12 +235,14 @@ impl Cluster {
         process.signal("CONT").await
     }
 
-    /// Sets a node's clock off by so many milliseconds, and all others right.
+    /// Sets a node's clock off by so many milliseconds, and all others right. A node that does not
+    /// run starts with that clock.
     pub(crate) async fn step_clock(&self, node: usize, offset: i64) -> Result<(), String> {
         for (other, seat) in self.seats.iter().enumerate() {
             let offset = if other == node { offset } else { 0 };
-            if seat.clock.swap(offset, Ordering::Relaxed) != offset {
-                let process = self.process(other).ok_or("it does not run")?;
+            if seat.clock.swap(offset, Ordering::Relaxed) != offset
+                && let Some(process) = self.process(other)
+            {
                 let stepped = process.call(Request::Clock { offset }, CALL_TIMEOUT).await;
                 stepped.map_err(|error| format!("the clock of node {other}: {error:?}"))?;
             }
@@ -214,7 +252,7 @@ impl Cluster {
 
     /// The progress of all nodes; `None` while one does not answer or is not ready.
     pub(crate) async fn progress(&self) -> Option<Vec<Progress>> {
-        let asked = (0..NODES).map(async |node| {
+        let asked = self.nodes().map(async |node| {
             let process = self.process(node)?;
             match process.call(Request::Progress, CALL_TIMEOUT).await {
                 Ok(Response::Progress(one)) if one.is_ready => Some(one),
@@ -260,7 +298,7 @@ impl Cluster {
         while begun.elapsed() < RECOVERY {
             let margin = SUMMING_UP * 2;
             let after = (SystemClock.now() + margin).as_millis();
-            let asked = (0..NODES).map(async |node| {
+            let asked = self.nodes().map(async |node| {
                 let process = self.process(node)?;
                 match process.call(Request::Digest { after }, SUMMING_UP).await {
                     Ok(Response::Digest(digest)) => Some(digest),
@@ -280,9 +318,8 @@ impl Cluster {
     /// The log lines that must never be: of nodes that hold different sessions, and of panics.
     #[must_use]
     pub(crate) fn alarms(&self) -> Vec<String> {
-        let logs = (0..NODES).map(|node| (node, std::fs::read_to_string(self.log(node))));
+        let logs = self.nodes().map(|node| (node, self.logged(node)));
         logs.flat_map(|(node, log)| {
-            let log = log.unwrap_or_default();
             let lines = log
                 .lines()
                 .filter(|line| line.contains(ALARM) || line.contains("panicked"));
@@ -301,7 +338,7 @@ impl Cluster {
     /// The most memory that any node had, in kibibytes.
     #[must_use]
     pub(crate) fn peak_memory(&self) -> u64 {
-        for node in 0..NODES {
+        for node in self.nodes() {
             if let Some(process) = self.process(node) {
                 self.note_memory(&process);
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use session_core::store::record::SecretHash;
-use session_core::store::{Record, SessionId, Subject};
+use session_core::store::{Record, SessionId, StoreStatus, Subject};
 
 use crate::event::Sight;
 use crate::recorded::sight;
@@ -58,10 +58,14 @@ pub(crate) enum Request {
     },
     /// Report the node's progress.
     Progress,
+    /// Report what an operator sees of the node.
+    Health,
     /// Sum up all sessions that expire later than this many milliseconds since 1970.
     Digest { after: u64 },
     /// Set the clock to differ from the machine's by so many milliseconds.
     Clock { offset: i64 },
+    /// Give up on a node that is down.
+    Forget { node: String },
     /// Leave the cluster for good.
     Leave,
 }
@@ -81,6 +85,8 @@ pub(crate) enum Response {
     Ended(Vec<SessionId>),
     /// The progress of the node.
     Progress(Progress),
+    /// The health of the node.
+    Health(Health),
     /// The digest.
     Digest(u64),
     /// It is done.
@@ -100,6 +106,37 @@ pub(crate) struct Progress {
     pub(crate) is_ready: bool,
     /// The number of sessions that it holds.
     pub(crate) sessions: usize,
+}
+
+/// A node as its operator sees it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Health {
+    /// The reasons why it is not ready.
+    pub(crate) obstacles: Vec<String>,
+    /// The problems that it reports although it may be ready.
+    pub(crate) warnings: Vec<String>,
+    /// The number of sessions that it holds.
+    pub(crate) sessions: Option<u64>,
+    /// Each metric by its name without the common prefix, followed by the values of its labels:
+    /// `member_up node2`.
+    pub(crate) metrics: BTreeMap<String, u64>,
+}
+
+impl From<StoreStatus> for Health {
+    fn from(status: StoreStatus) -> Self {
+        let metrics = status.figures.iter().map(|figure| {
+            let mut words = vec![figure.name.trim_start_matches("session_cluster_")];
+            words.extend(figure.labels.iter().map(|(_, value)| value.as_str()));
+            (words.join(" "), figure.value)
+        });
+
+        Self {
+            metrics: metrics.collect(),
+            obstacles: status.obstacles.unwrap_or_default(),
+            warnings: status.warnings,
+            sessions: status.sessions,
+        }
+    }
 }
 
 /// The numbers in a session's entries, with that of its newest secret.

@@ -1,4 +1,5 @@
-//! A minute, or less, of each target of `cargo xtask soak`, and of sign-ins from two processes.
+//! A minute, or less, of each target of `cargo xtask soak`, and of sign-ins from two processes. The
+//! cluster's incidents take three minutes, because one has to outlast a tombstone.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -10,25 +11,24 @@ use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use test_servers::program;
 
 /// Each target with its seconds.
-const TARGETS: [(&str, u32); 4] = [
-    ("memory", 5),
-    ("redis", 60),
-    ("postgres", 60),
-    ("draining", 12),
+const TARGETS: [(&str, &str); 4] = [
+    ("memory", "5"),
+    ("redis", "60"),
+    ("postgres", "60"),
+    ("draining", "12"),
 ];
 
-/// Each run of the cluster, with the guarantee that it tests and its seconds.
-const ON_A_CLUSTER: [(&str, &str, u32); 2] = [
+/// Each run of the cluster, with its arguments.
+const ON_A_CLUSTER: [(&str, &[&str]); 3] = [
     (
         "five_nodes_go_through_a_minute_of_faults_and_lose_nothing",
-        "kept",
-        60,
+        &["--show", "kept", "--seconds", "60"],
     ),
     (
         "a_loss_is_seen_when_a_node_is_killed_with_changes_that_it_alone_had",
-        "control",
-        15,
+        &["--show", "control", "--seconds", "15"],
     ),
+    ("a_cluster_survives_every_incident", &["--incidents"]),
 ];
 
 fn main() -> ExitCode {
@@ -36,12 +36,12 @@ fn main() -> ExitCode {
     // Each has several processes that are busy.
     arguments.test_threads = Some(1);
     let targets = TARGETS.map(|(target, seconds)| {
-        let run = move || soak(Command::new(PROGRAM), &["--store", target], seconds);
+        let what = ["--store", target, "--seconds", seconds];
+        let run = move || soak(Command::new(PROGRAM), &what);
         Trial::test(format!("nothing_is_lost_on::{target}"), run)
     });
-    let cluster = ON_A_CLUSTER.map(|(name, aim, seconds)| {
-        Trial::ignorable_test(name, move || on_a_cluster(aim, seconds))
-    });
+    let cluster =
+        ON_A_CLUSTER.map(|(name, what)| Trial::ignorable_test(name, move || on_a_cluster(what)));
     let trials = targets
         .into_iter()
         .chain(cluster)
@@ -52,9 +52,9 @@ fn main() -> ExitCode {
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_soak");
 
-fn soak(mut program: Command, what: &[&str], seconds: u32) -> Result<(), Failed> {
+fn soak(mut program: Command, what: &[&str]) -> Result<(), Failed> {
     let mut soak = program
-        .args(["--attended", "--seconds", &seconds.to_string()])
+        .arg("--attended")
         .args(what)
         .stdin(Stdio::piped())
         .spawn()?;
@@ -67,7 +67,7 @@ fn soak(mut program: Command, what: &[&str], seconds: u32) -> Result<(), Failed>
     }
 }
 
-fn on_a_cluster(aim: &str, seconds: u32) -> Result<Completion, Failed> {
+fn on_a_cluster(what: &[&str]) -> Result<Completion, Failed> {
     for (name, package) in [("ip", "iproute2"), ("iptables", "iptables")] {
         if let Err(why) = program(name, package) {
             return Ok(Completion::ignored_with(why));
@@ -82,7 +82,7 @@ fn on_a_cluster(aim: &str, seconds: u32) -> Result<Completion, Failed> {
     if !why.trim().is_empty() {
         return Ok(Completion::ignored_with(why.trim()));
     }
-    soak(as_root(), &["--show", aim], seconds).map(|()| Completion::Completed)
+    soak(as_root(), what).map(|()| Completion::Completed)
 }
 
 /// The program, run by a user who may make namespaces.
