@@ -31,6 +31,7 @@ pub struct Config {
     ///
     /// Further options of cluster://, with their defaults:
     ///   node=NAME          the name of this node
+    ///   advertise=IP:PORT  its address for other nodes, behind address translation
     ///   certs=DIRECTORY    certificates (demo-certs/NAME, created on first use)
     ///   plaintext          no certificates; only for nodes on one machine
     ///   ack=local|one|all  other nodes that must have a write before it returns

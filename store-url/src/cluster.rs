@@ -1,6 +1,7 @@
 //! `cluster://` URLs: this program becomes a node of the cluster.
 
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use session_core::store::server_url::FRAGMENT;
 use store_cluster::{ClusterStore, Credentials, WriteAck};
 use tokio::net::lookup_host;
 use tokio::time::timeout;
-use url::Url;
+use url::{Host, Url};
 
 use crate::options::{duration, invalid, number};
 use crate::target::refused;
@@ -36,6 +37,10 @@ pub(crate) async fn open(url: &str) -> Result<ClusterStore, StoreError> {
         .listen(&listen.to_string())
         .seeds(address.seeds.iter().map(String::as_str))
         .acknowledge(address.ack);
+    if let Some((host, port)) = &address.advertise {
+        let advertised = address.reachable(host, *port).await.map_err(refused)?;
+        builder = builder.advertise(&advertised.to_string());
+    }
     if let Some(name) = &address.node {
         builder = builder.node(name);
     }
@@ -81,6 +86,8 @@ struct Address {
     /// The node's own address: an IP address or a name.
     host: String,
     port: u16,
+    /// The host and the port at which other nodes reach this one, if they differ from its own.
+    advertise: Option<(String, u16)>,
     seeds: Vec<String>,
     node: Option<String>,
     security: Security,
@@ -127,9 +134,9 @@ impl Address {
         let host = url.host_str().ok_or_else(|| lacks("address"))?;
         let mut address = Self {
             cluster: url.username().to_owned(),
-            // The brackets around an IPv6 address belong to the URL, not to the address.
-            host: host.trim_matches(['[', ']']).to_owned(),
+            host: without_brackets(host),
             port: url.port().ok_or_else(|| lacks("port"))?,
+            advertise: None,
             seeds: Vec::new(),
             node: None,
             security: Security::Plaintext,
@@ -153,6 +160,7 @@ impl Address {
             match (name.as_ref(), value.as_ref()) {
                 ("seeds", seeds) => self.seeds.extend(list(seeds)),
                 ("node", node) => self.node = Some(node.to_owned()),
+                ("advertise", value) => self.advertise = Some(host_and_port("advertise", value)?),
                 ("certs", dir) => certs = Some(PathBuf::from(dir)),
                 ("plaintext", "") => is_plaintext = true,
                 ("plaintext", _) => return Err("plaintext takes no value".to_owned()),
@@ -163,8 +171,8 @@ impl Address {
                 ("memory", size) => self.memory = Some(bytes("memory", size)?),
                 (other, _) => {
                     return Err(format!(
-                        "cluster: has no option {other:?}; it has seeds, node, certs, plaintext, ack, \
-                         limit, wait, expect and memory"
+                        "cluster: has no option {other:?}; it has seeds, node, advertise, certs, \
+                         plaintext, ack, limit, wait, expect and memory"
                     ));
                 }
             }
@@ -184,45 +192,75 @@ impl Address {
         Ok(())
     }
 
-    /// Looks up the address to listen on, and at which others reach this node.
+    /// Looks up the address to listen on. Other nodes must be able to reach it, unless they are
+    /// told another.
     async fn resolved(&self) -> Result<SocketAddr, String> {
-        let Self { host, port, .. } = self;
-        if let Ok(ip) = host.parse() {
-            return self.checked(ip, false);
+        if self.advertise.is_none() {
+            return self.reachable(&self.host, self.port).await;
         }
-
-        let first = timeout(RESOLVE_TIMEOUT, lookup_host((&**host, *port)))
-            .await
-            .ok()
-            .and_then(Result::ok)
-            .and_then(|mut found| found.next())
-            .ok_or_else(|| format!("the node's own address {host:?} cannot be found"))?;
-        self.checked(first.ip(), true)
+        self.protected(resolve(&self.host, self.port).await?)
     }
 
-    /// Refuses an address at which the other nodes cannot reach this one, or at which untrusted
-    /// hosts can. `is_named` says that `ip` was resolved from a host name.
-    fn checked(&self, ip: IpAddr, is_named: bool) -> Result<SocketAddr, String> {
-        let address = SocketAddr::new(ip, self.port);
-        let is_plaintext = self.security == Security::Plaintext;
+    /// Looks up an address of this node, and refuses one at which other nodes cannot reach it.
+    async fn reachable(&self, host: &str, port: u16) -> Result<SocketAddr, String> {
+        let address = resolve(host, port).await?;
+        let ip = address.ip();
         if ip.is_unspecified() {
-            Err(format!(
+            return Err(format!(
                 "other nodes cannot connect to {ip}: use one address of this machine, or its name"
-            ))
-        } else if is_plaintext && !ip.is_loopback() {
-            Err(format!(
+            ));
+        }
+
+        let is_named = host.parse::<IpAddr>().is_err();
+        if is_named && ip.is_loopback() && self.security != Security::Plaintext {
+            return Err(format!(
+                "here {host:?} is {ip}, which other machines cannot reach: use an IP address"
+            ));
+        }
+        self.protected(address)
+    }
+
+    /// Refuses an address at which untrusted hosts could reach a node without certificates.
+    fn protected(&self, address: SocketAddr) -> Result<SocketAddr, String> {
+        if self.security == Security::Plaintext && !address.ip().is_loopback() {
+            return Err(format!(
                 "plaintext works only on a loopback address: anybody who can reach {address} could read and \
                  create sessions"
-            ))
-        } else if is_named && !is_plaintext && ip.is_loopback() {
-            let host = &self.host;
-            Err(format!(
-                "here {host:?} is {ip}, which other machines cannot reach: use an IP address"
-            ))
-        } else {
-            Ok(address)
+            ));
         }
+        Ok(address)
     }
+}
+
+/// Returns the first address of a host, which is an IP address or a name.
+async fn resolve(host: &str, port: u16) -> Result<SocketAddr, String> {
+    if let Ok(ip) = host.parse() {
+        return Ok(SocketAddr::new(ip, port));
+    }
+
+    timeout(RESOLVE_TIMEOUT, lookup_host((host, port)))
+        .await
+        .ok()
+        .and_then(Result::ok)
+        .and_then(|mut found| found.next())
+        .map(|first| SocketAddr::new(first.ip(), port))
+        .ok_or_else(|| format!("the node's own address {host:?} cannot be found"))
+}
+
+/// Reads an IP address or a name, with a port above 0.
+fn host_and_port(name: &str, text: &str) -> Result<(String, u16), String> {
+    let wrong = || invalid(name, text, "an address with a port, such as 10.0.0.1:7001");
+    let (host, port) = text.rsplit_once(':').ok_or_else(wrong)?;
+    let port: NonZeroU16 = port.parse().map_err(|_| wrong())?;
+
+    // Without brackets, the end of an IPv6 address would be taken for the port.
+    let host = Host::parse(host).map_err(|_| wrong())?;
+    Ok((without_brackets(&host.to_string()), port.get()))
+}
+
+/// Removes the brackets around an IPv6 address, which belong to the URL and not to the address.
+fn without_brackets(host: &str) -> String {
+    host.trim_matches(['[', ']']).to_owned()
 }
 
 fn list(seeds: &str) -> impl Iterator<Item = String> {
@@ -288,6 +326,7 @@ mod tests {
             cluster: "shop".to_owned(),
             host: "127.0.0.1".to_owned(),
             port: 7001,
+            advertise: None,
             seeds: vec!["127.0.0.1:7002".to_owned(), "other:7003".to_owned()],
             node: Some("north".to_owned()),
             security: Security::Tls("a/b".into()),

@@ -4,7 +4,8 @@
 use session_core::store::feed::FeedItem;
 use session_core::{ErrorKind, StoreError};
 use store_mysql::sqlx::{Connection as _, MySqlConnection, query_scalar, raw_sql};
-use test_servers::{MySqlServer, Pooler, PostgresServer, RedisServer};
+use store_url::AnyStore;
+use test_servers::{Authority, MySqlServer, Pooler, PostgresServer, RedisServer};
 
 use crate::{by_builder, error_chain, open, postgres_with};
 
@@ -154,7 +155,7 @@ async fn a_wrong_value_of_a_builders_option_is_refused() {
             ["tls_roots", "cannot be read"],
         ),
     ] {
-        let outcome = store_url::AnyStore::open_existing(url).await.map(drop);
+        let outcome = AnyStore::open_existing(url).await.map(drop);
         faults.extend(fault(url, outcome, &words));
     }
     assert!(faults.is_empty(), "{}", faults.join("\n"));
@@ -201,6 +202,20 @@ async fn stores_without_a_server_refuse_what_they_do_not_know() {
         ("sqlite::memory:?max=5".to_owned(), ["\"max\"", "mode"]),
         ("memory:?tls=true".to_owned(), ["tls", "max"]),
         (format!("{node}&tls=true"), ["tls", "certs"]),
+        (format!("{node}&advertise=10.0.0.1"), ["advertise", "port"]),
+        (format!("{node}&advertise=a:0"), ["advertise", "port"]),
+        (
+            format!("{node}&advertise=0.0.0.0:1"),
+            ["0.0.0.0", "connect"],
+        ),
+        (
+            format!("{node}&advertise=10.0.0.1:1"),
+            ["plaintext", "10.0.0.1:1"],
+        ),
+        (
+            "cluster://shop@0.0.0.0:0?plaintext&advertise=127.0.0.1:1".to_owned(),
+            ["plaintext", "0.0.0.0"],
+        ),
         (format!("{node}#&certs=/certs"), ["#", "%23"]),
     ] {
         faults.extend(fault(&url, store_url::open(&url).await.map(drop), &words));
@@ -209,6 +224,31 @@ async fn stores_without_a_server_refuse_what_they_do_not_know() {
     open(&format!("file:{file}?connection_limit=1&_foreign_keys=on"))
         .await
         .unwrap();
+}
+
+#[tokio::test]
+async fn a_node_advertises_another_address_than_it_listens_on() {
+    let folder = tempfile::tempdir().unwrap();
+    let authority = Authority::new();
+    let (chain, key) = authority.issue("shop");
+    let files = ["ca.pem", "node.pem", "node.key"];
+    for (file, text) in files.into_iter().zip([authority.pem(), chain, key]) {
+        std::fs::write(folder.path().join(file), text).unwrap();
+    }
+
+    let certs = format!("certs={}", folder.path().display());
+    for (listen, security, advertised, expected) in [
+        ("0.0.0.0", &*certs, "192.0.2.1:7002", "192.0.2.1:7002"),
+        ("localhost", &*certs, "[2001:db8::1]:7", "[2001:db8::1]:7"),
+        ("127.0.0.1", "plaintext", "localhost:7002", ":7002"),
+    ] {
+        let url = format!("cluster://shop@{listen}:0?{security}&advertise={advertised}");
+        let Ok(AnyStore::Cluster(node)) = AnyStore::open(&url).await else {
+            panic!("{url} does not open");
+        };
+        let address = node.address().to_string();
+        assert!(address.ends_with(expected), "{url}: {address}");
+    }
 }
 
 #[tokio::test]
