@@ -208,6 +208,6 @@ mod tests {
 
         let taken = format!("cluster://shop@{}?plaintext", node.store.address());
         let error = open(&taken, None).await.err().unwrap();
-        assert!(error.contains("in use"), "{error}");
+        assert!(error.contains("cannot listen on"), "{error}");
     }
 }

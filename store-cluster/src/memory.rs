@@ -4,9 +4,10 @@ use std::fs;
 use std::path::Path;
 
 /// A limit of at least this many bytes is how control groups of version 1 say "unlimited".
-const UNLIMITED: usize = 1 << 60;
+const UNLIMITED: u64 = 1 << 60;
 
-/// Returns the lowest memory limit of this process's control groups, in bytes.
+/// Returns the lowest memory limit of this process's control groups, in bytes. One beyond the address
+/// space is no limit.
 pub(crate) fn limit() -> Option<usize> {
     limit_below(Path::new("/"))
 }
@@ -19,10 +20,11 @@ fn limit_below(root: &Path) -> Option<usize> {
         .filter_map(|line| group_limit(root, line))
         .min()
         .filter(|limit| *limit < UNLIMITED)
+        .and_then(|limit| usize::try_from(limit).ok())
 }
 
 /// Reads the limit for one line of `/proc/self/cgroup`, which has the form `id:controllers:path`.
-fn group_limit(root: &Path, line: &str) -> Option<usize> {
+fn group_limit(root: &Path, line: &str) -> Option<u64> {
     let mut fields = line.splitn(3, ':').skip(1);
     let controllers = fields.next()?;
     let path = fields.next()?;

@@ -17,6 +17,8 @@ use session_core::Timestamp;
 use session_core::store::pem::decode;
 use session_core::store::redact_pem;
 
+use crate::error::config;
+
 /// The interval at which certificate files are checked for changes.
 pub(crate) const RELOAD: Duration = Duration::from_secs(5);
 /// The maximum size of a file in bytes, more than any certificate chain needs.
@@ -313,10 +315,11 @@ impl Reloading {
                 Ok(true) => tracing::info!("loaded new certificates"),
                 Ok(false) => logged = None,
                 Err(error) => {
-                    let text = error.to_string();
-                    if logged.as_ref() != Some(&text) {
+                    // The words of a failed start, which include the causes.
+                    let error = config(error).in_words();
+                    if logged.as_ref() != Some(&error) {
                         tracing::error!(%error, "cannot load the new certificates, keeping the previous ones");
-                        logged = Some(text);
+                        logged = Some(error);
                     }
                 }
             }

@@ -24,6 +24,8 @@ const REDIAL: std::ops::Range<u64> = 50..500;
 /// advertises another address, or to a node that has retired this one: it refuses this process for
 /// good, as replaced or forgotten.
 const REDIAL_OTHER: Duration = Duration::from_secs(10);
+/// The timeout of a TCP connection attempt. Windows reports a closed port only after 2 s.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(if cfg!(windows) { 2_500 } else { 1_500 });
 
 impl Link {
     /// Keeps reconnecting the channels that this node has to dial. If it is the peer's job to dial,
@@ -152,7 +154,7 @@ impl Link {
     async fn connect(&self, mesh: &Mesh, channel: Channel) -> Result<Established, ConnectError> {
         // Shorter than the caller's timeout, so that a silent host counts as unreachable, and not
         // as a process that is slow in its handshake.
-        let tcp = timeout(HANDSHAKE_TIMEOUT / 2, stream::connect(self.addr))
+        let tcp = timeout(CONNECT_TIMEOUT, stream::connect(self.addr))
             .await
             .map_err(|_| {
                 io::Error::new(io::ErrorKind::TimedOut, "the connection attempt timed out")

@@ -36,7 +36,8 @@ fn socket(addr: SocketAddr) -> io::Result<TcpSocket> {
 /// Listens on `addr`, even if an earlier process has only just released the port.
 pub(crate) fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
     let socket = socket(addr)?;
-    socket.set_reuseaddr(true)?;
+    // Windows needs no option for that, and this one would let it bind a port that is in use.
+    socket.set_reuseaddr(cfg!(not(windows)))?;
     socket.bind(addr).map_err(|error| {
         io::Error::new(error.kind(), format!("cannot listen on {addr}: {error}"))
     })?;
