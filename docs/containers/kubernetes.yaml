@@ -44,12 +44,15 @@ spec:
       containers:
         - name: shop
           image: shop
-          env: [{name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           args:
             - --listen=0.0.0.0:3000
             - --admin-socket=/tmp/shop.sock     # kubectl exec shop-0 -- sessions --store app:/tmp/shop.sock list
             - --node=$(POD_NAME)
-            - --store=cluster://shop@$(POD_NAME):7001?seeds=shop-nodes:7001&certs=/certs&expect=2
+            # A cluster that already runs must keep its name, which is the part before the @.
+            - --store=cluster://shop.$(NAMESPACE)@$(POD_NAME):7001?seeds=shop-nodes:7001&certs=/certs&expect=2
           ports: [{containerPort: 3000}, {containerPort: 7001}]
           readinessProbe: {httpGet: {path: /healthz, port: 3000}, periodSeconds: 2, timeoutSeconds: 5}
           livenessProbe: {httpGet: {path: /livez, port: 3000}, timeoutSeconds: 5, failureThreshold: 6}

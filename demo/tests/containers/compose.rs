@@ -8,7 +8,7 @@ use crate::visits::Servers;
 const NAMES: [&str; 3] = ["one", "two", "three"];
 
 pub(crate) async fn replaces_servers() {
-    let (place, servers) = (Place::new("compose"), Servers::new());
+    let (place, servers) = (Place::new("compose", "shop"), Servers::new());
     let compose = |arguments: &[&str]| {
         let mut command = compose();
         command

@@ -13,6 +13,8 @@ use crate::visits::Servers;
 
 /// The time after which a balancer has learned that a pod is terminating.
 const ENDPOINT_DELAY: Duration = Duration::from_secs(1);
+/// The namespace of the pods, which is part of the cluster's name.
+const NAMESPACE: &str = "production";
 
 pub(crate) async fn replaces_pods() {
     let pods = Pods::start("kubernetes", None).await;
@@ -73,7 +75,7 @@ struct Pods {
 impl Pods {
     async fn start(test: &str, memory: Option<&'static str>) -> Self {
         let pods = Self {
-            place: Place::new(test),
+            place: Place::new(test, &format!("shop.{NAMESPACE}")),
             servers: Servers::new(),
             manifest: Manifest::read(),
             memory,
@@ -122,13 +124,18 @@ impl Pods {
         let environment: Vec<_> = items(&container["env"])
             .map(|variable| {
                 let field = &variable["valueFrom"]["fieldRef"]["fieldPath"];
-                assert_eq!(field, "metadata.name");
-                format!("$({})", text(&variable["name"]))
+                let value = match text(field) {
+                    "metadata.name" => name.as_str(),
+                    "metadata.namespace" => NAMESPACE,
+                    other => panic!("no value for {other}"),
+                };
+                (format!("$({})", text(&variable["name"])), value)
             })
             .collect();
         let arguments = items(&container["args"]).map(|argument| {
             let argument = text(argument).to_owned();
-            let set = |text: String, variable: &String| text.replace(variable, &name);
+            let set =
+                |text: String, (variable, value): &(String, &str)| text.replace(variable, value);
             environment.iter().fold(argument, set)
         });
         let mut run = vec!["run", "--detach", "--name", &own, "--hostname", &name];

@@ -33,7 +33,8 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    pub(crate) fn new(test: &str) -> Self {
+    /// Makes the image, and certificates for the name `cluster`.
+    pub(crate) fn new(test: &str, cluster: &str) -> Self {
         let name = format!("session-test-{test}-{}", std::process::id());
         let network = format!("{name}_default");
         let watchdog = Command::new("sh")
@@ -56,7 +57,7 @@ impl Place {
         let user = own_user();
         // As the manual says it.
         let own = ["--volume", &work, "--workdir", "/work", "--user", &user];
-        let certs = ["certs", "shop", "--dir", "certs"];
+        let certs = ["certs", cluster, "--dir", "certs"];
         docker(&[&["run", "--rm"], &own[..], &[&place.name], &certs].concat());
         place
     }
