@@ -48,6 +48,30 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has lost the node {{ $labels.node }}"}
 
+      - alert: SessionLinkMissing
+        expr: session_cluster_member_stalled == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} receives no changes directly from the node {{ $labels.node }}"}
+
+      - alert: SessionNodeIsolated
+        expr: session_cluster_isolated == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} may serve sessions that have ended"}
+
+      - alert: SessionClockWrong
+        expr: session_cluster_clock_jump_seconds > 0 or increase(session_cluster_refused_total{reason="clock"}[3m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "The clock of {{ $labels.instance }} disagrees with another node's"}
+
+      - alert: SessionForeignNode
+        expr: increase(session_cluster_refused_total{reason="handshake"}[3m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} keeps refusing a node that has a valid certificate"}
+
       - alert: SessionCertificateExpiring
         expr: session_cluster_certificate_expires_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -1,10 +1,16 @@
 //! The certificates, alerts and log lines of `docs/running-a-cluster.md`.
 
+use std::time::Duration;
+
+use session_core::{Clock as _, ManualClock, SystemClock};
+use store_cluster::{ClusterStore, ClusterStoreBuilder, Credentials};
 use tempfile::TempDir;
 
 use crate::page;
 use crate::prometheus::{assert_alerts, scrape};
 use crate::support::{Server, eventually, host};
+
+const PAGE: &str = include_str!("../../../docs/running-a-cluster.md");
 
 /// The settings of a cluster that starts once two nodes are there.
 struct Cluster {
@@ -16,8 +22,7 @@ impl Cluster {
     /// Makes certificates by the page, valid for this many days.
     fn new(days: u32) -> Self {
         let (certificates, host) = (tempfile::tempdir().unwrap(), host());
-        let commands = page::commands(include_str!("../../../docs/running-a-cluster.md"));
-        let commands = commands.replace("-days 825", &format!("-days {days}"));
+        let commands = page::commands(PAGE).replace("-days 825", &format!("-days {days}"));
         page::run(&commands, certificates.path());
         Self { certificates, host }
     }
@@ -29,6 +34,18 @@ impl Cluster {
             "--store",
             &format!("cluster://shop@{host}:700{node}?{options}"),
         ])
+    }
+
+    /// Starts a node in this process that has the certificates, and keeps dialling the first server.
+    async fn start_stranger(&self, builder: ClusterStoreBuilder) -> ClusterStore {
+        let files = ["ca.pem", "node.pem", "node.key"];
+        let [authority, chain, key] = files.map(|file| self.certificates.path().join(file));
+        let builder = builder
+            .listen(&format!("{}:0", self.host))
+            .seeds([format!("{}:7000", self.host).as_str()])
+            .credentials(Credentials::files(authority, chain, key))
+            .certificate_name("shop");
+        builder.start().await.unwrap()
     }
 }
 
@@ -64,7 +81,7 @@ async fn a_node_that_waits_and_one_that_is_lost() {
     assert_alerts(&[(&waiting, 4), (&whole, 70), (&lost, 59)], &[]);
     assert_alerts(&[(&whole, 1), (&lost, 61)], &["SessionNodeLost"]);
 
-    // One of the page's ways to make the others forget it.
+    // A node that shuts down gracefully need not be forgotten.
     servers[1] = cluster.start(1);
     join(&servers).await;
     servers[1].terminate();
@@ -75,11 +92,79 @@ async fn a_node_that_waits_and_one_that_is_lost() {
     assert_alerts(&[(&lost, 30), (&left, 70)], &[]);
 }
 
+/// Checks that a stranger raises `alert` if it keeps being refused, and not if it soon gives up.
+async fn assert_refusals_fire(stranger: ClusterStoreBuilder, reason: &str, alert: &str) {
+    let cluster = Cluster::new(825);
+    let servers = [0, 1].map(|node| cluster.start(node));
+    join(&servers).await;
+    let _stranger = cluster.start_stranger(stranger).await;
+
+    let server = &servers[0];
+    let metric = format!("session_cluster_refused_total{{reason=\"{reason}\"}}");
+    let mut scrapes = Vec::new();
+    for _ in 0..8 {
+        scrapes.push(scrape(server).await);
+        let before = server.metric(&metric).await;
+        eventually(&metric, async || server.metric(&metric).await > before).await;
+    }
+
+    let history: Vec<_> = scrapes.iter().map(|scrape| (scrape, 1)).collect();
+    assert_alerts(&history, &[alert]);
+    assert_alerts(&[(&scrapes[0], 5), (&scrapes[7], 20)], &[]);
+}
+
+#[tokio::test]
+async fn a_node_of_another_cluster() {
+    let staging = ClusterStore::builder("staging");
+    assert_refusals_fire(staging, "handshake", "SessionForeignNode").await;
+}
+
+#[tokio::test]
+async fn a_node_with_a_wrong_clock() {
+    let clock = ManualClock::default();
+    clock.set(SystemClock.now() + Duration::from_secs(60 * 60));
+    let ahead = ClusterStore::builder("shop").clock(clock);
+    assert_refusals_fire(ahead, "clock", "SessionClockWrong").await;
+}
+
+/// These faults need a network or a clock of the node's own. The soak test's incidents cause them,
+/// and check the same gauges.
+#[tokio::test]
+async fn the_gauges_of_a_missing_link_and_of_a_clock_that_has_jumped() {
+    let cluster = Cluster::new(825);
+    let servers = [0, 1].map(|node| cluster.start(node));
+    join(&servers).await;
+    let whole = scrape(&servers[0]).await;
+
+    for (gauge, value, alert) in [
+        ("member_stalled{node=\"1\"}", 1.0, "SessionLinkMissing"),
+        ("isolated", 1.0, "SessionNodeIsolated"),
+        ("clock_jump_seconds", 3_600.0, "SessionClockWrong"),
+    ] {
+        let mut broken = whole.clone();
+        let before = broken.insert(format!("session_cluster_{gauge}"), value);
+        assert_eq!(before, Some(0.0), "{gauge}");
+        assert_alerts(&[(&whole, 1), (&broken, 1), (&whole, 10)], &[]);
+        assert_alerts(&[(&whole, 1), (&broken, 6)], &[alert]);
+    }
+}
+
 #[tokio::test]
 async fn a_certificate_that_expires_soon() {
     let cluster = Cluster::new(13);
     let scraped = scrape(&cluster.start(0)).await;
     assert_alerts(&[(&scraped, 2)], &["SessionCertificateExpiring"]);
+}
+
+#[tokio::test]
+async fn a_renewed_certificate_that_cannot_be_used_is_logged_with_the_reason() {
+    let cluster = Cluster::new(825);
+    let server = cluster.start(0);
+
+    let commands = page::commands(PAGE).replace(",clientAuth", "");
+    let renewal: Vec<_> = commands.lines().skip(1).collect();
+    page::run(&renewal.join("\n"), cluster.certificates.path());
+    logs(&server, "extended key usage for client authentication", 1).await;
 }
 
 #[tokio::test]
