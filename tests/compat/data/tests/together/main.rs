@@ -14,6 +14,7 @@
 mod links;
 #[path = "../../../../../demo/tests/support/mod.rs"]
 mod support;
+mod update;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
