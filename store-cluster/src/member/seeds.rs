@@ -144,6 +144,11 @@ impl Seeds {
 /// Resolves the addresses of a name with a port. The standard library does not distinguish a name
 /// that does not exist from a DNS that does not answer.
 async fn resolve(name: &str) -> Resolution {
+    #[cfg(test)]
+    if let Some(host) = crate::simulation::nodes::network::Host::current() {
+        return Ok(host.resolve(name));
+    }
+
     let name = name.to_owned();
     let lookup = spawn_blocking(move || {
         let (host, port) = name.rsplit_once(':').unwrap_or((&name, "0"));

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -19,7 +18,7 @@ use super::frame::{self, Frame, FrameReader, kind};
 use super::handshake::{Channel, HANDSHAKE_TIMEOUT, Handshake, Refusal};
 use super::link::Link;
 use super::mesh::{MAX_NODES, Mesh, MeshHandler};
-use super::stream::{self, Stream};
+use super::stream::{self, Listener, Stream};
 use crate::wire::Protocol;
 
 /// The maximum number of connections whose handshake is not complete.
@@ -30,7 +29,7 @@ const MAX_CONNECTIONS: usize = MAX_HANDSHAKES + 4 * MAX_NODES;
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 /// Accepts connections for as long as the node runs.
-pub(super) async fn run(mesh: &Arc<Mesh>, listener: TcpListener, handler: &Arc<dyn MeshHandler>) {
+pub(super) async fn run(mesh: &Arc<Mesh>, mut listener: Listener, handler: &Arc<dyn MeshHandler>) {
     let handshakes = Arc::new(Semaphore::new(MAX_HANDSHAKES));
     let mut tasks = JoinSet::new();
     loop {
@@ -84,7 +83,7 @@ fn refuse(mesh: &Mesh, addr: SocketAddr, refusal: Refusal) {
 async fn accept(
     mesh: &Arc<Mesh>,
     handler: &dyn MeshHandler,
-    tcp: TcpStream,
+    tcp: Stream,
     addr: SocketAddr,
 ) -> Option<(Arc<Link>, Established)> {
     let stream = secure(mesh, tcp, addr).await?;
@@ -133,7 +132,7 @@ async fn accept(
 }
 
 /// Secures an incoming connection. A failure is counted and logged.
-async fn secure(mesh: &Mesh, tcp: TcpStream, addr: SocketAddr) -> Option<Stream> {
+async fn secure(mesh: &Mesh, tcp: Stream, addr: SocketAddr) -> Option<Stream> {
     match stream::accept(tcp, &mesh.local.security).await {
         Ok(stream) => Some(stream),
         Err(error) => {

@@ -4,17 +4,17 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use tokio::net::TcpListener;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::accept;
 use super::credentials::Security;
 use super::link::Link;
 use super::mesh::{Mesh, MeshHandler};
+use super::stream::Listener;
 
 impl Mesh {
     /// Accepts connections and maintains the links for as long as the node runs.
-    pub(crate) async fn run(self: Arc<Self>, listener: TcpListener, handler: Arc<dyn MeshHandler>) {
+    pub(crate) async fn run(self: Arc<Self>, listener: Listener, handler: Arc<dyn MeshHandler>) {
         let reload = async {
             if let Security::Tls(tls) = &self.local.security {
                 tls.keep_reloading().await;

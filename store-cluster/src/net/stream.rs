@@ -5,10 +5,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::credentials::Security;
+#[cfg(test)]
+use crate::simulation::nodes::network::{self, Host};
 
 /// The size of the operating system's send buffer. It is small, so that new frames for a slow peer
 /// do not wait behind seconds of older ones.
@@ -20,6 +22,41 @@ pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Duplex for S {}
 
 pub(crate) type Stream = Box<dyn Duplex>;
+
+/// A port on which connections arrive.
+pub(crate) enum Listener {
+    Tcp(TcpListener),
+    #[cfg(test)]
+    Simulated(network::Listener),
+}
+
+impl Listener {
+    pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
+        match self {
+            Self::Tcp(listener) => listener.local_addr(),
+            #[cfg(test)]
+            Self::Simulated(listener) => Ok(listener.addr),
+        }
+    }
+
+    /// Waits for the next connection, and returns it with the address of its other end.
+    pub(super) async fn accept(&mut self) -> io::Result<(Stream, SocketAddr)> {
+        match self {
+            Self::Tcp(listener) => {
+                let (tcp, addr) = listener.accept().await?;
+                // This fails only for a connection that is broken, as its first read will show.
+                let _ = tcp.set_nodelay(true);
+                Ok((Box::new(tcp), addr))
+            }
+            #[cfg(test)]
+            Self::Simulated(listener) => {
+                let accepted = listener.incoming.recv().await;
+                let (socket, addr) = accepted.ok_or(io::ErrorKind::NotConnected)?;
+                Ok((Box::new(socket), addr))
+            }
+        }
+    }
+}
 
 /// The maximum number of connections that wait to be accepted.
 const BACKLOG: u32 = 128;
@@ -34,27 +71,37 @@ fn socket(addr: SocketAddr) -> io::Result<TcpSocket> {
 }
 
 /// Listens on `addr`, even if an earlier process has only just released the port.
-pub(crate) fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
+pub(crate) fn listen(addr: SocketAddr) -> io::Result<Listener> {
+    #[cfg(test)]
+    if let Some(host) = Host::current() {
+        return Ok(Listener::Simulated(host.listen()));
+    }
+
     let socket = socket(addr)?;
     socket.set_reuseaddr(true)?;
     socket.bind(addr).map_err(|error| {
         io::Error::new(error.kind(), format!("cannot listen on {addr}: {error}"))
     })?;
     // Accepted connections inherit the size of the buffer.
-    socket.listen(BACKLOG)
+    socket.listen(BACKLOG).map(Listener::Tcp)
 }
 
 /// Connects to `addr`.
-pub(crate) async fn connect(addr: SocketAddr) -> io::Result<TcpStream> {
+pub(crate) async fn connect(addr: SocketAddr) -> io::Result<Stream> {
+    #[cfg(test)]
+    if let Some(host) = Host::current() {
+        return Ok(Box::new(host.connect(addr).await?));
+    }
+
     let tcp = socket(addr)?.connect(addr).await?;
     tcp.set_nodelay(true)?;
-    Ok(tcp)
+    Ok(Box::new(tcp))
 }
 
 /// Secures an outgoing connection. Fails unless the peer presents a valid certificate.
-pub(crate) async fn secure(tcp: TcpStream, security: &Security) -> io::Result<Stream> {
+pub(crate) async fn secure(tcp: Stream, security: &Security) -> io::Result<Stream> {
     match security {
-        Security::Plaintext => Ok(Box::new(tcp)),
+        Security::Plaintext => Ok(tcp),
         Security::Tls(reloading) => {
             let tls = reloading.present();
             let connector = TlsConnector::from(tls.client);
@@ -64,10 +111,9 @@ pub(crate) async fn secure(tcp: TcpStream, security: &Security) -> io::Result<St
 }
 
 /// Secures an incoming connection. Fails unless the peer presents a valid certificate.
-pub(crate) async fn accept(tcp: TcpStream, security: &Security) -> io::Result<Stream> {
-    tcp.set_nodelay(true)?;
+pub(crate) async fn accept(tcp: Stream, security: &Security) -> io::Result<Stream> {
     match security {
-        Security::Plaintext => Ok(Box::new(tcp)),
+        Security::Plaintext => Ok(tcp),
         Security::Tls(reloading) => {
             let tls = reloading.present();
             let acceptor = TlsAcceptor::from(Arc::clone(&tls.server));

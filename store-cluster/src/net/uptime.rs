@@ -1,7 +1,12 @@
 //! A clock that only moves forward.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+#[cfg(not(test))]
+use std::time::Instant;
 
+// The simulation pauses this clock.
+#[cfg(test)]
+use tokio::time::Instant;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 /// The time since this node has started. It measures waits and rates, never the lifetime of a

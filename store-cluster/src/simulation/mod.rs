@@ -1,5 +1,6 @@
-//! A whole cluster in simulated time. A seed determines everything: the calls of the clients, the
-//! delays of frames, and the faults.
+//! The replicas of a cluster in simulated time. A seed determines everything: the calls of the
+//! clients, the delays of frames, and the faults. Each replica is told who is up; `nodes` simulates
+//! the membership, too.
 //!
 //! `CLUSTER_SEEDS` sets the number of seeds, `CLUSTER_SEED` runs a single one. The test reports the
 //! first seed that fails, with the smallest variant of its run that still does.
@@ -13,6 +14,7 @@ mod ledger;
 mod limit;
 mod links;
 mod network;
+pub(crate) mod nodes;
 mod plan;
 mod revocations;
 mod tokens;

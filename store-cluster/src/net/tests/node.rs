@@ -10,11 +10,10 @@ use parking_lot::Mutex;
 use session_core::ManualClock;
 use session_core::store::record::Revision;
 use session_core::store::{Clock, Timestamp};
-use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::net::stream;
+use crate::net::stream::{self, Listener};
 use crate::net::{
     ClusterTerms, Frame, FrameRejected, LocalNode, Mesh, MeshHandler, NodeName, Peer, Refusal,
     Security,
@@ -120,7 +119,7 @@ impl Node {
         Self::on(any_port(), change)
     }
 
-    pub(crate) fn on(listener: TcpListener, change: impl FnOnce(&mut LocalNode)) -> Self {
+    pub(crate) fn on(listener: Listener, change: impl FnOnce(&mut LocalNode)) -> Self {
         let clock = ManualClock::default();
         let addr = listener.local_addr().unwrap();
         let node = NodeName::new(&addr.to_string()).unwrap();
@@ -212,7 +211,7 @@ pub(crate) async fn linked(one: Security, two: Security) -> (Node, Node) {
     (one, two)
 }
 
-pub(crate) fn any_port() -> TcpListener {
+pub(crate) fn any_port() -> Listener {
     stream::listen("127.0.0.1:0".parse().unwrap()).unwrap()
 }
 

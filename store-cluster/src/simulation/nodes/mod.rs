@@ -1,0 +1,155 @@
+//! Whole nodes in an operator's world: the real `ClusterStore`, with its membership, dialling and
+//! handshakes, on a simulated network and simulated clocks. Only TLS is left out.
+//!
+//! A *story* is a list of events, between which users sign in, write and sign out. Then the faults
+//! last for longer than a tombstone lives, the world heals, and the cluster must recover.
+//!
+//! A seed determines the events and the calls. It does not determine the nodes' own random numbers,
+//! so a failure may need several runs to show again. `CLUSTER_PAIRS=1` plays every pair of events
+//! instead of a sample, and `CLUSTER_STORIES` sets the number of longer stories.
+
+mod checks;
+mod events;
+pub(crate) mod network;
+mod users;
+mod world;
+
+use self::checks::SETTLE;
+use self::events::{Event, HOUR, Lasts, MINUTES, YEARS};
+use self::network::Outage;
+use self::world::{Verdict, World};
+use super::plan::env_number;
+
+/// The seconds after which a tombstone may be removed.
+const TOMBSTONE: u64 = 70;
+/// One of so many pairs is played, unless `CLUSTER_PAIRS` is set.
+const PAIRS: u64 = 97;
+/// The number of longer stories, unless `CLUSTER_STORIES` is set.
+const STORIES: u64 = 4;
+
+#[derive(Debug)]
+struct Story {
+    seed: u64,
+    size: usize,
+    /// Each event, and the position of the member that it concerns.
+    events: Vec<(Event, usize)>,
+}
+
+impl Story {
+    fn on_three(events: &[(Event, usize)]) -> Self {
+        Self {
+            seed: 0,
+            size: 3,
+            events: events.to_vec(),
+        }
+    }
+
+    fn of(seed: u64) -> Self {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let size = rng.usize(3..=5);
+        let events = (0..rng.usize(3..=7))
+            .map(|_| (rng.choice(Event::ALL).unwrap(), rng.usize(..5)))
+            .collect();
+        Self { seed, size, events }
+    }
+
+    fn play(&self, world: &mut World) -> Verdict {
+        for _ in 0..self.size {
+            let machine = world.add_machine();
+            world.members.push(machine);
+            world.start(machine);
+        }
+        if !world.wait_until(30, World::are_linked) {
+            return Err("the cluster does not start".to_owned());
+        }
+
+        // Enough users that some who were there from the start sign out after each event.
+        for machine in world.serving() {
+            for _ in 0..2 * self.events.len() + 2 {
+                world.sign_in(machine);
+            }
+        }
+        for (event, position) in &self.events {
+            world.happen(*event, *position)?;
+            world.serve_users(false)?;
+            world.wait(SETTLE);
+            world.serve_users(true)?;
+        }
+
+        let mut is_visible = Ok(());
+        if world.has_fault() {
+            world.wait(TOMBSTONE);
+            is_visible = world.check_visible();
+        }
+        world.heal()?;
+        world.check_at_rest()?;
+        world.serve_users(true)?;
+
+        // This comes last, so that it does not hide worse.
+        is_visible
+    }
+}
+
+/// Plays all stories, and reports each that fails.
+fn play_all(stories: impl IntoIterator<Item = Story>) {
+    let mut played = 0;
+    let mut failed = 0;
+    for story in stories {
+        let mut world = World::new(story.seed);
+        if let Err(what) = story.play(&mut world) {
+            let at = world.now();
+            println!("a story breaks the contract at {at} ms: {what}\n    {story:?}");
+            failed += 1;
+        }
+        played += 1;
+    }
+
+    println!("{played} stories");
+    assert_eq!(failed, 0);
+}
+
+/// Each of these has failed once. Together they catch the mutants of `cargo xtask mutants`.
+#[test]
+fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
+    let cut_off = (Event::CutOff(Lasts::Long), 2);
+    let update = (Event::Update, 0);
+    let redeploy = (Event::Redeploy, 0);
+    let stories: &[&[_]] = &[
+        &[cut_off, update],
+        &[(Event::Suspend(Lasts::Long), 2), redeploy],
+        &[cut_off, (Event::Forget, 2), update],
+        &[(Event::SetClock(HOUR, Lasts::Moment), 2)],
+        &[(Event::SetClock(HOUR, Lasts::Long), 2)],
+        &[(Event::SetClock(YEARS, Lasts::Moment), 2)],
+        &[(Event::Staging { is_namesake: false }, 2)],
+        &[(Event::Staging { is_namesake: true }, 2)],
+        &[(Event::BreakLink(Outage::Drops), 0)],
+        &[(Event::BreakLink(Outage::Rejects), 0)],
+        &[(Event::LoseLargePackets, 1)],
+        &[(Event::BootWithClock(MINUTES), 2)],
+        &[(Event::BootWithClock(YEARS), 2)],
+        &[(Event::BootWithAllClocks(MINUTES), 2)],
+        &[(Event::Crashes(200), 0)],
+    ];
+    play_all(stories.iter().copied().map(Story::on_three));
+}
+
+#[test]
+fn a_cluster_survives_every_pair_of_events() {
+    let mut pairs = Vec::new();
+    for first in Event::ALL {
+        for second in Event::ALL {
+            let positions = if second.is_general() { 0..1 } else { 0..3 };
+            pairs.extend(positions.map(|position| [(first, 0), (second, position)]));
+        }
+    }
+
+    let step = env_number("CLUSTER_PAIRS").unwrap_or(PAIRS);
+    let sample = pairs.iter().step_by(usize::try_from(step).unwrap());
+    play_all(sample.map(|pair| Story::on_three(pair)));
+}
+
+#[test]
+fn a_cluster_survives_longer_stories() {
+    play_all((1..=env_number("CLUSTER_STORIES").unwrap_or(STORIES)).map(Story::of));
+}
