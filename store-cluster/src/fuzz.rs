@@ -16,6 +16,7 @@ use session_core::store::record::{EntryName, SecretHash};
 use session_core::store::{Change, LoadOutcome, NewRecord, Remember, SessionId, Timestamp};
 use session_core::{JsonText, Timeouts};
 
+use crate::member::Briefing;
 use crate::net::{Frame, Handshake, split};
 use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaOptions};
 use crate::state::Incarnation;
@@ -27,8 +28,8 @@ pub type Target = fn(&[u8]);
 /// The targets, each with the name of its corpus folder.
 pub const TARGETS: [(&str, Target); 2] = [("messages", messages), ("replica", replica)];
 
-/// Parses what nodes send each other: a stream of frames, a handshake, and the body of a message
-/// whose kind is the first byte.
+/// Parses what nodes send each other: a stream of frames, a handshake, a briefing, and the body of
+/// a message whose kind is the first byte.
 ///
 /// # Panics
 ///
@@ -50,6 +51,10 @@ pub fn messages(input: &[u8]) {
     if let Some(handshake) = Handshake::decode(input) {
         let again = Handshake::decode(&handshake.encode());
         assert_eq!(again, Some(handshake));
+    }
+
+    if let Ok(briefing) = Briefing::decode(input) {
+        assert_eq!(Briefing::decode(&briefing.encode()), Ok(briefing));
     }
 
     if let Some((kind, body)) = input.split_first()

@@ -29,6 +29,7 @@ impl Status for ClusterStore {
 
         status.obstacles = Some(obstacles.iter().map(ToString::to_string).collect());
         status.warnings = self.node().mesh.clock_warnings();
+        status.warnings.extend(self.node().warnings());
         Ok(status)
     }
 }
@@ -47,6 +48,16 @@ impl ClusterStore {
                 "session_cluster_started_alone",
                 "1 if this node found no other with sessions, and started an empty cluster",
                 self.started_alone().into(),
+            ),
+            Figure::new(
+                "session_cluster_isolated",
+                "1 if other nodes are alive, and this one receives changes from none of them",
+                self.node().is_isolated().into(),
+            ),
+            Figure::new(
+                "session_cluster_clock_jump_seconds",
+                "Seconds that this node's clock has jumped ahead without the agreement of all others",
+                self.node().clock_jump().map_or(0, |jump| jump.as_secs()),
             ),
             Figure::new(
                 "session_cluster_tombstones",
@@ -106,7 +117,7 @@ fn obstacle_metrics(present: &[Obstacle]) -> impl Iterator<Item = Figure> {
     })
 }
 
-fn member_metrics(member: &MemberStatus) -> [Figure; 4] {
+fn member_metrics(member: &MemberStatus) -> [Figure; 5] {
     let metric = |name, help, value| Figure::new(name, help, value).label("node", &member.node);
     [
         metric(
@@ -123,6 +134,11 @@ fn member_metrics(member: &MemberStatus) -> [Figure; 4] {
             "session_cluster_member_ready",
             "1 if the other node has copied all sessions",
             member.is_ready.into(),
+        ),
+        metric(
+            "session_cluster_member_stalled",
+            "1 if the other node is alive, but its changes do not arrive directly",
+            member.is_stalled.into(),
         ),
         metric(
             "session_cluster_member_lag",

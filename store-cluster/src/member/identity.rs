@@ -19,6 +19,12 @@ impl Member {
     pub(super) const fn new(peer: Peer) -> Self {
         Self { peer, returns: 0 }
     }
+
+    /// Returns the identity that follows this one, for the same run.
+    pub(super) fn next(&self, peer: Peer) -> Option<Self> {
+        let returns = self.returns.checked_add(1)?;
+        Some(Self { peer, returns })
+    }
 }
 
 impl fmt::Debug for Member {
@@ -34,10 +40,7 @@ impl Identity for Member {
     type Addr = NodeName;
 
     fn renew(&self) -> Option<Self> {
-        Some(Self {
-            peer: self.peer.clone(),
-            returns: self.returns.checked_add(1)?,
-        })
+        self.next(self.peer.clone())
     }
 
     fn addr(&self) -> NodeName {

@@ -128,7 +128,12 @@ impl Membership {
     fn handle(&mut self, event: Event) {
         match event {
             Event::Datagram(datagram) => {
+                let before = self.foca.num_members();
                 log_error(self.foca.handle_data(&datagram, &mut self.runtime));
+                // A new member must be in the roster before it is dialled.
+                if self.foca.num_members() > before {
+                    self.update();
+                }
             }
             Event::Found(peer) => self.add_found(peer),
             Event::Left(peer) => {
@@ -155,6 +160,14 @@ impl Membership {
 
     /// Adds a peer that was just reached to the roster, and announces this node to it.
     fn add_found(&mut self, found: Peer) {
+        // This run may have corrected its start time to be accepted.
+        let own = self.mesh.peer();
+        if own != self.foca.identity().peer
+            && let Some(identity) = self.foca.identity().next(own)
+        {
+            log_error(self.foca.change_identity(identity, &mut self.runtime));
+        }
+
         let changes = self.roster.lock().found(&found);
         for (peer, presence) in changes {
             if presence == Presence::Down {
@@ -227,7 +240,7 @@ impl Membership {
 
         self.updates_alone += 1;
         if self.updates_alone.is_multiple_of(CONTACT_WHEN_ALONE) {
-            for (peer, _) in self.roster.lock().present() {
+            for peer in self.roster.lock().dialled() {
                 let member = Member::new(peer.clone());
                 log_error(self.foca.announce(member, &mut self.runtime));
             }

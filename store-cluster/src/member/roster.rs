@@ -1,23 +1,47 @@
 //! The list of the cluster's other nodes.
 //!
 //! A `Peer` is one *run* of a node: a restart keeps the name, but has a new incarnation. A run that
-//! is *down* may return, while one that is *gone* is refused. `membership.rs` keeps the list up to
-//! date, and the handshake consults it.
+//! is *down* may return, while one that is *gone* is refused: it has *left*, or it was forgotten or
+//! replaced, and is *barred*. `membership.rs` and the briefings of peers keep the list up to date,
+//! and the handshake consults it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;
 
+use session_core::Timestamp;
+
+use super::briefing::{Briefing, Runs};
 use crate::net::{MAX_NODES, NodeName, Peer, Refusal};
 use crate::replica::Presence;
 
-/// The maximum number of gone nodes that are remembered.
+/// The maximum number of gone nodes whose names are remembered.
 const MAX_GONE: usize = 1024;
+/// The absence from which a node is *lost*: about ten seconds.
+const LOST: u64 = 100;
+/// The absence from which the status warns of a node: about a minute.
+const LONG_LOST: u64 = 600;
+/// The number of lost nodes that are dialled. The others have to call when they return.
+const MAX_DIALLED: usize = 8;
 
 /// The latest run of each node, and its presence. Every method that changes the list returns the
-/// changes. There is no I/O and no clock.
+/// changes. There is no clock.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
-    nodes: BTreeMap<NodeName, (Peer, Presence)>,
+    nodes: BTreeMap<NodeName, Entry>,
+    left: Runs,
+    /// These may still run, with sessions that have ended. They have a list of their own, so that
+    /// no number of updates displaces them.
+    barred: Runs,
+    /// Raised whenever a briefing has news.
+    version: u64,
+}
+
+#[derive(Debug)]
+struct Entry {
+    peer: Peer,
+    presence: Presence,
+    /// The number of calls of `set_live` in a row that have not found it up.
+    absence: u64,
 }
 
 /// The new presence of a node.
@@ -26,16 +50,26 @@ pub(crate) type Change = (Peer, Presence);
 impl Roster {
     /// Returns an error if this run of a node may not take part.
     pub(crate) fn admit(&self, peer: &Peer) -> Result<(), Refusal> {
-        match self.nodes.get(&peer.node) {
-            Some((known, Presence::Gone)) if known.incarnation == peer.incarnation => {
-                Err(Refusal::Retired)
-            }
-            Some((known, _)) if known.replaces(peer) => Err(Refusal::Retired),
-            Some(_) => Ok(()),
-            // The list does not include this node.
-            None if self.present().count() + 1 >= MAX_NODES => Err(Refusal::TooMany),
-            None => Ok(()),
+        if self.presence(peer) == Presence::Gone {
+            Err(Refusal::Retired)
+        } else if self.lacks_slot_for(peer) && self.longest_lost().is_none() {
+            Err(Refusal::TooMany)
+        } else {
+            Ok(())
         }
+    }
+
+    /// Returns the start of another run of the peer's node, if that alone keeps the peer out, and
+    /// may be due to a wrong clock: the other run is not known to live.
+    pub(crate) fn rival_start(&self, peer: &Peer) -> Option<Timestamp> {
+        let rival = self.nodes.get(&peer.node)?;
+        let lives = rival.presence == Presence::Up && rival.peer.addr != peer.addr;
+        (!self.knows(peer) && !lives).then(|| rival.peer.started_at())
+    }
+
+    /// Returns true if this run is or was a member.
+    pub(crate) fn knows(&self, peer: &Peer) -> bool {
+        self.entry_of(peer).is_some() || self.is_over(peer)
     }
 
     /// Adds a peer that was reached a moment ago. The membership protocol decides whether it is up.
@@ -43,51 +77,93 @@ impl Roster {
         self.update(peer, None)
     }
 
-    /// Sets the peers that are alive according to the membership protocol. The keys are their
-    /// incarnations.
+    /// Sets the peers that are alive according to the membership protocol, about every 100 ms. The
+    /// keys are their incarnations.
     pub(crate) fn set_live(&mut self, live: &HashMap<u64, Peer>) -> Vec<Change> {
         let mut changes = Vec::new();
         for peer in live.values() {
             changes.extend(self.update(peer, Some(Presence::Up)));
         }
 
-        for (peer, presence) in self.nodes.values_mut() {
-            if *presence == Presence::Up && !live.contains_key(&peer.incarnation) {
-                *presence = Presence::Down;
-                changes.push((peer.clone(), Presence::Down));
+        for entry in self.nodes.values_mut() {
+            if live.contains_key(&entry.peer.incarnation) {
+                entry.absence = 0;
+                continue;
+            }
+
+            entry.absence += 1;
+            if entry.presence == Presence::Up {
+                entry.presence = Presence::Down;
+                changes.push((entry.peer.clone(), Presence::Down));
             }
         }
         changes
     }
 
-    /// Marks a peer as gone.
+    /// Marks a peer as gone, because it has said goodbye.
     pub(crate) fn left(&mut self, peer: &Peer) -> Vec<Change> {
-        let Some((known, presence)) = self.nodes.get_mut(&peer.node) else {
-            return Vec::new();
-        };
-        if known.incarnation != peer.incarnation || *presence == Presence::Gone {
-            return Vec::new();
+        if !self.is_over(peer) {
+            self.left.insert(peer);
         }
-
-        *presence = Presence::Gone;
-        let change = (known.clone(), Presence::Gone);
-        self.prune();
-        vec![change]
+        self.mark_gone()
     }
 
     /// Marks a node as gone unless it is up.
     pub(crate) fn forget(&mut self, node: &NodeName) -> Vec<Change> {
         match self.nodes.get(node) {
-            Some((peer, Presence::Down)) => self.left(&peer.clone()),
+            Some(entry) if entry.presence == Presence::Down => {
+                self.barred.insert(&entry.peer);
+                self.mark_gone()
+            }
             _ => Vec::new(),
         }
+    }
+
+    pub(crate) const fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// Returns a briefing without a time.
+    pub(crate) fn briefing(&self) -> Briefing {
+        let present = self
+            .entries()
+            .map(|entry| (entry.peer.clone(), entry.absence));
+        Briefing {
+            time: None,
+            present: present.collect(),
+            left: self.left.clone(),
+            barred: self.barred.clone(),
+        }
+    }
+
+    /// Adds what a peer knows. Its nodes are down until the membership protocol finds them up.
+    pub(crate) fn merge(&mut self, briefing: &Briefing) -> Vec<Change> {
+        let have_left = self.left.merge(&briefing.left);
+        let are_barred = self.barred.merge(&briefing.barred);
+        let mut changes = Vec::new();
+        if have_left || are_barred {
+            changes = self.mark_gone();
+        }
+
+        // Hearsay replaces no run.
+        for (peer, absence) in &briefing.present {
+            if self.is_present(&peer.node) || self.admit(peer).is_err() {
+                continue;
+            }
+            changes.extend(self.update(peer, None));
+            if let Some(entry) = self.nodes.get_mut(&peer.node) {
+                entry.absence = *absence;
+            }
+        }
+        changes
     }
 
     /// Returns the presence of this run of a node.
     pub(crate) fn presence(&self, peer: &Peer) -> Presence {
         match self.nodes.get(&peer.node) {
-            Some((known, presence)) if known.incarnation == peer.incarnation => *presence,
-            Some((known, _)) if known.replaces(peer) => Presence::Gone,
+            Some(known) if known.peer.incarnation == peer.incarnation => known.presence,
+            Some(known) if known.peer.replaces(peer) => Presence::Gone,
+            _ if self.is_over(peer) => Presence::Gone,
             // The list has not heard of this run yet.
             _ => Presence::Down,
         }
@@ -95,21 +171,69 @@ impl Roster {
 
     /// Returns true if the node's latest run has left or was forgotten.
     pub(crate) fn is_gone(&self, node: &NodeName) -> bool {
-        let known = self.nodes.get(node);
-        known.is_some_and(|(_, presence)| *presence == Presence::Gone)
+        self.nodes.contains_key(node) && !self.is_present(node)
     }
 
     /// Returns the nodes that are not gone.
     pub(crate) fn present(&self) -> impl Iterator<Item = (&Peer, Presence)> {
-        self.nodes
-            .values()
-            .filter(|(_, presence)| *presence != Presence::Gone)
-            .map(|(peer, presence)| (peer, *presence))
+        self.entries().map(|entry| (&entry.peer, entry.presence))
     }
 
-    /// Returns the addresses of the nodes that are not gone.
+    /// Returns the nodes that have been down for about a minute or more.
+    pub(crate) fn long_lost(&self) -> impl Iterator<Item = &Peer> {
+        let lost = self.entries().filter(|entry| entry.absence >= LONG_LOST);
+        lost.map(|entry| &entry.peer)
+    }
+
+    /// Returns the run that was last seen at an address.
+    pub(crate) fn at(&self, addr: SocketAddr) -> Option<&Peer> {
+        let entries = self.nodes.values().filter(|entry| entry.peer.addr == addr);
+        let last = entries.min_by_key(|entry| (entry.presence == Presence::Gone, entry.absence));
+        last.map(|entry| &entry.peer)
+    }
+
+    /// Returns the nodes that are not gone, except for those that were lost longest ago.
+    pub(crate) fn dialled(&self) -> impl Iterator<Item = &Peer> {
+        let mut entries: Vec<_> = self.entries().collect();
+        entries.sort_by_key(|entry| entry.absence);
+        entries.truncate(entries.partition_point(|entry| entry.absence < LOST) + MAX_DIALLED);
+        entries.into_iter().map(|entry| &entry.peer)
+    }
+
+    /// Returns the addresses of the nodes that are [dialled](Self::dialled).
     pub(crate) fn addrs(&self) -> HashSet<SocketAddr> {
-        self.present().map(|(peer, _)| peer.addr).collect()
+        self.dialled().map(|peer| peer.addr).collect()
+    }
+
+    /// Returns the entries of the nodes that are not gone.
+    fn entries(&self) -> impl Iterator<Item = &Entry> {
+        let entries = self.nodes.values();
+        entries.filter(|entry| entry.presence != Presence::Gone)
+    }
+
+    fn entry_of(&self, peer: &Peer) -> Option<&Entry> {
+        let entry = self.nodes.get(&peer.node);
+        entry.filter(|entry| entry.peer.incarnation == peer.incarnation)
+    }
+
+    fn is_present(&self, node: &NodeName) -> bool {
+        let entry = self.nodes.get(node);
+        entry.is_some_and(|entry| entry.presence != Presence::Gone)
+    }
+
+    fn is_over(&self, peer: &Peer) -> bool {
+        self.left.contains(peer) || self.barred.contains(peer)
+    }
+
+    fn lacks_slot_for(&self, peer: &Peer) -> bool {
+        // The list does not include this node.
+        !self.is_present(&peer.node) && self.entries().count() + 1 >= MAX_NODES
+    }
+
+    fn longest_lost(&self) -> Option<&Peer> {
+        let lost = self.entries().filter(|entry| entry.absence >= LOST);
+        let longest = lost.max_by_key(|entry| entry.absence);
+        longest.map(|entry| &entry.peer)
     }
 
     /// Adds or updates a run, which replaces any earlier run of its node. If `presence` is `None`,
@@ -119,27 +243,62 @@ impl Roster {
             return Vec::new();
         }
 
-        let mut changes = Vec::new();
-        match self.nodes.get_mut(&peer.node) {
-            Some((known, current)) if known.incarnation == peer.incarnation => {
-                known.addr = peer.addr;
-                if let Some(presence) = presence
-                    && presence != *current
-                {
-                    *current = presence;
-                    changes.push((peer.clone(), presence));
-                }
-                return changes;
-            }
-            // There is no earlier run, or its end was already reported.
-            Some((_, Presence::Gone)) | None => {}
-            Some((replaced, _)) => changes.push((replaced.clone(), Presence::Gone)),
+        if let Some(known) = self.nodes.get_mut(&peer.node)
+            && known.peer.incarnation == peer.incarnation
+        {
+            known.peer = peer.with_start(peer.started_at().max(known.peer.started_at()));
+            let Some(presence) = presence.filter(|presence| *presence != known.presence) else {
+                return Vec::new();
+            };
+            known.presence = presence;
+            return vec![(peer.clone(), presence)];
         }
 
+        // The new run is reported first. A replica without members would remove its tombstones.
         let presence = presence.unwrap_or(Presence::Down);
-        changes.push((peer.clone(), presence));
-        self.nodes
-            .insert(peer.node.clone(), (peer.clone(), presence));
+        let mut changes = vec![(peer.clone(), presence)];
+        if let Some(displaced) = self.displaced_by(peer).cloned() {
+            if displaced.node != peer.node {
+                tracing::warn!(peer = ?displaced, "forgot the node that was lost longest, to make room for another");
+            }
+            self.barred.insert(&displaced);
+            changes.extend(self.mark_gone());
+        }
+
+        let entry = Entry {
+            peer: peer.clone(),
+            presence,
+            absence: 0,
+        };
+        self.nodes.insert(peer.node.clone(), entry);
+        self.version += 1;
+        changes
+    }
+
+    /// Returns the run that has to go for a new one: its predecessor, or one whose slot it needs.
+    fn displaced_by(&self, peer: &Peer) -> Option<&Peer> {
+        if self.lacks_slot_for(peer) {
+            return self.longest_lost();
+        }
+        let mut present = self.entries().map(|entry| &entry.peer);
+        present.find(|known| known.node == peer.node)
+    }
+
+    /// Marks the runs as gone that have left or are barred.
+    fn mark_gone(&mut self) -> Vec<Change> {
+        let present = self.entries().map(|entry| &entry.peer);
+        let changes: Vec<_> = present
+            .filter(|peer| self.is_over(peer))
+            .map(|peer| (peer.clone(), Presence::Gone))
+            .collect();
+        for (peer, _) in &changes {
+            if let Some(entry) = self.nodes.get_mut(&peer.node) {
+                entry.presence = Presence::Gone;
+            }
+        }
+
+        self.prune();
+        self.version += 1;
         changes
     }
 
@@ -148,8 +307,8 @@ impl Roster {
         let mut gone: Vec<_> = self
             .nodes
             .values()
-            .filter(|(_, presence)| *presence == Presence::Gone)
-            .map(|(peer, _)| (peer.started_at(), peer.node.clone()))
+            .filter(|entry| entry.presence == Presence::Gone)
+            .map(|entry| (entry.peer.started_at(), entry.peer.node.clone()))
             .collect();
         gone.sort_unstable();
 
@@ -162,8 +321,6 @@ impl Roster {
 
 #[cfg(test)]
 mod tests {
-    use session_core::Timestamp;
-
     use super::*;
 
     fn peer(node: &str, incarnation: u64, started_at: u64) -> Peer {
@@ -207,8 +364,8 @@ mod tests {
         assert_eq!(
             roster.found(&second),
             [
-                (first.clone(), Presence::Gone),
-                (second.clone(), Presence::Down)
+                (second.clone(), Presence::Down),
+                (first.clone(), Presence::Gone)
             ]
         );
 
@@ -270,6 +427,21 @@ mod tests {
 
         roster.left(&peer("node-1", 1, 10));
         assert_eq!(roster.admit(&surplus), Ok(()));
+    }
+
+    #[test]
+    fn no_number_of_updates_lets_a_forgotten_node_back_in() {
+        let mut roster = Roster::default();
+        let forgotten = peer("one", 9_999, 10);
+        roster.found(&forgotten);
+        roster.forget(&forgotten.node);
+        for number in 0..2 * MAX_GONE as u64 {
+            roster.left(&peer("two", number, number));
+        }
+
+        let mut restarted = Roster::default();
+        restarted.merge(&roster.briefing());
+        assert_eq!(restarted.admit(&forgotten), Err(Refusal::Retired));
     }
 
     #[test]

@@ -73,6 +73,18 @@ impl Seeds {
         self.names.is_empty() && self.addrs.iter().all(|seed| *seed == addr)
     }
 
+    /// Returns true if the seeds can lead this node to none but these addresses. A name that lists
+    /// the node itself is that of its own cluster, whose other nodes may be yet to come.
+    pub(crate) fn are_among(&self, own: SocketAddr, addrs: &[SocketAddr]) -> bool {
+        let is_among = |seed: &SocketAddr| *seed != own && addrs.contains(seed);
+        let is_known = |resolution: &Resolution| {
+            let seeds = resolution.as_ref();
+            seeds.is_ok_and(|seeds| seeds.iter().all(is_among))
+        };
+        self.addrs.iter().all(|seed| *seed == own || is_among(seed))
+            && self.resolutions.lock().iter().all(is_known)
+    }
+
     /// Returns true if the seeds' names may yet resolve to more nodes. Names that resolve only to
     /// loopback addresses will not.
     pub(crate) fn may_grow(&self) -> bool {
@@ -198,6 +210,24 @@ mod tests {
         assert!(Seeds::parse(["127.0.0.1:1"]).unwrap().are_only(own));
         assert!(!Seeds::parse(["127.0.0.1:1", other]).unwrap().are_only(own));
         assert!(!Seeds::parse(["localhost:1"]).unwrap().are_only(own));
+    }
+
+    #[test]
+    fn seeds_are_among_the_addresses_of_a_cluster_unless_they_may_lead_to_another() {
+        let [own, known, other] = [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        let are_among = |seeds: &Seeds| seeds.are_among(own, &[own, known]);
+        assert!(are_among(&Seeds::default()));
+        assert!(are_among(
+            &Seeds::parse(["127.0.0.1:1", "127.0.0.1:2"]).unwrap()
+        ));
+        assert!(!are_among(&Seeds::parse(["127.0.0.1:3"]).unwrap()));
+
+        let seeds = Seeds::parse(["shop:1"]).unwrap();
+        assert!(!are_among(&seeds), "it is not resolved yet");
+        for (listed, expected) in [(known, true), (own, false), (other, false)] {
+            seeds.set_resolution(0, Ok(HashSet::from([listed])));
+            assert_eq!(are_among(&seeds), expected, "{listed}");
+        }
     }
 
     #[test]

@@ -6,16 +6,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use session_core::SystemClock;
 use session_core::store::Clock;
 use session_core::store::record::Revision;
+use session_core::{SystemClock, Timestamp};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::{Event, Membership, Roster, Seeds};
 use crate::net::tests::node::local_node;
-use crate::net::{Frame, FrameRejected, Mesh, MeshHandler, NodeName, Peer, Refusal, listen};
+use crate::net::{
+    Frame, FrameRejected, Mesh, MeshHandler, NodeName, Peer, Refusal, Search, listen,
+};
 use crate::replica::Presence;
 use crate::wire::Protocol;
 
@@ -36,6 +38,20 @@ impl MeshHandler for Members {
     fn admit(&self, peer: &Peer) -> Result<(), Refusal> {
         self.roster.lock().admit(peer)
     }
+
+    fn search(&self, _: SocketAddr) -> Option<Search> {
+        None
+    }
+
+    fn is_sought(&self, _: &Peer, _: &Search) -> bool {
+        true
+    }
+
+    fn rival_start(&self, _: &Peer) -> Option<Timestamp> {
+        None
+    }
+
+    fn outranked(&self, _: Timestamp) {}
 
     fn peer_found(&self, peer: &Peer) {
         self.happened(Event::Found(peer.clone()));

@@ -94,18 +94,25 @@ async fn accept(
     let theirs = Handshake::from_frame(&first);
     // The level says which reasons for a refusal the peer understands. 0 is the lowest.
     let level = theirs.as_ref().map_or(0, |theirs| theirs.level);
+    let rival_start = theirs
+        .as_ref()
+        .and_then(|theirs| handler.rival_start(&theirs.peer));
     let negotiated = negotiate(mesh, handler, theirs);
 
     // A refused peer is sent the reason, so that it appears in that peer's log, too.
     let mut out = Vec::new();
     match &negotiated {
         Ok((_, theirs, _)) => {
-            let own = mesh.local.handshake(theirs.channel).encode();
+            let own = mesh.handshake(theirs.channel).encode();
             frame::append(&mut out, kind::HANDSHAKE, &own);
         }
         Err(refusal) => {
             refuse(mesh, addr, *refusal);
-            frame::append(&mut out, kind::REFUSAL, &[refusal.code_for(level)]);
+            let mut body = vec![refusal.code_for(level)];
+            if let Some(start) = rival_start.filter(|_| *refusal == Refusal::Retired) {
+                body.extend_from_slice(&start.as_millis().to_be_bytes());
+            }
+            frame::append(&mut out, kind::REFUSAL, &body);
         }
     }
     let stream = frames.stream();
@@ -173,9 +180,17 @@ fn negotiate(
     theirs: Option<Handshake>,
 ) -> Result<(Arc<Link>, Handshake, Protocol), Refusal> {
     let theirs = theirs.ok_or(Refusal::Malformed)?;
-    let own = mesh.local.handshake(theirs.channel);
+    // This comes first: a stranger must not be told that a namesake has replaced it.
+    if let Some(search) = &theirs.search
+        && !handler.is_sought(&theirs.peer, search)
+    {
+        return Err(Refusal::Cluster);
+    }
+
+    let own = mesh.handshake(theirs.channel);
     let protocol = own.negotiate(&theirs, mesh.local.clock.now())?;
     handler.admit(&theirs.peer)?;
     let link = mesh.link_to(theirs.peer.addr)?;
+    mesh.start_time.fix();
     Ok((link, theirs, protocol))
 }

@@ -135,7 +135,7 @@ impl Connection<'_> {
         match (frame.kind, self.channel) {
             (kind::MEMBERSHIP, Channel::Control) => self.handler.datagram_received(frame.body),
             (kind::GOODBYE, Channel::Control) => self.handler.peer_left(self.peer),
-            (kind::FIRST_OF_SESSIONS.., Channel::Data) => {
+            (kind::BRIEFING | kind::FIRST_OF_SESSIONS.., Channel::Data) => {
                 self.handler.frame_received(self.peer, frame)?;
             }
             // Kinds of a later release are skipped.

@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use session_core::Timestamp;
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
@@ -122,7 +123,9 @@ impl Link {
             return Ok(redial_delay());
         }
 
-        let established = match timeout(HANDSHAKE_TIMEOUT, self.connect(mesh, channel)).await? {
+        let connecting = self.connect(mesh, &**handler, channel);
+        let established = match timeout(HANDSHAKE_TIMEOUT, connecting).await? {
+            Err(ConnectError::Outdated) => return Ok(Duration::ZERO),
             Err(error) if error.refusal() == Some(Refusal::SameNode) => {
                 self.attempted(Reachability::Elsewhere);
                 return Ok(REDIAL_OTHER);
@@ -149,7 +152,12 @@ impl Link {
     }
 
     /// Connects to the address, and performs the handshake.
-    async fn connect(&self, mesh: &Mesh, channel: Channel) -> Result<Established, ConnectError> {
+    async fn connect(
+        &self,
+        mesh: &Mesh,
+        handler: &dyn MeshHandler,
+        channel: Channel,
+    ) -> Result<Established, ConnectError> {
         // Shorter than the caller's timeout, so that a silent host counts as unreachable, and not
         // as a process that is slow in its handshake.
         let tcp = timeout(HANDSHAKE_TIMEOUT / 2, stream::connect(self.addr))
@@ -165,13 +173,22 @@ impl Link {
 
         let mut stream = stream::secure(tcp, &mesh.local.security).await?;
         let mut out = Vec::new();
-        let own = mesh.local.handshake(channel);
+        let mut own = mesh.handshake(channel);
+        own.search = handler.search(self.addr);
         frame::append(&mut out, kind::HANDSHAKE, &own.encode());
         stream.write_all(&out).await?;
         stream.flush().await?;
 
         let mut frames = FrameReader::new(stream, IDLE_TIMEOUT);
-        let theirs = read_reply(frames.next().await?)?;
+        let reply = frames.next().await?;
+        if let Some(start) = reply.as_ref().and_then(rival_start) {
+            handler.outranked(start);
+        }
+        if mesh.peer() != own.peer {
+            return Err(ConnectError::Outdated);
+        }
+
+        let theirs = read_reply(reply)?;
         let now = mesh.local.clock.now();
         // The peer has read its clock about half-way through the round trip.
         let midpoint = own.wall + now.since(own.wall) / 2;
@@ -179,6 +196,7 @@ impl Link {
             .negotiate(&theirs, midpoint)
             .map_err(ConnectError::RefusedPeer)?;
 
+        mesh.start_time.fix();
         frames.allow_large_frames();
         Ok(Established {
             frames,
@@ -204,6 +222,8 @@ enum ConnectError {
     RefusedByPeer(Refusal),
     #[error("this node refuses the other: {0}")]
     RefusedPeer(Refusal),
+    #[error("this node has corrected its start time during the handshake")]
+    Outdated,
 }
 
 impl ConnectError {
@@ -249,11 +269,20 @@ impl ConnectError {
             }
             // The process may hold sessions, even if it and this release do not understand each
             // other.
-            Self::Io(_) | Self::Timeout(_) | Self::RefusedByPeer(_) | Self::RefusedPeer(_) => {
-                Reachability::Connected
-            }
+            Self::Io(_)
+            | Self::Timeout(_)
+            | Self::RefusedByPeer(_)
+            | Self::RefusedPeer(_)
+            | Self::Outdated => Reachability::Connected,
         }
     }
+}
+
+/// Returns the start of the run in favour of which a reply refuses this one, if it names any.
+fn rival_start(reply: &Frame) -> Option<Timestamp> {
+    let start = reply.body.strip_prefix(&[Refusal::Retired.code()])?;
+    let start = Timestamp::from_millis(u64::from_be_bytes(*start.first_chunk()?));
+    (reply.kind == kind::REFUSAL).then_some(start)
 }
 
 /// Reads the reply to a handshake.

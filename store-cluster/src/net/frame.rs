@@ -22,7 +22,8 @@ use crate::wire::{self, MAX_FRAME};
 pub(crate) mod kind {
     /// The first frame of each side.
     pub(crate) const HANDSHAKE: u8 = 0;
-    /// The reply to a handshake that is refused: the code of the refusal.
+    /// The reply to a handshake that is refused: the code of the refusal. After that of `Retired`
+    /// may follow the start of the run that replaces the refused one, in milliseconds.
     pub(crate) const REFUSAL: u8 = 1;
     /// A sign of life: the sender's clock, in milliseconds.
     pub(crate) const PING: u8 = 2;
@@ -30,6 +31,8 @@ pub(crate) mod kind {
     pub(crate) const MEMBERSHIP: u8 = 3;
     /// The sender leaves for good.
     pub(crate) const GOODBYE: u8 = 4;
+    /// The sender's knowledge of the cluster, on the data connection: see `member/briefing.rs`.
+    pub(crate) const BRIEFING: u8 = 5;
     /// Kinds from here on are messages between replicas.
     pub(crate) const FIRST_OF_SESSIONS: u8 = 16;
 }
@@ -55,6 +58,12 @@ pub(crate) struct Frame {
     pub(crate) body: Bytes,
 }
 
+impl Frame {
+    pub(crate) const fn is_briefing(&self) -> bool {
+        self.kind == kind::BRIEFING
+    }
+}
+
 /// A length outside the limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a frame of {0} bytes exceeds the limit")]
@@ -63,6 +72,10 @@ pub(crate) struct Oversized(pub(crate) usize);
 /// Appends a frame of the mesh.
 pub(crate) fn append(out: &mut Vec<u8>, kind: u8, body: &[u8]) {
     wire::append(kind, VERSION, body, out);
+}
+
+pub(crate) fn append_briefing(out: &mut Vec<u8>, body: &[u8]) {
+    append(out, kind::BRIEFING, body);
 }
 
 /// Takes the first frame from `buffer`, if it is complete.

@@ -12,6 +12,7 @@
 //! | 40..48, 48..56 | lifetime of tickets and maximum difference of clocks, in milliseconds |
 //! | then | names of the cluster and the node, and the node's address: 1 byte of length and the text each |
 //! | then | [level](crate::wire::LEVEL); the first release (b105123) sends none, which means 0 |
+//! | then | from level 2 on: 0, or 1 and a [`Search`] |
 //! | then | additions of later releases |
 //!
 //! Integers are big-endian. Later releases may only add to the end.
@@ -23,7 +24,8 @@ use session_core::Timestamp;
 
 use super::frame::{Frame, kind};
 use super::peer::{NodeName, Peer};
-use crate::wire::{Protocol, Reader};
+use super::search::Search;
+use crate::wire::{LEVEL_2, Protocol, Reader};
 
 const MAGIC: [u8; 4] = *b"sess";
 
@@ -61,6 +63,8 @@ pub(crate) struct Handshake {
     /// The current time by the sender's clock.
     pub(crate) wall: Timestamp,
     pub(crate) terms: ClusterTerms,
+    /// The node that the sender expects, if it has dialled an address that is no seed.
+    pub(crate) search: Option<Search>,
 }
 
 /// The reason why a node refuses another.
@@ -166,11 +170,16 @@ impl Handshake {
 
         let addr = self.peer.addr.to_string();
         for text in [&*self.cluster, self.peer.node.as_str(), &addr] {
-            out.push(u8::try_from(text.len()).unwrap_or_default());
-            out.extend_from_slice(text.as_bytes());
+            append_text(text, &mut out);
         }
 
         out.push(self.level);
+        if self.level >= LEVEL_2 {
+            out.push(self.search.is_some().into());
+        }
+        if let Some(search) = &self.search {
+            search.encode(&mut out);
+        }
         out
     }
 
@@ -209,6 +218,10 @@ impl Handshake {
         let node = NodeName::new(text(from)?)?;
         let addr = text(from)?.parse().ok()?;
         let level = from.byte().unwrap_or_default();
+        let mut search = None;
+        if level >= LEVEL_2 && from.flag().ok()? {
+            search = Some(Search::decode(from)?);
+        }
 
         Some(Self {
             cluster,
@@ -218,6 +231,7 @@ impl Handshake {
             level,
             wall,
             terms,
+            search,
         })
     }
 
@@ -265,8 +279,14 @@ impl Handshake {
     }
 }
 
+/// Appends a text after one byte of length.
+pub(super) fn append_text(text: &str, out: &mut Vec<u8>) {
+    out.push(u8::try_from(text.len()).unwrap_or_default());
+    out.extend_from_slice(text.as_bytes());
+}
+
 /// Reads a text after one byte of length.
-fn text<'a>(from: &mut Reader<'a>) -> Option<&'a str> {
+pub(super) fn text<'a>(from: &mut Reader<'a>) -> Option<&'a str> {
     let len = from.byte().ok()?;
     str::from_utf8(from.bytes(len.into()).ok()?).ok()
 }
@@ -294,6 +314,7 @@ mod tests {
                 ticket_life: Duration::from_secs(600),
                 max_skew: SKEW,
             },
+            search: None,
         }
     }
 
@@ -323,6 +344,19 @@ mod tests {
 
         assert_eq!(bytes, expected);
         assert_eq!(Handshake::decode(&bytes), Some(handshake("one", 0xabc)));
+    }
+
+    #[test]
+    fn a_search_follows_the_level() {
+        let mut said = handshake("one", 1);
+        said.level = LEVEL_2;
+        assert!(said.encode().ends_with(b"7001\x02\0"));
+
+        let sought = handshake("two", 7).peer;
+        said.search = Some(Search::new(Some(&sought), [sought.addr].into_iter()));
+        let bytes = said.encode();
+        assert!(bytes.ends_with(b"7001\x02\x01\0\0\0\0\0\0\0\x07\x03two\x01\x0a[::1]:7001"));
+        assert_eq!(Handshake::decode(&bytes), Some(said));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::{Mutex, RwLock};
-use session_core::Clock;
+use session_core::{Clock, Timestamp};
 use tokio::sync::Notify;
 
 use super::counters::{Counters, FrameRejected};
@@ -22,6 +22,8 @@ use super::handshake::{Channel, ClusterTerms, Handshake, Refusal};
 use super::link::{Link, Reachability};
 use super::peer::Peer;
 use super::refusal_log::RefusalLog;
+use super::search::Search;
+use super::start_time::StartTime;
 use crate::wire::{LEVEL, OLDEST, Protocol, VERSION};
 
 /// The maximum number of nodes in a cluster. Every node is linked to every other.
@@ -34,6 +36,14 @@ const MAX_LINKS: usize = 2 * MAX_NODES;
 pub(crate) trait MeshHandler: Send + Sync + 'static {
     /// Returns an error if this run of a node may no longer take part.
     fn admit(&self, peer: &Peer) -> Result<(), Refusal>;
+    /// Returns whom this node expects at an address, unless any node is welcome there.
+    fn search(&self, addr: SocketAddr) -> Option<Search>;
+    /// Returns true if a caller's search is meant for this node.
+    fn is_sought(&self, caller: &Peer, search: &Search) -> bool;
+    /// Returns the start of another run, if that alone keeps the peer out.
+    fn rival_start(&self, peer: &Peer) -> Option<Timestamp>;
+    /// Reports that the start of another run alone keeps this one out.
+    fn outranked(&self, rival_start: Timestamp);
     /// Reports that a peer was reached at its address.
     fn peer_found(&self, peer: &Peer);
     /// Reports that a peer has left for good.
@@ -50,13 +60,14 @@ pub(crate) trait MeshHandler: Send + Sync + 'static {
     /// Appends the frames waiting for a peer: about [`BATCH`](super::frame::BATCH) bytes, or one
     /// larger frame. Appends nothing if none are waiting.
     fn next_frames(&self, peer: &Peer, out: &mut Vec<u8>);
-    /// Receives a frame about sessions.
+    /// Receives a frame about sessions, or a briefing.
     fn frame_received(&self, peer: &Peer, frame: Frame) -> Result<(), FrameRejected>;
 }
 
 /// The identity and the configuration of this node, as it presents them to its peers.
 pub(crate) struct LocalNode {
     pub(crate) cluster: Box<str>,
+    /// This run as it has started. [`Mesh::peer`] has its corrected start time.
     pub(crate) peer: Peer,
     pub(crate) terms: ClusterTerms,
     pub(crate) clock: Arc<dyn Clock>,
@@ -73,6 +84,7 @@ impl LocalNode {
             level: LEVEL,
             wall: self.clock.now(),
             terms: self.terms,
+            search: None,
         }
     }
 
@@ -87,6 +99,7 @@ impl LocalNode {
 pub(crate) struct Mesh {
     pub(crate) local: LocalNode,
     pub(crate) counters: Counters,
+    pub(super) start_time: StartTime,
     pub(super) refusal_log: RefusalLog,
     pub(super) links: Mutex<HashMap<SocketAddr, Arc<Link>>>,
     pub(super) links_changed: Notify,
@@ -97,6 +110,7 @@ pub(crate) struct Mesh {
 impl Mesh {
     pub(crate) fn new(local: LocalNode) -> Arc<Self> {
         Arc::new(Self {
+            start_time: StartTime::new(local.peer.started_at(), local.clock.now()),
             local,
             counters: Counters::default(),
             refusal_log: RefusalLog::new(),
@@ -104,6 +118,24 @@ impl Mesh {
             links_changed: Notify::new(),
             open: RwLock::default(),
         })
+    }
+
+    /// Returns this run as its peers know it.
+    pub(crate) fn peer(&self) -> Peer {
+        self.local.peer.with_start(self.start_time.get())
+    }
+
+    /// Makes this run replace one that claims to have started later.
+    pub(crate) fn outrank(&self, rival_start: Timestamp) {
+        self.start_time.move_past(rival_start);
+    }
+
+    pub(super) fn handshake(&self, channel: Channel) -> Handshake {
+        let mut handshake = self.local.handshake(channel);
+        self.start_time
+            .follow(handshake.wall, self.local.terms.max_skew);
+        handshake.peer = self.peer();
+        handshake
     }
 
     /// Sets the addresses to which links are maintained. Other open links remain until they close,

@@ -13,7 +13,9 @@ mod mesh;
 mod peer;
 mod refusal_log;
 mod run;
+mod search;
 mod skew;
+mod start_time;
 mod stream;
 mod uptime;
 
@@ -23,13 +25,14 @@ pub use credentials::Credentials;
 pub(crate) use credentials::{Reloading, Security};
 #[cfg(any(test, fuzzing))]
 pub(crate) use frame::split;
-pub(crate) use frame::{BATCH, Frame};
+pub(crate) use frame::{BATCH, Frame, append_briefing};
 #[cfg(any(test, fuzzing))]
 pub(crate) use handshake::Handshake;
 pub(crate) use handshake::{ClusterTerms, Refusal};
 pub(crate) use link::Reachability;
 pub(crate) use mesh::{LocalNode, MAX_NODES, Mesh, MeshHandler};
 pub(crate) use peer::{MAX_NAME, NodeName, Peer};
+pub(crate) use search::Search;
 pub(crate) use stream::listen;
 pub(crate) use uptime::{Uptime, ticks};
 

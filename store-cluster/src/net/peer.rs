@@ -54,7 +54,7 @@ pub(crate) struct Peer {
     /// A random number for each run, so that operation numbers are never reused.
     pub(crate) incarnation: u64,
     /// The start of the process, in milliseconds by its own clock. Of two runs of one node, the
-    /// later is valid.
+    /// later is valid. A run may correct it: see `start_time.rs`.
     started_at: u64,
     /// The address at which other nodes reach it.
     pub(crate) addr: SocketAddr,
@@ -77,6 +77,10 @@ impl Peer {
 
     pub(crate) const fn started_at(&self) -> Timestamp {
         Timestamp::from_millis(self.started_at)
+    }
+
+    pub(crate) fn with_start(&self, started_at: Timestamp) -> Self {
+        Self::new(self.node.clone(), self.incarnation, started_at, self.addr)
     }
 
     /// Returns true if this is a later run of the same node than `other`.

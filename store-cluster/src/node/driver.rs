@@ -1,31 +1,35 @@
 //! The node: the replica, the mesh that transports its frames, and the membership.
 //!
-//! The other methods of `Node` are in `start`, `ready` and `status`.
+//! The other methods of `Node` are in `start`, `ready`, `introductions` and `status`.
 //!
 //! The *replica* is this node's copy of all sessions. A *step* is one call into it, under its lock.
 //! It yields *effects*, such as waking a link, which the node then performs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use session_core::store::Clock;
 use session_core::store::feed::FeedPublisher;
+use session_core::store::{Clock, Timestamp};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::acks::Acks;
+use super::introductions::Edition;
 use super::log;
 use super::start::{Obstacle, Start};
 use crate::member::{Event, Roster, Seeds};
-use crate::net::{BATCH, Frame, FrameRejected, Mesh, MeshHandler, Peer, Refusal, Uptime, ticks};
+use crate::net::{
+    BATCH, Frame, FrameRejected, Mesh, MeshHandler, Peer, Refusal, Search, Uptime, ticks,
+};
 use crate::replica::{
     Alarm, Effect, Effects, FrameError, LookupId, Now, Presence, Replica, ReplicaError,
 };
 use crate::state::Incarnation;
-use crate::wire::Protocol;
+use crate::wire::{LEVEL_2, Protocol};
 
 /// The interval at which the replica does its periodic work.
 pub(super) const TICK: Duration = Duration::from_millis(50);
@@ -53,6 +57,8 @@ pub(crate) struct Node {
     replica: Mutex<Replica>,
     /// The calls that wait for the result of a lookup. Each is sent whether the result is certain.
     lookups: Mutex<BTreeMap<LookupId, oneshot::Sender<bool>>>,
+    /// The last briefing on each link whose peer understands them, by the peer's incarnation.
+    pub(super) briefed: Mutex<BTreeMap<u64, Option<Edition>>>,
     pub(super) is_ready: watch::Sender<bool>,
     /// True if this node has looked for others, and found none with sessions.
     pub(crate) started_alone: AtomicBool,
@@ -81,6 +87,7 @@ impl Node {
             uptime: Uptime::start(),
             replica: Mutex::new(replica),
             lookups: Mutex::default(),
+            briefed: Mutex::default(),
             is_ready: watch::Sender::new(false),
             started_alone: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
@@ -177,7 +184,11 @@ impl Node {
 
     /// Drives the node for as long as it runs.
     pub(crate) async fn run(self: Arc<Self>) {
-        tokio::join!(self.keep_ticking(), self.become_ready());
+        tokio::join!(
+            self.keep_ticking(),
+            self.become_ready(),
+            self.keep_logging_warnings()
+        );
     }
 
     /// Drives the replica's periodic work. Makes it ready if there is no node from which it could
@@ -244,8 +255,7 @@ fn alive(replica: &Replica) -> BTreeSet<Incarnation> {
     replica
         .members
         .iter()
-        .filter(|(_, member)| member.presence == Presence::Up || member.link.is_some())
-        .filter(|(_, member)| !member.is_fetching())
+        .filter(|(peer, member)| replica.is_alive(**peer, member) && !member.is_fetching())
         .map(|(peer, _)| *peer)
         .collect()
 }
@@ -256,6 +266,26 @@ impl MeshHandler for Node {
             return Err(Refusal::Retired);
         }
         self.roster.lock().admit(peer)
+    }
+
+    fn search(&self, addr: SocketAddr) -> Option<Search> {
+        self.search_at(addr)
+    }
+
+    fn is_sought(&self, caller: &Peer, search: &Search) -> bool {
+        self.is_meant(caller, search)
+    }
+
+    fn rival_start(&self, peer: &Peer) -> Option<Timestamp> {
+        self.roster.lock().rival_start(peer)
+    }
+
+    fn outranked(&self, rival_start: Timestamp) {
+        // A run that has served may really be the earlier one, and hold sessions that have ended.
+        if !*self.is_ready.borrow() {
+            self.mesh.outrank(rival_start);
+            self.is_retired.store(false, Ordering::Relaxed);
+        }
     }
 
     fn peer_found(&self, peer: &Peer) {
@@ -281,11 +311,17 @@ impl MeshHandler for Node {
     }
 
     fn link_opened(&self, peer: &Peer, protocol: Protocol) {
+        if protocol.level >= LEVEL_2 {
+            self.briefed.lock().insert(peer.incarnation, None);
+        }
+
         let peer = Incarnation(peer.incarnation);
         self.step(|replica, _, effects| replica.linked(peer, protocol, effects));
     }
 
     fn link_closed(&self, peer: &Peer) {
+        self.briefed.lock().remove(&peer.incarnation);
+
         let incarnation = Incarnation(peer.incarnation);
         self.step(|replica, _, effects| {
             replica.unlinked(incarnation, effects);
@@ -298,11 +334,17 @@ impl MeshHandler for Node {
     }
 
     fn next_frames(&self, peer: &Peer, out: &mut Vec<u8>) {
-        let peer = Incarnation(peer.incarnation);
-        self.step(|replica, now, _| replica.next_frames(now, peer, out, BATCH));
+        self.step(|replica, now, _| {
+            self.brief(replica, now, peer, out);
+            replica.next_frames(now, Incarnation(peer.incarnation), out, BATCH);
+        });
     }
 
     fn frame_received(&self, peer: &Peer, frame: Frame) -> Result<(), FrameRejected> {
+        if frame.is_briefing() {
+            return self.on_briefing(&frame.body);
+        }
+
         let Frame { kind, version, .. } = frame;
         let from = Incarnation(peer.incarnation);
         let received = self.step(|replica, now, effects| {

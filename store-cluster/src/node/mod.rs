@@ -2,6 +2,7 @@
 
 mod acks;
 mod driver;
+mod introductions;
 mod log;
 mod ready;
 mod start;

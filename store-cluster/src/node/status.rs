@@ -1,13 +1,17 @@
-//! The state of the other nodes, for operators.
+//! The state of the other nodes, and warnings, for operators.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use session_core::Timestamp;
 
 use super::driver::Node;
-use crate::net::Peer;
+use crate::net::{Peer, ticks};
 use crate::replica::Presence;
 use crate::state::Incarnation;
+
+/// The interval at which the log is brought up to date with the warnings.
+const LOG_EVERY: Duration = Duration::from_secs(1);
 
 /// The state of another node, as this one sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +29,9 @@ pub struct MemberStatus {
     pub is_linked: bool,
     /// True while it is linked and holds everything that the other nodes hold.
     pub is_ready: bool,
+    /// True if it is alive, but its changes have not arrived directly for ten seconds: there is no
+    /// link, or the link is stuck.
+    pub is_stalled: bool,
     /// The version of the wire format on the link. Nodes of different releases use the newest that
     /// both support.
     pub wire_version: Option<u8>,
@@ -53,11 +60,65 @@ impl Node {
                     is_up: presence == Presence::Up,
                     is_linked: link.is_some(),
                     is_ready: link.is_some() && member.is_some_and(|member| member.is_ready),
+                    is_stalled: member.is_some_and(|member| member.is_stalled),
                     wire_version: link.map(|link| link.protocol.version),
                     lag: replica.last_seq().saturating_sub(acked.unwrap_or_default()),
                 }
             };
             present.into_iter().map(status).collect()
         })
+    }
+
+    /// Returns true if other nodes are alive, and this one receives changes from none of them.
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.step(|replica, _, _| replica.is_isolated())
+    }
+
+    /// Returns how far the clock has jumped ahead, if not all other nodes can agree with it.
+    pub(crate) fn clock_jump(&self) -> Option<Duration> {
+        self.step(|replica, now, _| replica.disputed_jump(now))
+    }
+
+    /// Returns the faults that need an operator, although this node can serve.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.is_isolated() {
+            let warning =
+                "this node receives changes from no other, and may serve sessions that have ended";
+            warnings.push(warning.to_owned());
+        }
+        if self.clock_jump().is_some() {
+            let warning = "this node's clock has jumped ahead: expired sessions are kept until all nodes agree with it";
+            warnings.push(warning.to_owned());
+        }
+
+        for MemberStatus { node, .. } in self.members().iter().filter(|member| member.is_stalled) {
+            warnings.push(format!(
+                "node {node} is alive, but its changes do not arrive directly: check the network between the two"
+            ));
+        }
+        for Peer { node, .. } in self.roster.lock().long_lost() {
+            warnings.push(format!(
+                "node {node} has been unreachable for more than a minute"
+            ));
+        }
+        warnings
+    }
+
+    /// Logs each warning when it appears, and when it ends.
+    pub(super) async fn keep_logging_warnings(&self) {
+        let mut ticks = ticks(LOG_EVERY);
+        let mut logged = Vec::new();
+        loop {
+            ticks.tick().await;
+            let warnings = self.warnings();
+            for warning in warnings.iter().filter(|warning| !logged.contains(*warning)) {
+                tracing::warn!("{warning}");
+            }
+            for warning in logged.iter().filter(|warning| !warnings.contains(warning)) {
+                tracing::info!("no longer so: {warning}");
+            }
+            logged = warnings;
+        }
     }
 }

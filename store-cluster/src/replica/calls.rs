@@ -25,7 +25,7 @@ impl Replica {
                 Ok(LoadOutcome::Live(packed.record.clone()))
             }
             // After the deadline no touch on another node can have kept it alive.
-            Some(Row::Live(packed)) if now.wall >= packed.record.deadline() => {
+            Some(Row::Live(packed)) if self.safe_time(now) >= packed.record.deadline() => {
                 Ok(LoadOutcome::Absent)
             }
             Some(Row::Dead(tombstone)) => Ok(match tombstone.remembered(now.wall) {
@@ -77,15 +77,19 @@ impl Replica {
         looked_up: LookedUp,
         effects: &mut Effects,
     ) -> Result<Written<bool>, ReplicaError> {
-        match self.load(now, id, looked_up)? {
-            LoadOutcome::Absent | LoadOutcome::Ended(_) => Ok(Written::nothing(false)),
-            LoadOutcome::Live(_) => {
-                self.check_ready()?;
-                let items = self.end_of(id, remember).into_iter().collect();
-                let (seq, _) = self.commit(now, items, effects);
-                Ok(Written::as_op(true, seq))
-            }
+        let was_live = matches!(self.load(now, id, looked_up)?, LoadOutcome::Live(_));
+
+        // If only a jump of the clock has made it expire, it lives again when the clock is set
+        // back.
+        let record = self.table.record(id);
+        if !record.is_some_and(|record| record.is_live(self.safe_time(now))) {
+            return Ok(Written::nothing(false));
         }
+
+        self.check_ready()?;
+        let items = self.end_of(id, remember).into_iter().collect();
+        let (seq, _) = self.commit(now, items, effects);
+        Ok(Written::as_op(was_live, seq))
     }
 
     /// Returns at most `limit` live sessions after `after`, in the order of their ids.
@@ -134,7 +138,7 @@ impl Replica {
             Some(Row::Part(_)) => false,
         };
 
-        let is_free = is_over && self.members.is_empty() && self.gone.is_empty();
+        let is_free = is_over && self.has_always_been_alone();
         if is_free {
             self.remove(id);
         }

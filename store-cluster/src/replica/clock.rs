@@ -21,6 +21,8 @@ pub(crate) struct HybridClock {
     /// The greatest time that was stamped, read or seen, in the unit of `Stamp::time`.
     last: u64,
     writer: u16,
+    /// The latest reading of the wall clock that counts.
+    limit: Timestamp,
 }
 
 /// The number of low bits of a stamp's time that count stamps within one millisecond.
@@ -34,12 +36,22 @@ impl HybridClock {
         Self {
             last: 0,
             writer: u16::from_be_bytes([high, low]),
+            limit: Timestamp::MAX,
         }
+    }
+
+    /// Makes the clock follow the wall clock no further than `limit`.
+    pub(crate) const fn limit_to(&mut self, limit: Timestamp) {
+        self.limit = limit;
+    }
+
+    fn time_of(&self, now: Timestamp) -> u64 {
+        now.min(self.limit).as_millis() << COUNTER_BITS
     }
 
     /// Makes a stamp greater than all stamps made or seen before.
     pub(crate) fn stamp(&mut self, now: Timestamp) -> Stamp {
-        self.last = (now.as_millis() << COUNTER_BITS).max(self.last.saturating_add(1));
+        self.last = self.time_of(now).max(self.last.saturating_add(1));
         Stamp {
             time: self.last,
             writer: self.writer,
@@ -48,7 +60,7 @@ impl HybridClock {
 
     /// Returns a time that all later stamps exceed.
     pub(crate) fn read(&mut self, now: Timestamp) -> u64 {
-        self.last = self.last.max(now.as_millis() << COUNTER_BITS);
+        self.last = self.last.max(self.time_of(now));
         self.last
     }
 

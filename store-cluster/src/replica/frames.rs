@@ -66,6 +66,11 @@ impl Replica {
         }
 
         member.received = number;
+        if let Message::Push { .. } | Message::SyncData { .. } | Message::SyncDone { .. } = message
+        {
+            member.waiting_since = None;
+        }
+
         match message {
             Message::Push { first, ops } => self.on_push(now, peer, first, ops, effects),
             Message::Status {
@@ -90,9 +95,12 @@ impl Replica {
                 first,
                 sums,
             } => self.on_digests(peer, &known, after, first, &sums, effects),
+            Message::RelayRequest { to } => self.on_relay_request(peer, to),
+            Message::Relayed { acked } => self.on_relayed(peer, acked, effects),
             #[cfg(test)]
             Message::Later => {}
         }
+        self.relay(effects);
         Ok(())
     }
 
@@ -182,7 +190,7 @@ impl Replica {
         peer: Incarnation,
         link: &mut Link,
     ) -> Option<Message> {
-        if let Some(message) = link.queue.pop_front() {
+        if let Some(message) = link.queue.pop_front().or_else(|| link.relay.next_message()) {
             return Some(message);
         }
 

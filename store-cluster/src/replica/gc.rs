@@ -1,6 +1,7 @@
 //! Garbage collection: removing expired sessions, and the tombstones that every node has.
 //!
-//! A tombstone takes the place of an ended session, so that a late copy cannot revive it.
+//! A tombstone takes the place of an ended session, so that a late copy cannot revive it. Nothing
+//! is removed by the wall clock alone: see `steady.rs`.
 
 use session_core::store::{SessionId, Timestamp};
 
@@ -18,6 +19,9 @@ impl Replica {
     /// Examines the next few rows. Removes those that no node needs any more, and strips old
     /// tombstones of their details.
     pub(super) fn collect_garbage(&mut self, now: Now) {
+        let wall = self.safe_time(now);
+        let now = Now { wall, ..now };
+
         let from = self.timers.gc_position;
         let mut count = 0;
         let mut last = None;
@@ -82,31 +86,42 @@ impl Replica {
         live: &Live,
         leaving: &[SessionId],
     ) -> Result<(), ReplicaError> {
-        if self.has_capacity(live, leaving) {
+        if self.has_capacity(live, leaving, &[]) {
             return Ok(());
         }
 
         // The search reads the whole table, so skip it if nothing can have expired.
-        if self.timers.first_expiry <= now.wall {
-            self.remove_expired(now, leaving);
+        let safe_time = self.safe_time(now);
+        if self.timers.first_expiry <= safe_time {
+            self.remove_expired(safe_time, leaving);
         }
-        if self.has_capacity(live, leaving) {
+
+        // Sessions that a jump of the clock has made expire are kept for the few seconds until the
+        // members have agreed with it, but take nobody's place.
+        let mut uncounted = Vec::new();
+        if self.timers.first_expiry <= now.wall && safe_time < now.wall && self.is_linked_with_all()
+        {
+            uncounted = self.expired(now.wall, leaving);
+        }
+        if self.has_capacity(live, leaving, &uncounted) {
             Ok(())
         } else {
             Err(ReplicaError::Full)
         }
     }
 
-    /// Removes all expired sessions but those in `except`, and notes when the next one expires.
-    fn remove_expired(&mut self, now: Now, except: &[SessionId]) {
-        let expired: Vec<_> = self
-            .table
+    fn expired(&self, at: Timestamp, except: &[SessionId]) -> Vec<SessionId> {
+        self.table
             .after(None)
-            .filter(|(_, row)| row.record().is_some_and(|record| !record.is_live(now.wall)))
+            .filter(|(_, row)| row.record().is_some_and(|record| !record.is_live(at)))
             .map(|(id, _)| id)
             .filter(|id| !except.contains(id))
-            .collect();
-        for id in expired {
+            .collect()
+    }
+
+    /// Removes all expired sessions but those in `except`, and notes when the next one expires.
+    fn remove_expired(&mut self, at: Timestamp, except: &[SessionId]) {
+        for id in self.expired(at, except) {
             self.remove(id);
         }
 
@@ -127,7 +142,7 @@ impl Replica {
     }
 
     /// Returns whether the session keeps within its [share](session_core::Record::share_of).
-    fn has_capacity(&self, live: &Live, leaving: &[SessionId]) -> bool {
+    fn has_capacity(&self, live: &Live, leaving: &[SessionId], uncounted: &[SessionId]) -> bool {
         let max_sessions = self.options.max_sessions;
         let max_bytes = self.options.max_bytes;
         if max_sessions == usize::MAX && max_bytes == usize::MAX {
@@ -135,15 +150,14 @@ impl Replica {
         }
 
         let row = Row::pack(live.clone());
-        let freed = leaving
-            .iter()
-            .filter_map(|id| self.table.get(*id))
-            .map(Usage::of)
-            .fold(Usage::default(), |sum, usage| {
-                sum.replaced(Usage::default(), usage)
-            });
-        let before = self.table.usage();
-        let after = before.replaced(freed, Usage::of(&row));
+        let without = |usage: Usage, ids: &[SessionId]| {
+            let rows = ids.iter().filter_map(|id| self.table.get(*id));
+            rows.fold(usage, |usage, row| {
+                usage.replaced(Usage::of(row), Usage::default())
+            })
+        };
+        let before = without(self.table.usage(), uncounted);
+        let after = without(before, leaving).replaced(Usage::default(), Usage::of(&row));
 
         // A write that does not increase the usage is allowed even above the limit.
         let share = |max| row.record().map_or(max, |record| record.share_of(max));

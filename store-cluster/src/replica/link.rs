@@ -9,6 +9,7 @@ use std::time::Duration;
 use session_core::{SessionId, Subject};
 
 use super::log::Key;
+use super::relay::Relay;
 use crate::state::{Incarnation, VersionVector};
 use crate::wire::{Message, Protocol};
 
@@ -35,6 +36,7 @@ pub(crate) struct Link {
     pub(crate) received: Vec<Key>,
     /// The uptime at the last progress of a sync that this node has requested from the peer.
     pub(crate) sync_requested_at: Option<Duration>,
+    pub(crate) relay: Relay,
 }
 
 /// The position of a sync.
@@ -73,6 +75,7 @@ impl Link {
             next_request: None,
             received: Vec::new(),
             sync_requested_at: None,
+            relay: Relay::default(),
         }
     }
 

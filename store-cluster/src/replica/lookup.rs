@@ -74,7 +74,7 @@ impl Replica {
     }
 
     fn can_reach_all(&self) -> bool {
-        self.is_ready && self.members.values().all(|member| member.link.is_some())
+        self.is_ready && self.is_linked_with_all()
     }
 
     /// Queries all linked peers for their heads: the number of the last operation of each.

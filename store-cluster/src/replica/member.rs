@@ -38,6 +38,10 @@ pub(crate) struct Member {
     pub(crate) reports: Reports,
     /// The buckets of sessions whose digests differed at the last comparison: see `verify.rs`.
     pub(crate) differed: BTreeSet<u16>,
+    /// The uptime since which this node has waited in vain for the peer's operations.
+    pub(crate) waiting_since: Option<Duration>,
+    /// True if that has lasted for long: see `relay.rs`.
+    pub(crate) is_stalled: bool,
 }
 
 impl Member {

@@ -28,8 +28,9 @@ impl Replica {
         item: Item,
         effects: &mut Effects,
     ) -> Vec<SessionId> {
+        let safe_time = self.safe_time(now);
         match item {
-            Item::Session(_, state) if state.until() + self.options.max_skew <= now.wall => {}
+            Item::Session(_, state) if state.until() + self.options.max_skew <= safe_time => {}
             Item::Session(id, State::Dead(dead)) => self.put_tombstone(now, id, dead, effects),
             Item::Session(id, State::Live(part)) => {
                 self.clock.advance_past(part.latest().time);
@@ -164,7 +165,7 @@ impl Replica {
         fence: &Fence,
         effects: &mut Effects,
     ) -> Vec<SessionId> {
-        if fence.until <= now.wall {
+        if fence.until <= self.safe_time(now) {
             return Vec::new();
         }
 

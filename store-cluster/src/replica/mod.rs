@@ -11,7 +11,8 @@
 //! | `frames.rs`, `sync.rs`, `scan.rs` | replication |
 //! | `ring.rs`, `log.rs`, `link.rs`, `member.rs` | what is kept for peers, and known about them |
 //! | `lookup.rs`, `open_lookups.rs` | querying the peers before answering "no such session" |
-//! | `gc.rs`, `verify.rs` | garbage collection, and comparing two nodes |
+//! | `relay.rs` | getting around a missing link |
+//! | `gc.rs`, `steady.rs`, `verify.rs` | garbage collection, its clock, and comparing two nodes |
 //!
 //! An *operation* is a change that one node, its *origin*, has made and numbered (`seq`). It
 //! consists of *items*: states of sessions and fences. `docs/cluster-internals.md` follows an
@@ -32,11 +33,13 @@ mod member;
 mod merge;
 mod open_lookups;
 mod options;
+mod relay;
 mod ring;
 mod row;
 mod rows;
 mod scan;
 mod sign_in;
+mod steady;
 mod sync;
 mod table;
 #[cfg(test)]
@@ -54,6 +57,7 @@ use self::log::Logs;
 use self::member::{Reports, Stability};
 use self::open_lookups::Lookups;
 use self::ring::Ring;
+use self::steady::SteadyClock;
 use self::table::Table;
 use crate::state::{Fence, Incarnation, VersionVector};
 use crate::wire::{Message, Protocol};
@@ -77,6 +81,7 @@ const TOUCHES_EVERY: Duration = Duration::from_secs(1);
 pub(crate) struct Replica {
     pub(crate) options: ReplicaOptions,
     pub(crate) clock: HybridClock,
+    pub(crate) steady: SteadyClock,
     pub(crate) table: Table,
     pub(crate) fences: BTreeMap<Subject, Fence>,
     /// The subjects of sessions that have arrived, and were not checked against the limit yet.
@@ -122,6 +127,7 @@ impl Replica {
     pub(crate) fn new(options: ReplicaOptions) -> Self {
         Self {
             clock: HybridClock::new(options.incarnation),
+            steady: SteadyClock::default(),
             table: Table::default(),
             fences: BTreeMap::new(),
             arrived: BTreeSet::new(),
@@ -160,6 +166,14 @@ impl Replica {
     /// Returns true if the handshake must refuse this peer for ever.
     pub(crate) fn refuses(&self, peer: Incarnation) -> bool {
         peer == self.me() || self.gone.contains(&peer)
+    }
+
+    pub(super) fn has_always_been_alone(&self) -> bool {
+        self.members.is_empty() && self.gone.is_empty()
+    }
+
+    pub(super) fn is_linked_with_all(&self) -> bool {
+        self.members.values().all(|member| member.link.is_some())
     }
 
     /// Makes the replica ready: it has fetched all sessions, or no other node holds any.
@@ -218,6 +232,9 @@ impl Replica {
 
     /// Does the periodic work. To be called about every 50 ms.
     pub(crate) fn tick(&mut self, now: Now, effects: &mut Effects) {
+        self.tick_steady_clock(now);
+        self.request_relays(effects);
+        self.relay(effects);
         self.lookups.tick(now, effects);
         self.enforce_limits(now, effects);
         self.collect_garbage(now);
@@ -230,6 +247,7 @@ impl Replica {
         if now.uptime >= self.timers.gossip + GOSSIP_EVERY {
             self.timers.gossip = now.uptime;
             self.update_stability(now);
+            self.watch_for_stalls(now);
             self.gossip(now, effects);
         }
 
@@ -251,8 +269,11 @@ impl Replica {
     /// was kept for peers that now have it.
     fn update_stability(&mut self, now: Now) {
         let me = self.me();
-        self.own_reports
-            .add(self.last_seq(), self.clock.read(now.wall));
+        // Before that, the wall clock may be far ahead, and would take the hybrid clock with it.
+        if self.is_ready {
+            self.own_reports
+                .add(self.last_seq(), self.clock.read(now.wall));
+        }
         let floors = self.known_everywhere();
 
         // No peer needs the logs or the ring for operations that every node has.

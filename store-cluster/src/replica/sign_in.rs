@@ -136,9 +136,11 @@ impl Replica {
             items.push(Item::live(id, part));
         }
 
+        // The fence must also last by the clocks of the others if this node's is far behind.
+        let latest = now.wall.max(self.steady_time(now));
         let fence = Fence {
             revokes,
-            until: now.wall + self.options.max_lifetime + self.options.max_skew,
+            until: latest + self.options.max_lifetime + self.options.max_skew,
         };
         items.push(Item::Fence(subject.clone(), fence));
         let (seq, ended) = self.commit(now, items, effects);

@@ -144,6 +144,8 @@ fn messages() -> Vec<(&'static str, Message)> {
         first: 254,
         sums: vec![1, u64::MAX],
     };
+    let to = [Incarnation(5)].into();
+    let acked = [(Incarnation(5), 300)].into();
     vec![
         ("push", push),
         ("status", status),
@@ -162,6 +164,8 @@ fn messages() -> Vec<(&'static str, Message)> {
             },
         ),
         ("digests", digests),
+        ("relay_request", Message::RelayRequest { to }),
+        ("relayed", Message::Relayed { acked }),
     ]
 }
 

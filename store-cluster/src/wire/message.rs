@@ -3,13 +3,15 @@
 //! `known` is always a version vector, and `lookup` is a number that pairs a reply with its
 //! request. `replica/frames.rs` sends and dispatches the messages.
 
+use std::collections::BTreeSet;
+
 use session_core::{SessionId, Timestamp};
 
 use super::MAX_FRAME;
 use super::item::{read_op, write_op};
 use super::reader::{Reader, WireError};
 use super::writer::Writer;
-use crate::state::{Item, State, VersionVector};
+use crate::state::{Incarnation, Item, State, VersionVector};
 
 /// A message from one replica to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +51,10 @@ pub(crate) enum Message {
         first: u8,
         sums: Vec<u64>,
     },
+    /// A request to relay the sender's operations to these nodes, and no longer to others.
+    RelayRequest { to: BTreeSet<Incarnation> },
+    /// Those of them that the sender reaches, each with the receiver's last operation that it has.
+    Relayed { acked: VersionVector },
     /// A message of a later release.
     #[cfg(test)]
     Later,
@@ -66,12 +72,15 @@ mod kind {
     pub(super) const DIGESTS: u8 = 23;
     pub(super) const HEAD_REQUEST: u8 = 24;
     pub(super) const HEAD: u8 = 25;
+    pub(super) const RELAY_REQUEST: u8 = 26;
+    pub(super) const RELAYED: u8 = 27;
 }
 
 impl Message {
     /// Returns the lowest [`LEVEL`](super::LEVEL) at which nodes understand the message.
     pub(crate) const fn level(&self) -> u8 {
         match self {
+            Self::RelayRequest { .. } | Self::Relayed { .. } => super::LEVEL_2,
             #[cfg(test)]
             Self::Later => super::LEVEL + 1,
             _ => 0,
@@ -188,6 +197,17 @@ impl Message {
                 }
                 kind::DIGESTS
             }
+            Self::RelayRequest { to } => {
+                writer.len(to.len());
+                for peer in to {
+                    writer.fixed(peer.0);
+                }
+                kind::RELAY_REQUEST
+            }
+            Self::Relayed { acked } => {
+                writer.versions(acked);
+                kind::RELAYED
+            }
             #[cfg(test)]
             Self::Later => u8::MAX,
         }
@@ -239,6 +259,14 @@ impl Message {
                 seq: reader.seq()?,
             },
             kind::DIGESTS => Self::read_digests(reader)?,
+            kind::RELAY_REQUEST => {
+                let peers = (0..reader.len()?).map(|_| reader.fixed().map(Incarnation));
+                let to = peers.collect::<Result<_, _>>()?;
+                Self::RelayRequest { to }
+            }
+            kind::RELAYED => Self::Relayed {
+                acked: reader.versions()?,
+            },
             // A message of a later release. The frame is skipped, and the link stays open.
             _ => return Ok(None),
         }))

@@ -42,7 +42,10 @@ pub(crate) const OLDEST: u8 = 1;
 /// |---|---|
 /// | 0 | what the first release (b105123) does |
 /// | 1 | any reason to refuse it: it waits if it does not know the reason |
-pub(crate) const LEVEL: u8 = 1;
+/// | 2 | briefings, relays, a search in a handshake, and a start time after a refusal |
+pub(crate) const LEVEL: u8 = LEVEL_2;
+/// The level from which nodes brief each other and relay operations.
+pub(crate) const LEVEL_2: u8 = 2;
 
 /// The version and the level of the wire format that both nodes of a link understand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -29,6 +29,10 @@ fn message() -> impl Strategy<Value = Message> {
         versions().prop_map(|known| Message::SyncRequest { known }),
         vec(item(), 0..4).prop_map(|items| Message::SyncData { items }),
         versions().prop_map(|known| Message::SyncDone { known }),
+        versions().prop_map(|acked| Message::Relayed { acked }),
+        versions().prop_map(|known| Message::RelayRequest {
+            to: known.into_keys().collect()
+        }),
         (any::<u64>(), id()).prop_map(|(lookup, id)| Message::Lookup { lookup, id }),
         reply.prop_map(|(lookup, item, is_certain)| {
             let state = match item {

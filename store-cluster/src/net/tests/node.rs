@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use crate::net::stream::{self, Listener};
 use crate::net::{
     ClusterTerms, Frame, FrameRejected, LocalNode, Mesh, MeshHandler, NodeName, Peer, Refusal,
-    Security,
+    Search, Security,
 };
 use crate::wire::Protocol;
 
@@ -45,6 +45,20 @@ impl MeshHandler for Recorder {
     fn admit(&self, _: &Peer) -> Result<(), Refusal> {
         self.refuses.lock().map_or(Ok(()), Err)
     }
+
+    fn search(&self, _: SocketAddr) -> Option<Search> {
+        None
+    }
+
+    fn is_sought(&self, _: &Peer, _: &Search) -> bool {
+        true
+    }
+
+    fn rival_start(&self, _: &Peer) -> Option<Timestamp> {
+        None
+    }
+
+    fn outranked(&self, _: Timestamp) {}
 
     fn peer_found(&self, _: &Peer) {
         let on_found = self.on_found.lock().take();

@@ -25,7 +25,12 @@ impl World {
     }
 
     /// Checks a node's answer about a session against the ledger.
-    fn check_answer(&mut self, machine: usize, id: SessionId, answer: &LoadOutcome) -> Verdict {
+    pub(super) fn check_answer(
+        &mut self,
+        machine: usize,
+        id: SessionId,
+        answer: &LoadOutcome,
+    ) -> Verdict {
         let (node, _) = self.last_operation(machine);
         let checked = self.ledger.check(node, true, id, answer, self.now());
         checked.map_err(|what| format!("{what} ({})", self.machines[machine].name))

@@ -158,10 +158,11 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn set_clocks(&self, machines: &[usize], offset: i64) {
+    pub(super) fn set_clocks(&mut self, machines: &[usize], offset: i64) {
         for machine in machines {
             self.machines[*machine].clock.set_offset(offset);
         }
+        self.write_off();
     }
 
     /// Starts a node, and returns true if it becomes ready in time.

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
-    Change, NewRecord, Remember, SessionId, SessionStore, Sharding, SignInOutcome, StoreError,
-    Subject,
+    Change, Freshness, NewRecord, Remember, SessionId, SessionStore, Sharding, SignInOutcome,
+    StoreError, Subject,
 };
 use session_core::{JsonText, Timeouts};
 
+use super::events::HOUR;
 use super::world::{Verdict, World};
 use crate::simulation::ledger::Acked;
 use crate::state::Incarnation;
@@ -37,6 +38,9 @@ impl World {
             self.sign_in(machine);
             self.write(machine);
             self.sign_out(machine, is_settled)?;
+            if is_settled {
+                self.visit(machine)?;
+            }
         }
         self.check_ends()
     }
@@ -86,12 +90,29 @@ impl World {
         });
     }
 
-    /// Signs out the oldest user whom the node knows: the one whom absent nodes know, too.
-    fn sign_out(&mut self, machine: usize, is_settled: bool) -> Verdict {
+    /// Returns the oldest user whom the node knows: the one whom absent nodes know, too.
+    fn oldest_user(&self, machine: usize) -> Option<usize> {
         let is_signed_in = |account: &Account| {
             !self.ledger.sessions[&account.id].may_be_over && self.has(machine, account.signed_in)
         };
-        let Some(account) = self.accounts.iter().position(is_signed_in) else {
+        self.accounts.iter().position(is_signed_in)
+    }
+
+    /// Loads a session. An error keeps the user's cookie, but an answer must be right.
+    fn visit(&mut self, machine: usize) -> Verdict {
+        let Some(account) = self.oldest_user(machine) else {
+            return Ok(());
+        };
+
+        let id = self.accounts[account].id;
+        let loaded = self.call(machine, |store| async move {
+            store.load(id, Freshness::Any).await
+        });
+        loaded.map_or(Ok(()), |answer| self.check_answer(machine, id, &answer))
+    }
+
+    fn sign_out(&mut self, machine: usize, is_settled: bool) -> Verdict {
+        let Some(account) = self.oldest_user(machine) else {
             return Ok(());
         };
         let id = self.accounts[account].id;
@@ -118,14 +139,18 @@ impl World {
     }
 
     /// Takes back the promises about operations that no remaining node has: a limit of the world.
+    /// A node by whose clock a session has expired need not keep it.
     pub(super) fn write_off(&mut self) {
         let mut remaining = self.members.clone();
         remaining.retain(|member| self.is_wanted(*member));
 
         let mut accounts = std::mem::take(&mut self.accounts);
         for account in &mut accounts {
-            let is_lost = |operation| !remaining.iter().any(|node| self.has(*node, operation));
-            let is_session_lost = is_lost(account.signed_in);
+            let keeps = |node: &usize| {
+                self.machines[*node].clock.offset() < HOUR && self.has(*node, account.signed_in)
+            };
+            let is_session_lost = !remaining.iter().any(keeps);
+            let is_lost = |end| !remaining.iter().any(|node| self.has(*node, end));
             let is_end_lost = account.signed_out.is_some_and(is_lost);
 
             let known = self.ledger.get(account.id);

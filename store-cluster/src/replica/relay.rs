@@ -1,0 +1,194 @@
+//! Missing links: relaying operations around them, and noticing them.
+//!
+//! A node asks all its peers to relay its operations to the members with which it has no link. A
+//! peer that has one forwards them at once, as a sync, and reports their acknowledgements. These
+//! count for callers, but not for removing tombstones.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::Replica;
+use super::clock::Now;
+use super::effect::{Effect, Effects};
+use super::link::Scan;
+use super::member::{Member, Presence};
+use crate::state::{Incarnation, VersionVector};
+use crate::wire::{LEVEL_2, Message};
+
+/// The time after which a live peer whose operations do not arrive is reported.
+const STALLED_AFTER: Duration = Duration::from_secs(10);
+
+/// The state of relaying on the link to one peer.
+#[derive(Debug, Default)]
+pub(crate) struct Relay {
+    /// The members to which this node has asked the peer to relay.
+    asked: BTreeSet<Incarnation>,
+    is_request_due: bool,
+    /// Those of them that the peer reaches.
+    reaches: BTreeSet<Incarnation>,
+    /// The members to which the peer has asked this node to relay.
+    wanted: BTreeSet<Incarnation>,
+    /// Those of them that this node reaches, each with the peer's last operation that it has.
+    report: VersionVector,
+    is_report_due: bool,
+    /// For each origin, the last operation that was forwarded to the peer.
+    forwarded: VersionVector,
+}
+
+impl Relay {
+    /// Returns the request or the report, if it has changed.
+    pub(super) fn next_message(&mut self) -> Option<Message> {
+        if std::mem::take(&mut self.is_request_due) {
+            let to = self.asked.clone();
+            return Some(Message::RelayRequest { to });
+        }
+        std::mem::take(&mut self.is_report_due).then(|| Message::Relayed {
+            acked: self.report.clone(),
+        })
+    }
+}
+
+impl Replica {
+    /// Returns true if a member answers: to this node, to the membership protocol, or to a relay.
+    pub(crate) fn is_alive(&self, peer: Incarnation, member: &Member) -> bool {
+        let mut links = self.members.values().flat_map(|other| &other.link);
+        member.presence == Presence::Up
+            || member.link.is_some()
+            || links.any(|link| link.relay.reaches.contains(&peer))
+    }
+
+    /// Tells the peers with which members this node has no link.
+    pub(super) fn request_relays(&mut self, effects: &mut Effects) {
+        let members = self.members.iter();
+        let missing: BTreeSet<_> = members
+            .filter(|(_, member)| member.link.is_none())
+            .map(|(peer, _)| *peer)
+            .collect();
+
+        for (peer, link) in self.links() {
+            if link.protocol.level >= LEVEL_2 && link.relay.asked != missing {
+                link.relay.asked.clone_from(&missing);
+                link.relay.is_request_due = true;
+                effects.push(Effect::Wake(peer));
+            }
+        }
+    }
+
+    pub(super) fn on_relay_request(&mut self, peer: Incarnation, to: BTreeSet<Incarnation>) {
+        if let Some(link) = self.link(peer) {
+            link.relay.wanted = to;
+        }
+    }
+
+    /// Forwards the operations of the peers that have asked for it, and updates their reports.
+    pub(super) fn relay(&mut self, effects: &mut Effects) {
+        let origins: Vec<_> = self
+            .links()
+            .filter(|(_, link)| !link.relay.wanted.is_empty() || !link.relay.report.is_empty())
+            .map(|(origin, _)| origin)
+            .collect();
+
+        for origin in origins {
+            let report = self.report_for(origin);
+            for (target, acked) in &report {
+                self.forward(origin, *target, *acked, effects);
+            }
+
+            if let Some(link) = self.link(origin)
+                && link.relay.report != report
+            {
+                link.relay.report = report;
+                link.relay.is_report_due = true;
+                effects.push(Effect::Wake(origin));
+            }
+        }
+    }
+
+    fn report_for(&self, origin: Incarnation) -> VersionVector {
+        let origin_link = self
+            .members
+            .get(&origin)
+            .and_then(|member| member.link.as_ref());
+        let is_wanted = |peer| origin_link.is_some_and(|link| link.relay.wanted.contains(peer));
+        self.members
+            .iter()
+            .filter(|(peer, member)| member.link.is_some() && member.is_ready && is_wanted(*peer))
+            .map(|(peer, member)| {
+                (
+                    *peer,
+                    member.acked.get(&origin).copied().unwrap_or_default(),
+                )
+            })
+            .collect()
+    }
+
+    /// Starts a sync of an origin's operations after `acked`, unless they are on their way.
+    fn forward(&mut self, origin: Incarnation, to: Incarnation, acked: u64, effects: &mut Effects) {
+        let known = self.known.get(&origin).copied().unwrap_or_default();
+        let Some(link) = self.link(to).filter(|link| link.scan.is_none()) else {
+            return;
+        };
+
+        let forwarded = link.relay.forwarded.entry(origin).or_default();
+        let after = acked.max(*forwarded);
+        if after < known {
+            *forwarded = known;
+            link.scan = Some(Scan::Since {
+                todo: vec![(origin, after)],
+                done: VersionVector::new(),
+                sent_of_op: 0,
+            });
+            effects.push(Effect::Wake(to));
+        }
+    }
+
+    pub(super) fn on_relayed(
+        &mut self,
+        via: Incarnation,
+        mut acked: VersionVector,
+        effects: &mut Effects,
+    ) {
+        let last = self.last_seq();
+        acked.retain(|peer, _| self.members.contains_key(peer));
+        let Some(link) = self.link(via) else { return };
+
+        if !link.relay.reaches.iter().eq(acked.keys()) {
+            link.relay.reaches = acked.keys().copied().collect();
+            effects.push(Effect::MembersChanged);
+        }
+        for (peer, seq) in acked {
+            let seq = seq.min(last);
+            effects.push(Effect::Acknowledged { peer, seq });
+        }
+    }
+
+    /// Notes since when each live member has had no link, or operations that this node lacks. Any
+    /// operations that arrive from it reset that time.
+    pub(super) fn watch_for_stalls(&mut self, now: Now) {
+        let is_waiting = |(peer, member): (&Incarnation, &Member)| {
+            let has_status = member
+                .link
+                .as_ref()
+                .is_some_and(|link| link.cursor.is_some());
+            let mut acked = member.acked.iter();
+            let is_ahead = acked.any(|(origin, seq)| self.known.get(origin).unwrap_or(&0) < seq);
+            self.is_ready && self.is_alive(*peer, member) && (!has_status || is_ahead)
+        };
+        let waiting: Vec<_> = self.members.iter().map(is_waiting).collect();
+
+        for (member, is_waiting) in self.members.values_mut().zip(waiting) {
+            let since = member.waiting_since.unwrap_or(now.uptime);
+            member.waiting_since = is_waiting.then_some(since);
+            member.is_stalled = is_waiting && now.uptime >= since + STALLED_AFTER;
+        }
+    }
+
+    /// Returns true if other nodes are alive and ready, and this one gets operations from none.
+    pub(crate) fn is_isolated(&self) -> bool {
+        let members = self.members.iter();
+        let mut sources = members
+            .filter(|(peer, member)| self.is_alive(**peer, member) && !member.is_fetching())
+            .peekable();
+        sources.peek().is_some() && sources.all(|(_, member)| member.is_stalled)
+    }
+}

@@ -1,0 +1,107 @@
+//! The steady clock, by which a replica decides what to remove.
+//!
+//! The wall clock may be wrong for a while, and what a node has removed never arrives again,
+//! because its version vector still covers it. So the steady clock runs with the uptime, and
+//! follows a jump of the wall clock only once all members agree with it.
+
+use std::time::Duration;
+
+use session_core::Timestamp;
+
+use super::Replica;
+use super::clock::Now;
+
+/// The time for which all members must stay linked to agree with the wall clock. A link closes
+/// within a few seconds if the clocks at its ends are more than `max_skew` apart.
+const AGREEMENT: Duration = Duration::from_secs(10);
+/// The most that one tick counts towards that. A process that was suspended has seen no pings.
+const MAX_TICK: Duration = Duration::from_secs(1);
+/// The most by which stamps may run ahead of the steady clock. Peers refuse stamps that are far
+/// ahead, and a hybrid clock never goes back.
+const MAX_LEAD: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The state of the steady clock. An *epoch* is a clock's reading minus the uptime.
+#[derive(Debug, Default)]
+pub(crate) struct SteadyClock {
+    /// `None` before the first tick.
+    epoch: Option<Timestamp>,
+    trial: Option<Trial>,
+    last_tick: Duration,
+}
+
+/// The range of the wall clock's epochs during a time in which all members were linked.
+#[derive(Debug)]
+struct Trial {
+    earliest: Timestamp,
+    latest: Timestamp,
+    lasted: Duration,
+}
+
+impl SteadyClock {
+    fn tick(&mut self, now: Now, is_agreed: bool) {
+        let wall = now.wall - now.uptime;
+        let epoch = *self.epoch.get_or_insert(wall);
+        let passed = now.uptime.saturating_sub(self.last_tick).min(MAX_TICK);
+        self.last_tick = now.uptime;
+        if !is_agreed {
+            self.trial = None;
+            return;
+        }
+
+        let trial = self.trial.get_or_insert(Trial {
+            earliest: wall,
+            latest: wall,
+            lasted: Duration::ZERO,
+        });
+        trial.earliest = trial.earliest.min(wall);
+        trial.latest = trial.latest.max(wall);
+        trial.lasted += passed;
+
+        // The clock moves only as far as every reading of the trial demands.
+        if trial.lasted >= AGREEMENT {
+            self.epoch = Some(epoch.clamp(trial.earliest, trial.latest));
+            self.trial = None;
+        }
+    }
+}
+
+impl Replica {
+    pub(super) fn tick_steady_clock(&mut self, now: Now) {
+        if self.has_always_been_alone() {
+            self.steady.epoch = None;
+        }
+        self.steady.tick(now, self.is_linked_with_all());
+        self.clock.limit_to(self.steady_time(now) + MAX_LEAD);
+    }
+
+    /// Sets the steady clock of a joining node to that of a ready peer. The wall clocks of both may
+    /// be wrong together.
+    pub(crate) fn adopt_steady_time(&mut self, now: Now, time: Timestamp) {
+        if !self.is_ready {
+            self.steady.epoch = Some(time - now.uptime);
+        }
+    }
+
+    /// Returns the wall time, or the nearest time within `max_skew` of the steady clock.
+    pub(crate) fn steady_time(&self, now: Now) -> Timestamp {
+        let Some(epoch) = self.steady.epoch.filter(|_| !self.has_always_been_alone()) else {
+            return now.wall;
+        };
+
+        let steady = epoch + now.uptime;
+        let skew = self.options.max_skew;
+        now.wall.clamp(steady - skew, steady + skew)
+    }
+
+    /// Returns a time that has passed by both clocks.
+    pub(super) fn safe_time(&self, now: Now) -> Timestamp {
+        now.wall.min(self.steady_time(now))
+    }
+
+    /// Returns how far the wall clock has jumped ahead, if a member is not there to agree with it.
+    pub(crate) fn disputed_jump(&self, now: Now) -> Option<Duration> {
+        let beyond = now.wall.since(self.steady_time(now));
+        let is_disputed = !beyond.is_zero() && !self.is_linked_with_all();
+        is_disputed.then(|| beyond + self.options.max_skew)
+    }
+}
